@@ -10,6 +10,7 @@ pub mod config;
 pub mod lifecycle;
 pub mod listen;
 pub mod live;
+mod memory;
 pub mod relay;
 pub mod run;
 pub mod telemetry;

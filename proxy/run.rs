@@ -21,6 +21,7 @@ use crate::lifecycle::{
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
 use crate::live;
 use crate::live::report::LiveFacts;
+use crate::memory::{BUDGET, default_budget};
 use crate::relay::{self, RelayContext};
 use crate::telemetry::{self, Metrics};
 use crate::transport::descriptors;
@@ -56,6 +57,7 @@ impl Sidecar {
     /// Opens all ports before anything else, so that errors are reported at once.
     pub fn start(config: Config) -> Result<Self, RunError> {
         descriptors::raise_limit();
+        BUDGET.set_size(config.buffer_memory.unwrap_or_else(default_budget));
         let policy = &config.settings.policy;
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();

@@ -327,6 +327,16 @@ pub struct Args {
     #[argh(option, arg_name = "N", default = "1", from_str_fn(values::count))]
     pub threads: usize,
 
+    /// operation: the memory that fast connections may borrow for larger buffers; auto is an eighth of
+    /// the container's memory limit, or 32Mi without a limit [default: auto]
+    #[argh(
+        option,
+        arg_name = "SIZE|auto",
+        default = "None",
+        from_str_fn(values::size_or_auto)
+    )]
+    pub buffer_memory: Option<ByteSize>,
+
     /// operation: print the configuration or every problem with it, and exit
     #[argh(switch)]
     pub check: bool,

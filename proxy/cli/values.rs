@@ -238,6 +238,10 @@ pub(super) fn size(value: &str) -> Result<ByteSize, String> {
         .map_err(|error: policy::SizeError| format!("expected a size in bytes; {error}"))
 }
 
+pub(super) fn size_or_auto(value: &str) -> Result<Option<ByteSize>, String> {
+    (value != "auto").then(|| size(value)).transpose()
+}
+
 pub(super) fn log_level(word: &str) -> Result<tracing::Level, String> {
     one_of(
         &[

@@ -72,6 +72,8 @@ pub struct Config {
     pub log: LogSettings,
     /// The number of threads that serve clients.
     pub threads: NonZeroUsize,
+    /// The memory that connections may borrow; none derives it from the memory limit.
+    pub(crate) buffer_memory: Option<usize>,
 }
 
 impl Config {
@@ -112,6 +114,9 @@ impl Config {
                 format: args.log_format,
             },
             threads,
+            buffer_memory: args
+                .buffer_memory
+                .map(|size| usize::try_from(size.0).unwrap_or(usize::MAX)),
         })
     }
 }

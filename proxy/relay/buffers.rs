@@ -32,17 +32,11 @@ enum BufferSource {
 }
 
 impl ReceiveBuffer {
-    /// An empty buffer of [`LARGE`] bytes, or of [`MODEST`] bytes while too many large ones are in use.
-    /// Peers that do not read keep their buffers occupied.
+    /// An empty buffer of [`LARGE`] bytes.
     pub(super) fn pooled() -> Self {
-        let bytes = POOL.with_borrow_mut(|pool| {
-            pool.lent += 1;
-            let len = if pool.lent > MOST_LENT { MODEST } else { LARGE };
-            let spare = if len == LARGE { pool.spare.pop() } else { None };
-            spare.unwrap_or_else(|| vec![0; len].into_boxed_slice())
-        });
+        let spare = POOL.with_borrow_mut(Vec::pop);
         Self {
-            bytes,
+            bytes: spare.unwrap_or_else(|| vec![0; LARGE].into_boxed_slice()),
             start: 0,
             end: 0,
             source: BufferSource::Pool,
@@ -142,9 +136,8 @@ impl Drop for ReceiveBuffer {
             // The pool no longer exists while the thread ends.
             let _ = POOL.try_with(|pool| {
                 let mut pool = pool.borrow_mut();
-                pool.lent -= 1;
-                if pool.spare.len() < POOLED && bytes.len() == LARGE {
-                    pool.spare.push(bytes);
+                if pool.len() < POOLED {
+                    pool.push(bytes);
                 }
             });
         }
@@ -160,31 +153,13 @@ pub(super) fn window(segment_len: Option<usize>) -> usize {
     }
 }
 
-/// The buffers of one thread.
-struct BufferPool {
-    /// Free buffers. The last one returned is reused first, because it is most likely in the cache.
-    spare: Vec<Box<[u8]>>,
-    /// The number of buffers in use.
-    lent: usize,
-}
-
 thread_local! {
-    static POOL: RefCell<BufferPool> = const {
-        RefCell::new(BufferPool {
-            spare: Vec::new(),
-            lent: 0,
-        })
-    };
+    /// Free buffers. The last one returned is reused first, because it is most likely in the cache.
+    static POOL: RefCell<Vec<Box<[u8]>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The size of a pooled buffer. Larger reads are not cheaper and no longer fit into the cache.
 pub(super) const LARGE: usize = 256 * 1024;
-
-/// The size of further buffers while [`MOST_LENT`] large ones are in use.
-const MODEST: usize = 16 * 1024;
-
-/// The maximum number of large buffers in use: 16 MiB per thread.
-const MOST_LENT: usize = 64;
 
 /// The maximum number of free buffers in the pool: 4 MiB per thread.
 const POOLED: usize = 16;
@@ -264,16 +239,6 @@ mod tests {
             reads += 1;
         }
         assert!(reads < 10, "{reads} reads");
-    }
-
-    #[test]
-    fn the_number_of_large_buffers_is_limited() {
-        let lent: Vec<_> = (0..MOST_LENT).map(|_| ReceiveBuffer::pooled()).collect();
-        assert!(lent.iter().all(|buffer| buffer.bytes.len() == LARGE));
-        let one_more = ReceiveBuffer::pooled();
-        assert_eq!(one_more.bytes.len(), MODEST);
-        drop((lent, one_more));
-        assert_eq!(ReceiveBuffer::pooled().bytes.len(), LARGE);
     }
 
     #[test]

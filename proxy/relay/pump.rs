@@ -21,6 +21,7 @@ use super::forwarder::{Forwarder, ForwarderHalt, SinkShutdown};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use crate::lifecycle::{Lifecycle, ShutdownStage};
+use crate::memory::QUIET;
 use crate::transport::Duplex;
 
 /// One connection.
@@ -45,6 +46,8 @@ pub(super) struct Pump<C, B> {
     drain_timer: Option<Pin<Box<Sleep>>>,
     /// Fires when the gate needs a call without new input.
     tick: Option<Pin<Box<Sleep>>>,
+    /// Fires when borrowed memory may be returned; none without a loan.
+    repay_timer: Option<Pin<Box<Sleep>>>,
     /// How the connection ended; the first reason is kept.
     ending: Option<Ending>,
     /// The ending that the relay requested, used if no other ending was recorded.
@@ -114,6 +117,7 @@ where
             is_ending: false,
             drain_timer: None,
             tick: None,
+            repay_timer: None,
             ending: None,
             requested_ending: None,
             next_stage: Box::pin(settings.lifecycle.draining.clone().cancelled_owned()),
@@ -172,11 +176,33 @@ where
         let event = self.poll_forwarders(cx, &mut meter);
         let carried = [self.to_broker.take_carried(), self.to_client.take_carried()];
         self.record.take(&mut meter, carried, &*self.gate);
-        self.to_broker.release_unneeded_memory();
+        self.settle_memory(cx);
         if let Poll::Ready(PumpEvent::Over(_)) = event {
             self.shut_sinks(cx);
         }
         event
+    }
+
+    /// Accounts for the memory of a turn, and from time to time returns what is no longer needed.
+    fn settle_memory(&mut self, cx: &mut Context<'_>) {
+        let (client, broker) = (Some(&self.client), self.broker.as_ref());
+        self.to_broker.end_turn(client, broker);
+        self.to_client.end_turn(broker, client);
+        while self.to_broker.has_loan() || self.to_client.has_loan() {
+            let start = || Box::pin(sleep_until(Instant::now() + QUIET));
+            if self
+                .repay_timer
+                .get_or_insert_with(start)
+                .as_mut()
+                .poll(cx)
+                .is_pending()
+            {
+                return;
+            }
+            self.repay_timer = None;
+            self.to_broker.repay(client, broker);
+            self.to_client.repay(broker, client);
+        }
     }
 
     /// Sends a TLS close_notify to both sides if their sockets take it at once.

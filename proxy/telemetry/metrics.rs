@@ -18,6 +18,7 @@ use super::RefusalLog;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
 use super::traffic::{Sums, Traffic};
+use crate::memory::BUDGET;
 
 /// All metrics of one sizegate.
 #[derive(Debug)]
@@ -31,6 +32,8 @@ pub struct Metrics {
     certificate_expiry: IntGaugeVec,
     certificate_reloads: [IntCounter; 2],
     draining: IntGauge,
+    buffer_limit: IntGaugeVec,
+    buffer_used: IntGaugeVec,
     limits_reloads: [IntCounter; 2],
     limits_read: IntGauge,
     /// Repeated refusals that are not logged yet.
@@ -88,6 +91,8 @@ impl Metrics {
             certificate_reloads: RELOAD_RESULTS
                 .map(|result| certificate_reloads.with_label_values(&[result])),
             draining: DRAINING.gauges(&registry)?.with_label_values::<&str>(&[]),
+            buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
+            buffer_used: BUFFER_USED.gauges(&registry)?,
             limits_reloads: RELOAD_RESULTS
                 .map(|result| limits_reloads.with_label_values(&[result])),
             limits_read: LIMITS_READ
@@ -234,6 +239,13 @@ impl Metrics {
 
     /// All metrics in Prometheus' text format 0.0.4.
     pub fn render(&self) -> String {
+        for (gauge, bytes) in [
+            (&self.buffer_limit, BUDGET.size()),
+            (&self.buffer_used, BUDGET.used()),
+        ] {
+            let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
+            gauge.with_label_values::<&str>(&[]).set(bytes);
+        }
         let families = self.registry.gather();
         // Only families without a name or series cause an error, and the registry returns none.
         TextEncoder::new()
@@ -368,6 +380,16 @@ const LIMITS_RELOADS: MetricSpec = MetricSpec {
 const LIMITS_READ: MetricSpec = MetricSpec {
     name: "sizegate_limits_last_reload_timestamp_seconds",
     help: "When the limits file in force was read, in seconds since 1970. 0 without such a file.",
+    labels: &[],
+};
+const BUFFER_LIMIT: MetricSpec = MetricSpec {
+    name: "sizegate_buffer_memory_limit_bytes",
+    help: "The memory budget for larger buffers.",
+    labels: &[],
+};
+const BUFFER_USED: MetricSpec = MetricSpec {
+    name: "sizegate_buffer_memory_used_bytes",
+    help: "The part of the memory budget that connections have borrowed.",
     labels: &[],
 };
 const DRAINING: MetricSpec = MetricSpec {

@@ -29,6 +29,12 @@ pub trait Duplex: AsyncRead + AsyncWrite + Unpin {
         None
     }
 
+    /// The TCP socket below the stream, whose buffers count as the stream's memory.
+    #[doc(hidden)]
+    fn carrier(&self) -> Option<&TcpStream> {
+        self.plain()
+    }
+
     /// Pending if a read would be pending and this can be found out at a lower cost. Wakes the task
     /// like a read.
     fn poll_readable(&self, _cx: &mut Context<'_>) -> Poll<()> {
@@ -65,6 +71,11 @@ impl Duplex for SocketStream {
             Self::Plain(socket) => Some(socket),
             Self::Tls(_) | Self::WebSocket(_) => None,
         }
+    }
+
+    #[inline]
+    fn carrier(&self) -> Option<&TcpStream> {
+        Some(self.socket())
     }
 
     #[inline]

@@ -1,14 +1,16 @@
-//! Limits on what one forwarder takes from other connections: memory before the client is accepted, and
-//! processing time.
+//! Limits on what one forwarder takes from other connections: memory and processing time.
 
 use std::task::{Context, Poll};
 
 use gate::{Gate, Phase};
 use tokio::task::coop;
 
-use super::Forwarder;
-use crate::relay::buffers::ReceiveBuffer;
+use super::sink::SinkState;
+use super::{Forwarder, ForwarderState, RunningStep};
+use crate::memory::Sockets;
+use crate::relay::buffers::{LARGE, ReceiveBuffer, SMALL};
 use crate::relay::handshake::HandshakeMemory;
+use crate::transport::Duplex;
 
 impl Forwarder {
     /// Limits the forwarder's buffer until the broker accepts the client.
@@ -27,13 +29,73 @@ impl Forwarder {
         ends
     }
 
-    /// Returns memory that the held bytes do not need, while the limit is in force.
-    pub(in crate::relay) fn release_unneeded_memory(&mut self) {
-        if let Some(memory) = &mut self.memory {
+    /// The number of bytes that may be read now; pending while the sink has no room for them.
+    pub(super) fn poll_allowed<R: Duplex, W: Duplex>(
+        &mut self,
+        cx: &mut Context<'_>,
+        source: &R,
+        sink: Option<&W>,
+    ) -> Poll<usize> {
+        let is_forwarding = self.state == ForwarderState::Open && self.sink == SinkState::Open;
+        match (sockets(Some(source), sink), self.run) {
+            // Bytes that are dropped need no room.
+            (Some(_), RunningStep::Withhold(left)) if left > self.allowance.batch() as u64 => {
+                Poll::Ready(left.min(LARGE as u64) as usize)
+            }
+            (Some(sockets), _) if is_forwarding => self.allowance.poll_left(cx, sockets),
+            _ => Poll::Ready(LARGE),
+        }
+    }
+
+    /// Settles the memory before the task sleeps: only a loan pays for keeping a pooled buffer.
+    #[inline]
+    pub(in crate::relay) fn end_turn<R: Duplex, W: Duplex>(
+        &mut self,
+        source: Option<&R>,
+        sink: Option<&W>,
+    ) {
+        if self.allowance.end_turn()
+            && let Some(sockets) = sockets(source, sink)
+        {
+            self.allowance.cover_growth(sockets);
+        }
+        if let Some(buffer) = &self.buffer
+            && (buffer.bytes().len() <= SMALL || self.allowance.batch() < LARGE)
+        {
             self.buffer = self.buffer.take().and_then(ReceiveBuffer::shrink);
+        }
+        if let Some(memory) = &mut self.memory {
             memory.release_unneeded(self.buffer.as_ref().map_or(0, |it| it.bytes().len()));
         }
     }
+
+    /// Whether the forwarder has borrowed from the memory budget.
+    pub(in crate::relay) fn has_loan(&self) -> bool {
+        self.allowance.has_loan()
+    }
+
+    /// Returns borrowed memory that is no longer needed.
+    pub(in crate::relay) fn repay<R: Duplex, W: Duplex>(
+        &mut self,
+        source: Option<&R>,
+        sink: Option<&W>,
+    ) {
+        let holds_batch = self.undecided().len() > SMALL || self.splicing.holds_bytes();
+        if let Some(sockets) = sockets(source, sink).filter(|_| !holds_batch) {
+            self.allowance.repay(sockets);
+        }
+    }
+}
+
+/// The sockets below two streams; none if the source has no socket.
+fn sockets<'a>(
+    source: Option<&'a impl Duplex>,
+    sink: Option<&'a impl Duplex>,
+) -> Option<Sockets<'a>> {
+    Some(Sockets {
+        source: source?.carrier()?,
+        sink: sink.and_then(Duplex::carrier),
+    })
 }
 
 /// Charges the bytes that a gate will process to this task's time slice.

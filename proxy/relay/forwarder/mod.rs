@@ -21,6 +21,7 @@ use self::sink::SinkState;
 use self::splice::{PEEK_LEN, SpliceResult, SpliceState};
 use super::buffers::{ReceiveBuffer, window};
 use super::handshake::HandshakeMemory;
+use crate::memory::Allowance;
 use crate::transport::{self, Duplex, segment_len};
 
 /// One direction of a connection.
@@ -30,6 +31,8 @@ pub(super) struct Forwarder {
     from: Side,
     /// Limits the buffer until the broker has accepted the client.
     memory: Option<Box<HandshakeMemory>>,
+    /// Limits what is read for the sink.
+    allowance: Allowance,
     /// Received bytes that are not processed yet; none while nothing is pending.
     buffer: Option<ReceiveBuffer>,
     /// The current step.
@@ -115,6 +118,7 @@ impl Forwarder {
         Self {
             from,
             memory: None,
+            allowance: Allowance::default(),
             buffer: None,
             run: RunningStep::Idle,
             splicing: SpliceState::default(),
@@ -181,6 +185,16 @@ impl Forwarder {
         cx: &mut Context<'_>,
         source: &mut R,
     ) -> Poll<io::Result<usize>> {
+        self.poll_fill_for(cx, source, None::<&R>)
+    }
+
+    /// Reads once, and no more than the sink has room for; 0 is the end of the stream.
+    fn poll_fill_for<R: Duplex, W: Duplex>(
+        &mut self,
+        cx: &mut Context<'_>,
+        source: &mut R,
+        sink: Option<&W>,
+    ) -> Poll<io::Result<usize>> {
         let held = self.undecided().len();
         let most = match &mut self.memory {
             Some(memory) => ready!(memory.poll_capacity(cx, held)),
@@ -191,11 +205,12 @@ impl Forwarder {
             self.buffer = None;
             return Poll::Pending;
         }
-        let room = self.room().min(most);
+        let allowed = ready!(self.poll_allowed(cx, source, sink));
+        let room = self.room().min(most).min(held + allowed);
         let buffer = self.buffer.get_or_insert_with(ReceiveBuffer::pooled);
         let read = buffer.poll_read(cx, source, room);
         match read {
-            Poll::Ready(Ok(1..)) => self.has_received = true,
+            Poll::Ready(Ok(len @ 1..)) => self.record_read(len),
             Poll::Ready(_) => {}
             Poll::Pending => self.buffer = self.buffer.take().and_then(ReceiveBuffer::shrink),
         }
@@ -293,7 +308,7 @@ impl Forwarder {
                 }
                 return ForwarderHalt::Idle;
             };
-            match self.poll_fill(cx, source) {
+            match self.poll_fill_for(cx, source, sink.as_deref()) {
                 Poll::Ready(Ok(0)) => ask = self.handle_source_end(Reason::Closed, gate),
                 Poll::Ready(Ok(len)) => {
                     ask = true;
@@ -315,6 +330,11 @@ impl Forwarder {
                 Poll::Pending => return ForwarderHalt::Idle,
             }
         }
+    }
+
+    fn record_read(&mut self, len: usize) {
+        self.has_received = true;
+        self.allowance.count(len);
     }
 
     /// Limits the held bytes to whole segments of the sink.

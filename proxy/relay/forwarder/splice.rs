@@ -14,6 +14,7 @@ use tokio::io::ReadBuf;
 
 use super::sink::SinkState;
 use super::{Forwarder, ForwarderHalt, RunningStep};
+use crate::memory::Sockets;
 use crate::relay::buffers::LARGE;
 use crate::relay::pipes::SplicePipe;
 use crate::transport::Duplex;
@@ -27,6 +28,13 @@ pub(super) struct SpliceState {
     peeks: u8,
     /// Whether the kernel has refused to splice these sockets.
     is_refused: bool,
+}
+
+impl SpliceState {
+    /// Whether bytes wait in a pipe.
+    pub(super) fn holds_bytes(&self) -> bool {
+        self.pipe.is_some()
+    }
 }
 
 /// The result of an attempt to splice.
@@ -64,14 +72,21 @@ impl Forwarder {
             return SpliceResult::Nothing;
         };
         self.buffer = None;
+        let sockets = Sockets {
+            source,
+            sink: Some(sink),
+        };
         loop {
             if pipe.held() == 0 {
-                match pipe.poll_fill(cx, source, left) {
+                let Poll::Ready(allowed) = self.allowance.poll_left(cx, sockets) else {
+                    return SpliceResult::Halted(ForwarderHalt::Blocked);
+                };
+                match pipe.poll_fill(cx, source, left.min(allowed as u64)) {
                     Poll::Ready(Ok(0)) => {
                         self.finish(Ending::by(self.from, Reason::Closed));
                         return SpliceResult::Done;
                     }
-                    Poll::Ready(Ok(_)) => self.has_received = true,
+                    Poll::Ready(Ok(len)) => self.record_read(len),
                     Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => {
                         self.splicing.is_refused = true;
                         return SpliceResult::Nothing;

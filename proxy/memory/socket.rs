@@ -1,0 +1,159 @@
+//! The kernel's buffers of a socket.
+//!
+//! The kernel enlarges them as speed and distance require. That is left to it while the budget covers the
+//! growth: once a size has been set, the kernel no longer adapts it, and allows at most twice
+//! `net.core.rmem_max` or `wmem_max`. Errors are ignored here, because the next read or write reports a
+//! broken socket.
+
+use std::io;
+use std::task::{Context, Poll, ready};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::ioctl_fionread;
+use socket2::SockRef;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+
+use super::budget::{Loan, Pace};
+
+/// One buffer of a socket. Its size is at most [`BASE`] plus the loan.
+#[derive(Debug)]
+pub(super) struct SocketBuffer {
+    kind: BufferKind,
+    loan: Loan,
+    /// Whether sizegate has set the size.
+    is_fixed: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum BufferKind {
+    Receive,
+    Send,
+}
+
+impl SocketBuffer {
+    pub(super) fn new(kind: BufferKind) -> Self {
+        Self {
+            kind,
+            loan: Loan::default(),
+            is_fixed: false,
+        }
+    }
+
+    pub(super) fn has_loan(&self) -> bool {
+        self.loan.bytes() > 0
+    }
+
+    /// Borrows what the kernel has added to the buffer, and takes away what the budget does not cover.
+    pub(super) fn cover_growth(&mut self, socket: &TcpStream, pace: Pace) {
+        if self.is_fixed {
+            return;
+        }
+        let size = self.size(socket);
+        if size > self.covered() {
+            self.loan.raise(size - BASE, pace);
+            if size > self.covered() {
+                self.fix(socket, self.covered());
+            }
+        }
+    }
+
+    /// Enlarges a buffer that the kernel no longer adapts, as far as the budget allows.
+    pub(super) fn enlarge(&mut self, socket: &TcpStream, wanted: usize, pace: Pace) {
+        let before = self.covered();
+        if self.is_fixed && wanted > before {
+            self.loan.raise(wanted - BASE, pace);
+            if self.covered() > before {
+                self.fix(socket, self.covered());
+                self.loan.lower(self.size(socket).max(before) - BASE);
+            }
+        }
+    }
+
+    /// Returns the loan, unless the bytes in the buffer need it.
+    pub(super) fn repay(&mut self, socket: &TcpStream) {
+        let is_unread = || ioctl_fionread(socket).is_ok_and(|bytes| bytes > 0);
+        match self.kind {
+            _ if !self.has_loan() => {}
+            BufferKind::Receive if is_unread() => {}
+            BufferKind::Receive => {
+                self.fix(socket, BASE);
+                self.loan.lower(0);
+            }
+            BufferKind::Send => {
+                self.fix(socket, BASE);
+                if has_room(socket) {
+                    self.loan.lower(0);
+                } else {
+                    self.fix(socket, self.covered());
+                }
+            }
+        }
+    }
+
+    fn covered(&self) -> usize {
+        BASE + self.loan.bytes()
+    }
+
+    fn size(&self, socket: &TcpStream) -> usize {
+        let size = match self.kind {
+            BufferKind::Receive => SockRef::from(socket).recv_buffer_size(),
+            BufferKind::Send => SockRef::from(socket).send_buffer_size(),
+        };
+        size.unwrap_or(0)
+    }
+
+    fn fix(&mut self, socket: &TcpStream, size: usize) {
+        // Linux doubles the value (socket(7)).
+        let value = size / if cfg!(target_os = "linux") { 2 } else { 1 };
+        let _ = match self.kind {
+            BufferKind::Receive => SockRef::from(socket).set_recv_buffer_size(value),
+            BufferKind::Send => SockRef::from(socket).set_send_buffer_size(value),
+        };
+        self.is_fixed = true;
+    }
+}
+
+/// Lets a socket accept up to `bytes` that it cannot send yet. It has room while it holds less than half of
+/// them. Returns whether the system has such a limit.
+#[cfg(all(target_os = "linux", not(portable)))]
+pub(super) fn limit_unsent(socket: &TcpStream, bytes: usize) -> bool {
+    let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+    SockRef::from(socket).set_tcp_notsent_lowat(bytes).is_ok()
+}
+
+/// On other systems only the size of the send buffer limits the unsent bytes.
+#[cfg(not(all(target_os = "linux", not(portable))))]
+pub(super) fn limit_unsent(_: &TcpStream, _: usize) -> bool {
+    false
+}
+
+/// Whether both ends of a connection are on this host, so that no bytes are in flight between them.
+pub(super) fn is_local(socket: &TcpStream) -> bool {
+    socket.peer_addr().is_ok_and(|peer| {
+        let is_own = || socket.local_addr().is_ok_and(|own| own.ip() == peer.ip());
+        peer.ip().to_canonical().is_loopback() || is_own()
+    })
+}
+
+/// Whether a socket has room for more bytes, or is broken.
+pub(super) fn has_room(socket: &TcpStream) -> bool {
+    let at_once = Timespec::default();
+    poll(&mut [PollFd::new(socket, PollFlags::OUT)], Some(&at_once)) != Ok(0)
+}
+
+/// Waits until a socket [has room](has_room). tokio by itself assumes that until a write has failed.
+pub(super) fn poll_room(cx: &mut Context<'_>, socket: &TcpStream) -> Poll<()> {
+    let check = || match has_room(socket) {
+        true => Ok(()),
+        false => Err(io::ErrorKind::WouldBlock.into()),
+    };
+    while ready!(socket.poll_write_ready(cx)).is_ok()
+        && socket.try_io(Interest::WRITABLE, check).is_err()
+    {}
+    Poll::Ready(())
+}
+
+/// The size of a buffer without a loan: Linux's default for receiving. A smaller buffer may not hold one
+/// loopback segment, and the sender then waits for a timer before each one.
+const BASE: usize = 128 << 10;
