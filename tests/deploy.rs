@@ -42,10 +42,28 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
         }
     }
     assert_eq!(sidecars, 5);
-    let readme = fs::read_to_string(format!("{FOLDER}/README.md")).unwrap();
-    let (_, arguments) = readme.split_once("args: [").unwrap();
-    let (arguments, _) = arguments.split_once(']').unwrap();
-    run(program().arg("--check").args(arguments.split(", ")));
+}
+
+#[test]
+fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
+    for page in [
+        include_str!("../README.md"),
+        include_str!("../proxy/deploy/README.md"),
+    ] {
+        let (_, snippet) = page.split_once("```yaml").unwrap();
+        let (snippet, _) = snippet.split_once("```").unwrap();
+        for setting in [
+            "runAsNonRoot: true",
+            "allowPrivilegeEscalation: false",
+            "capabilities: {drop: [ALL]}",
+            "seccompProfile: {type: RuntimeDefault}",
+        ] {
+            assert!(snippet.contains(setting), "{setting}: {snippet}");
+        }
+        let arguments = snippet.lines().find_map(|it| it.split_once("args: "));
+        let arguments: Vec<String> = serde_json::from_str(arguments.unwrap().1).unwrap();
+        run(program().arg("--check").args(arguments));
+    }
 }
 
 #[test]

@@ -14,8 +14,11 @@ metadata:
   name: mosquitto
 data:
   mosquitto.conf: |
-    listener 1883
+    # IPv4 only, like the rules below, so that no client bypasses sizegate.
+    listener 1883 0.0.0.0
     allow_anonymous true
+    # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
+    max_packet_size 17000000
     persistence true
     persistence_location /mosquitto/data/
     log_dest stdout
@@ -24,8 +27,8 @@ data:
   # otherwise its connections would be redirected back to it.
   rules.v4: |
     *nat
-    -A PREROUTING -p tcp --dport 1883 -j REDIRECT --to-ports 15001
-    -A OUTPUT -o lo -p tcp --dport 1883 -m owner ! --uid-owner 65532 -j REDIRECT --to-ports 15001
+    -A PREROUTING -p tcp --dport 1883 -j REDIRECT --to-ports 11883
+    -A OUTPUT -o lo -p tcp --dport 1883 -m owner ! --uid-owner 65532 -j REDIRECT --to-ports 11883
     COMMIT
 ---
 apiVersion: v1
@@ -69,14 +72,14 @@ spec:
       initContainers:
         # This container runs first, so clients can never reach the broker without sizegate.
         #
-        # Pods with IPv6 addresses need this container twice, the second time with
-        # ip6tables-nft-restore. They also need --listen=[::]:15001 below, which includes IPv4.
-        # Otherwise IPv6 clients bypass sizegate.
+        # For IPv6 clients, add this container a second time with ip6tables-nft-restore. Only then
+        # remove 0.0.0.0 from mosquitto's listener, or these clients bypass sizegate.
         - name: redirect
           # Any image with iptables, for example one built from these two lines:
           #     FROM docker.io/library/debian:stable-slim
           #     RUN apt-get update && apt-get install -y --no-install-recommends iptables
           image: registry.example/iptables:1.8
+          terminationMessagePolicy: FallbackToLogsOnError
           # Without --noflush, this would remove all other rules.
           command: [iptables-nft-restore, --noflush, /rules/rules.v4]
           resources:
@@ -97,15 +100,16 @@ spec:
               mountPath: /rules
         - name: sizegate
           image: registry.example/sizegate:0.1.0
+          terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
             # All addresses, because redirected connections arrive at the address of their network
-            # interface.
-            - --listen=0.0.0.0:15001
+            # interface. Any free port works; Istio uses ports from 15000 to 15090.
+            - --listen=[::]:11883
             - --original-destination
             - --max-message-size=256Ki
             - --limit=address:firmware/#=16Mi
-            - --admin=0.0.0.0:9090
+            - --admin=[::]:9090
             - --log-format=json
           ports:
             - name: sizegate
@@ -115,17 +119,22 @@ spec:
               path: /readyz
               port: 9090
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 30
           readinessProbe:
             httpGet:
               path: /readyz
               port: 9090
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: 9090
             periodSeconds: 10
+            # A restart cuts all clients, so a busy moment must not cause one.
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
             requests:
               cpu: 50m
@@ -146,12 +155,14 @@ spec:
       containers:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
+          terminationMessagePolicy: FallbackToLogsOnError
           ports:
             - name: mqtt
               containerPort: 1883
           # A port probe by Kubernetes would reach sizegate, not the broker.
           readinessProbe:
             exec:
+              # With allow_anonymous false, add -u and -P.
               command: [mosquitto_sub, -t, $SYS/broker/uptime, -C, "1", -W, "3"]
             periodSeconds: 10
             timeoutSeconds: 5
@@ -160,7 +171,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              memory: 256Mi
+              # The broker holds the messages of subscribers that do not read.
+              memory: 512Mi
           securityContext:
             runAsNonRoot: true
             runAsUser: 1883

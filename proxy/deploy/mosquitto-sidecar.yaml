@@ -14,12 +14,15 @@ data:
   mosquitto.conf: |
     listener 1884 127.0.0.1
     allow_anonymous true
+    # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
+    max_packet_size 17000000
     persistence true
     persistence_location /mosquitto/data/
     log_dest stdout
 ---
 # The limits. A change applies to all connected clients, without a restart, once Kubernetes has updated the
-# file in the pod, which takes about a minute.
+# file in the pod, which takes a minute or two. A faulty file keeps the next pod from starting, so try each
+# change with --check.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -78,16 +81,18 @@ spec:
       initContainers:
         - name: sizegate
           image: registry.example/sizegate:0.1.0
+          terminationMessagePolicy: FallbackToLogsOnError
           # This makes it a native sidecar.
           restartPolicy: Always
           args:
-            - --listen=0.0.0.0:1883
+            # [::] serves IPv4 and IPv6. On a kernel without IPv6, use 0.0.0.0.
+            - --listen=[::]:1883
             # For browsers: mqtt.connect('ws://mosquitto:8083'). The broker needs no listener for them.
-            - --listen=ws://0.0.0.0:8083
+            - --listen=ws://[::]:8083
             - --upstream=127.0.0.1:1884
             - --limits-file=/limits/limits
             - --reload-interval=10s
-            - --admin=0.0.0.0:9090
+            - --admin=[::]:9090
             - --log-format=json
           ports:
             - name: mqtt
@@ -101,6 +106,7 @@ spec:
               path: /readyz
               port: 9090
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 30
           # These probes cover only sizegate, because restarting it does not repair a broker.
           readinessProbe:
@@ -108,11 +114,15 @@ spec:
               path: /readyz
               port: 9090
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: 9090
             periodSeconds: 10
+            # A restart cuts all clients, so a busy moment must not cause one.
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
             requests:
               cpu: 50m
@@ -137,9 +147,11 @@ spec:
       containers:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
+          terminationMessagePolicy: FallbackToLogsOnError
           # The broker does not listen outside the pod, so the probe runs inside the container.
           readinessProbe:
             exec:
+              # With allow_anonymous false, add -u and -P.
               command: [mosquitto_sub, -p, "1884", -t, $SYS/broker/uptime, -C, "1", -W, "3"]
             periodSeconds: 10
             timeoutSeconds: 5
@@ -148,7 +160,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              memory: 256Mi
+              # The broker holds the messages of subscribers that do not read.
+              memory: 512Mi
           securityContext:
             runAsUser: 1883
             runAsGroup: 1883

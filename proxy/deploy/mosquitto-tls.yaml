@@ -21,6 +21,8 @@ data:
   mosquitto.conf: |
     listener 1884 127.0.0.1
     allow_anonymous true
+    # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
+    max_packet_size 17000000
     persistence true
     persistence_location /mosquitto/data/
     log_dest stdout
@@ -68,9 +70,10 @@ spec:
       initContainers:
         - name: sizegate
           image: registry.example/sizegate:0.1.0
+          terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
-            - --listen=tls://0.0.0.0:8883
+            - --listen=tls://[::]:8883
             - --upstream=127.0.0.1:1884
             - --tls-cert=/tls/tls.crt
             - --tls-key=/tls/tls.key
@@ -78,7 +81,7 @@ spec:
             - --tls-client-ca=/tls/ca.crt
             - --max-message-size=256Ki
             - --limit=address:firmware/#=16Mi
-            - --admin=0.0.0.0:9090
+            - --admin=[::]:9090
             - --log-format=json
           ports:
             - name: mqtts
@@ -90,17 +93,22 @@ spec:
               path: /readyz
               port: 9090
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 30
           readinessProbe:
             httpGet:
               path: /readyz
               port: 9090
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: 9090
             periodSeconds: 10
+            # A restart cuts all clients, so a busy moment must not cause one.
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
             requests:
               cpu: 100m
@@ -125,8 +133,10 @@ spec:
       containers:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
+          terminationMessagePolicy: FallbackToLogsOnError
           readinessProbe:
             exec:
+              # With allow_anonymous false, add -u and -P.
               command: [mosquitto_sub, -p, "1884", -t, $SYS/broker/uptime, -C, "1", -W, "3"]
             periodSeconds: 10
             timeoutSeconds: 5
@@ -135,7 +145,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              memory: 256Mi
+              # The broker holds the messages of subscribers that do not read.
+              memory: 512Mi
           securityContext:
             runAsUser: 1883
             runAsGroup: 1883

@@ -4,9 +4,14 @@
 # 5672 for AMQP 0-9-1 and AMQP 1.0, which it detects, and 1883 for MQTT. mosquitto-sidecar.yaml
 # describes how a native sidecar starts and stops.
 #
-# The broker listens only inside the pod, so all connections come from 127.0.0.1. RabbitMQ allows
-# more to local clients, such as the user guest. So sizegate sends the real addresses in PROXY
-# headers, and the broker is configured to require them.
+# The broker listens only inside the pod, so all connections come from 127.0.0.1. PROXY headers give
+# it the real addresses, but it still treats all clients as local. So sizegate itself refuses remote
+# logins as guest (--local-user).
+#
+# The pod needs a secret with the broker's first user. Create it before you apply this file:
+#
+#     kubectl create secret generic rabbitmq-default-user \
+#         --from-literal=username=admin --from-literal=password="$(openssl rand -hex 16)"
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -20,6 +25,11 @@ data:
     mqtt.listeners.tcp.default = 127.0.0.1:1884
     mqtt.proxy_protocol = true
     loopback_users.guest = true
+    # The largest limit of sizegate, 64Mi. The default of RabbitMQ 4 is 16Mi.
+    max_message_size = 67108864
+    mqtt.max_packet_size_authenticated = 67108864
+    # The memory limit of the container, 1Gi, which RabbitMQ may not see.
+    total_memory_available_override_value = 1073741824
 ---
 apiVersion: v1
 kind: Service
@@ -68,17 +78,18 @@ spec:
       initContainers:
         - name: sizegate
           image: registry.example/sizegate:0.1.0
+          terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
             # The first upstream belongs to the first listener, the second to the second.
-            - --listen=0.0.0.0:5672
+            - --listen=[::]:5672
             - --upstream=127.0.0.1:5673
-            - --listen=0.0.0.0:1883
+            - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
             - --send-proxy-protocol=v2
             - --max-message-size=1Mi
             - --limit=user:loader=64Mi
-            - --admin=0.0.0.0:9090
+            - --admin=[::]:9090
             - --log-format=json
           ports:
             - name: amqp
@@ -92,17 +103,22 @@ spec:
               path: /readyz
               port: 9090
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 30
           readinessProbe:
             httpGet:
               path: /readyz
               port: 9090
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: 9090
             periodSeconds: 10
+            # A restart cuts all clients, so a busy moment must not cause one.
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
             requests:
               cpu: 100m
@@ -122,6 +138,7 @@ spec:
       containers:
         - name: rabbitmq
           image: docker.io/library/rabbitmq:4
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             # The user that the broker creates when it first starts.
             - name: RABBITMQ_DEFAULT_USER
@@ -140,9 +157,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 30
+          # check_running also succeeds on a drained node, and a TCP probe of 5672 reaches only sizegate.
           readinessProbe:
             exec:
-              command: [rabbitmq-diagnostics, -q, check_running]
+              command: [bash, -c, ": </dev/tcp/127.0.0.1/5673"]
             periodSeconds: 30
             timeoutSeconds: 10
           resources:
