@@ -248,14 +248,5 @@ async fn an_accepted_socket_inherits_the_socket_options() {
         .unwrap();
     let socket = socket2::SockRef::from(&accepted);
     assert!(socket.tcp_nodelay().unwrap());
-    assert!(socket.keepalive().unwrap());
-    assert_eq!(
-        socket.tcp_keepalive_time().unwrap(),
-        Duration::from_secs(60)
-    );
-    assert_eq!(
-        socket.tcp_keepalive_interval().unwrap(),
-        Duration::from_secs(15)
-    );
-    assert_eq!(socket.tcp_keepalive_retries().unwrap(), 4);
+    assert!(!socket.keepalive().unwrap(), "probes cut sleeping devices");
 }

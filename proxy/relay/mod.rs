@@ -33,7 +33,7 @@ use gate::{Ending, Reason, Side};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
-use tracing::{debug, warn};
+use tracing::warn;
 
 use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, UnidentifiedSlot};
 use self::pump::PumpEvent;
@@ -41,7 +41,7 @@ use self::record::ConnectionRecord;
 use self::start::{StartedClient, StartedRelay, start_client};
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::{Metrics, contain};
-use crate::transport::{self, ClientOrigin, Duplex, SocketStream, tune};
+use crate::transport::{self, ClientOrigin, Duplex, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
 
 /// State and settings that all connections share.
@@ -180,12 +180,8 @@ async fn dial(
     _without_broker: WithoutBroker,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let connected = dial_again(&shared, || upstream::connect(&route, &origin)).await?;
-    let broker = connected.stream;
-    if let Err(error) = tune(broker.socket()) {
-        debug!(%error, "socket options not set");
-    }
     Ok(BrokerConnection {
-        broker,
+        broker: connected.stream,
         entry: connected.entry.map(Box::new),
     })
 }

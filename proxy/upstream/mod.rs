@@ -23,7 +23,7 @@ use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 use crate::listen::ListenerSettings;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical};
+use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical, tune};
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]
@@ -134,6 +134,7 @@ async fn open(address: SocketAddr) -> io::Result<TcpStream> {
     if DescriptorReserve::read().includes(&socket, DescriptorUse::Broker) {
         return Err(Errno::MFILE.into());
     }
+    tune(&socket)?;
     socket.connect(address).await
 }
 
