@@ -6,6 +6,7 @@
 //! [`Lifetime`] tells the caller when a certificate expires.
 
 mod client;
+mod deprecated;
 mod error;
 mod identity;
 mod lifetime;
@@ -19,6 +20,7 @@ mod trust;
 mod x509;
 
 pub use client::{BrokerTls, BrokerTlsFiles};
+pub use deprecated::*;
 pub use error::TlsFileError;
 pub use identity::IdentityPaths;
 pub use lifetime::{CertificateRole, CertificateValidity, Lifetime};

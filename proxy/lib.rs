@@ -7,6 +7,7 @@
 pub mod admin;
 pub mod cli;
 pub mod config;
+mod deprecated;
 pub mod lifecycle;
 pub mod listen;
 pub mod live;
@@ -16,3 +17,5 @@ pub mod run;
 pub mod telemetry;
 pub mod transport;
 pub mod upstream;
+
+pub use deprecated::gate::{self, policy, protocols};

@@ -11,7 +11,7 @@ use gate::protocols::PROTOCOLS;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::select;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use crate::admin;
 use crate::config::{Config, Destination};
@@ -56,6 +56,9 @@ pub struct Sidecar {
 impl Sidecar {
     /// Opens all ports before anything else, so that errors are reported at once.
     pub fn start(config: Config) -> Result<Self, RunError> {
+        for (flag, hint) in config.deprecated_flags() {
+            warn!(flag, hint, "flag deprecated");
+        }
         descriptors::raise_limit();
         BUDGET.set_size(config.buffer_memory.unwrap_or_else(default_budget));
         let policy = &config.settings.policy;
@@ -136,6 +139,7 @@ impl Sidecar {
         let outcome = runtime.block_on(self.run_first(first));
         // A file on a slow disk may still be read.
         runtime.shutdown_background();
+        telemetry::STDERR.wait_until_written();
         outcome
     }
 

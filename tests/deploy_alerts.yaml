@@ -94,17 +94,23 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateCertificateExpiresToday"}', value: 1}]
   - interval: 1m
-    input_series: [{series: 'sizegate_certificate_reloads_total{result="failure"}', values: 0x85 1x5}]
+    input_series: [{series: 'sizegate_certificate_last_reload_successful', values: 1x5 0x85}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateCertificateNotReloaded"})
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateCertificateNotReloaded"}', value: 1}]
   - interval: 1m
-    input_series: [{series: 'sizegate_limits_reloads_total{result="failure"}', values: 0x85 1x5}]
+    input_series: [{series: 'sizegate_limits_last_reload_successful', values: 1x5 0x85}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateLimitsNotReloaded"})
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateLimitsNotReloaded"}', value: 1}]
+  - interval: 1m
+    input_series: [{series: 'sizegate_log_lines_dropped_total', values: 0x85 1x5}]
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateLogLinesDropped"})
+        eval_time: 90m
+        exp_samples: [{labels: '{alertname="SizegateLogLinesDropped"}', value: 1}]
   - interval: 1m
     input_series:
       - {series: 'sizegate_build_info', values: 1x90}
@@ -116,6 +122,8 @@ tests:
       - {series: 'sizegate_messages_total{verdict="allowed"}', values: 0+5000x90}
       - {series: 'sizegate_connections_closed_total{reason="closed"}', values: 0+5000x90}
       - {series: 'sizegate_draining', values: 0x90}
+      - {series: 'sizegate_limits_last_reload_successful', values: 0x85 1x5}
+      - {series: 'sizegate_certificate_last_reload_successful', values: 0x85 1x5}
       - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 691200x90}
       - {series: 'sizegate_certificate_reloads_total{result="success"}', values: 0+1x90}
     promql_expr_test:

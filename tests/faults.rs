@@ -250,6 +250,7 @@ fn a_panic_ends_only_its_own_connection_and_is_logged_once() {
     conversation
         .sidecar
         .metric_becomes(CLOSED, &[("reason", "panic"), ("side", "sizegate")], 1.0);
+    conversation.sidecar.nth_line("connection panicked", 1);
     let lines = conversation.sidecar.log_lines().into_iter();
     let panics: Vec<_> = lines
         .filter(|line| field(line, "message").contains("panicked"))

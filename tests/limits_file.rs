@@ -202,3 +202,21 @@ fn sizegate_does_not_start_with_a_faulty_file() {
         }
     }
 }
+
+#[test]
+fn a_gauge_shows_a_faulty_file_until_it_is_corrected() {
+    let mut map = ConfigMap::new("--dry-run");
+    let sidecar = Conversation::start(&["--limits-file", &map.file()]).sidecar;
+    let name = "sizegate_limits_last_reload_successful";
+    assert_eq!(sidecar.metrics().value(name, &[]), 1.0);
+    for (text, message, count, expected) in [
+        ("--dry-rum", "limits not reloaded", 1, 0.0),
+        ("--dry-rum", "limits not reloaded", 2, 0.0),
+        ("--dry-run", "limits reloaded", 1, 1.0),
+    ] {
+        map.replace(text);
+        sidecar.signal("HUP");
+        sidecar.nth_line(message, count);
+        assert_eq!(sidecar.metrics().value(name, &[]), expected, "{text}");
+    }
+}

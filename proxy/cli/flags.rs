@@ -67,12 +67,18 @@ impl Flag {
 /// The flag for the help text, which argh defines.
 pub(super) const HELP: &str = "--help";
 
-/// All flags, in the order of the help text.
+/// The flags that a command line may have, including deprecated ones.
+pub(super) fn accepted() -> Vec<Flag> {
+    Args::get_args_info().flags.iter().map(Flag::new).collect()
+}
+
+/// All flags of the help text, in its order.
 pub fn flags() -> Vec<Flag> {
     let info = Args::get_args_info();
     let (help, mut flags): (Vec<_>, Vec<_>) = info
         .flags
         .iter()
+        .filter(|flag| !flag.hidden)
         .map(Flag::new)
         .partition(|flag| flag.name == HELP);
     flags.extend(help);

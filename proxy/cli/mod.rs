@@ -8,6 +8,7 @@
 //! A new flag needs a field in [`Args`], and a line in [`crate::config`] that uses it.
 
 mod argv;
+mod earlier;
 mod flags;
 mod limits_file;
 mod shell;
@@ -34,6 +35,7 @@ pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
 pub use values::{AdminAddress, ForListener, ListenAddress, Shell, Upstream, server_name};
 
+pub use crate::deprecated::cli::*;
 use crate::telemetry::LogFormat;
 
 /// A transparent proxy that keeps oversized messages away from a broker.
@@ -228,7 +230,7 @@ pub struct Args {
     pub drain_timeout: Duration,
 
     /// TLS: the certificate for clients of tls:// and wss:// listeners, followed by those of its issuers
-    /// (PEM)
+    /// (PEM). If no listener has a scheme, all serve TLS
     #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
     pub tls_cert: Option<PathBuf>,
 
@@ -352,6 +354,26 @@ pub struct Args {
     /// operation: print the version and exit
     #[argh(switch)]
     pub version: bool,
+
+    /// deprecated: the earlier name of --reload-interval
+    #[argh(
+        option,
+        hidden_help,
+        arg_name = "DURATION",
+        default = "RELOAD_INTERVAL",
+        from_str_fn(values::duration)
+    )]
+    pub tls_reload_interval: Duration,
+
+    /// deprecated: has no effect
+    #[argh(
+        option,
+        hidden_help,
+        arg_name = "SIZE",
+        default = "ByteSize(0)",
+        from_str_fn(values::size)
+    )]
+    pub hold_memory: ByteSize,
 }
 
 /// A command line with valid flags.
@@ -369,7 +391,7 @@ pub struct CommandLine {
 /// output.
 pub fn parse(argv: impl Iterator<Item = OsString>) -> Result<CommandLine, EarlyExit> {
     let mut typed = Vec::new();
-    let mut faults = argv::split(argv.skip(1), &flags(), &mut typed);
+    let mut faults = argv::split(argv.skip(1), &flags::accepted(), &mut typed);
     let asks_for_help = typed.iter().any(|typed| typed.flag == flags::HELP);
     if asks_for_help && faults.is_empty() {
         return Err(EarlyExit::done(flags::help()));
@@ -379,6 +401,7 @@ pub fn parse(argv: impl Iterator<Item = OsString>) -> Result<CommandLine, EarlyE
     if !faults.is_empty() {
         return Err(EarlyExit::usage(faults));
     }
+    earlier::translate(&mut typed).map_err(|fault| EarlyExit::usage([fault]))?;
     let words: Vec<&str> = typed.iter().flat_map(TypedFlag::words).collect();
     let args = Args::from_args(&["sizegate"], &words)
         .map_err(|exit| EarlyExit::usage([one_line(&exit.output)]))?;

@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use crate::telemetry::STDERR;
+
 /// The exit code after a failure, or if connections were cut during the drain.
 pub const FAILED: u8 = 1;
 
@@ -57,8 +59,9 @@ impl EarlyExit {
         // There is no other stream for reporting this error.
         let _ = match self.stream {
             OutputStream::Out => io::stdout().write_all(text.as_bytes()),
-            OutputStream::Err => io::stderr().write_all(text.as_bytes()),
+            OutputStream::Err => (&STDERR).write_all(text.as_bytes()),
         };
+        STDERR.wait_until_written();
         ExitCode::from(self.code)
     }
 

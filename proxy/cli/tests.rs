@@ -94,7 +94,10 @@ fn every_word_that_the_help_offers_is_accepted() {
         .filter_map(|flag| Some((flag.name, flag.value?)));
     let mut offered = 0;
     for (name, value) in offering.filter(|(_, value)| value.contains('|')) {
-        for word in value.split('|').filter(|word| *word != "ADDR:PORT") {
+        for word in value
+            .split('|')
+            .filter(|word| !["ADDR:PORT", "SIZE"].contains(word))
+        {
             let code = with(&[name, word]).map_or_else(|exit| exit.code, |_| 0);
             assert_eq!(code, 0, "{name} {word}");
             offered += 1;

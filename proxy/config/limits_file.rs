@@ -73,7 +73,7 @@ impl LimitsFile {
 
     /// Whether the file has no flags.
     pub fn is_empty(&self) -> bool {
-        self.flags.len() == self.line.typed.len()
+        self.flags.len() == typed_flags(&self.line.typed).len()
     }
 
     /// Replaces the limits if the file has changed. Call this where waiting for the disk is acceptable.

@@ -17,7 +17,8 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use gate::policy::{Policy, PolicySpec};
-use gate::protocols::{Advertise, OnUnknown, ProtocolChoice, Settings, amqp10, mqtt};
+use gate::protocols::{Advertise, Settings, amqp10, mqtt};
+pub use gate::protocols::{OnUnknown, ProtocolChoice};
 use parsers::proxy_protocol::Version;
 
 pub use limits_file::{LimitsFile, LimitsReload};

@@ -30,12 +30,22 @@ impl Config {
         ]);
         let listing = self.limits.listing();
         lines.extend(listing.lines().map(|line| format!("  {line}")));
-        let warnings = self.warnings();
+        let mut warnings = self.warnings();
+        let deprecated = self.deprecated_flags();
+        warnings.extend(
+            deprecated.map(|(flag, hint)| format!("warning: {flag} is deprecated: {hint}")),
+        );
         if !warnings.is_empty() {
             lines.push(String::new());
         }
         lines.extend(warnings);
         lines.join("\n")
+    }
+
+    /// The deprecated flags that were typed, and what to write instead.
+    pub(crate) fn deprecated_flags(&self) -> impl Iterator<Item = (&str, &str)> {
+        let typed = self.typed.iter();
+        typed.filter_map(|typed| Some((typed.flag, typed.deprecation()?)))
     }
 
     /// Warnings about rules that are valid but never match.

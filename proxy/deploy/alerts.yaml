@@ -182,20 +182,31 @@ groups:
             It expires in {{ $value | humanizeDuration }}. After that, connections fail.
 
       - alert: SizegateCertificateNotReloaded
-        expr: increase(sizegate_certificate_reloads_total{result="failure"}[15m]) > 0
+        expr: sizegate_certificate_last_reload_successful == 0
         labels:
           severity: warning
         annotations:
           summary: sizegate cannot use a new certificate and keeps the old one
           description: >-
             The log line `certificates not reloaded` shows the error. The certificate and the key
-            may not match.
+            may not match. With these files, the next start fails.
 
       - alert: SizegateLimitsNotReloaded
-        expr: increase(sizegate_limits_reloads_total{result="failure"}[15m]) > 0
+        expr: sizegate_limits_last_reload_successful == 0
         labels:
           severity: warning
         annotations:
           summary: sizegate can't use the new limits file and keeps the old limits
           description: >-
-            The log line "limits not reloaded" names each faulty line of the file.
+            The log line "limits not reloaded" names each faulty line of the file. With this file,
+            the next start fails, and the broker of a new pod does not start either.
+
+      - alert: SizegateLogLinesDropped
+        expr: increase(sizegate_log_lines_dropped_total[15m]) > 0
+        labels:
+          severity: info
+        annotations:
+          summary: the log is incomplete
+          description: >-
+            {{ $value | humanize }} lines were dropped in 15 minutes, because standard error is read
+            too slowly or clients cause too many lines. Traffic is not affected.

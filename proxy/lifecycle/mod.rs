@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub use reload::{FileReloader, LiveLimits};
 pub use signals::{ReloadSignal, Signals};

@@ -88,6 +88,9 @@ impl FileReloader {
 
     /// Logs and counts the results of a check.
     fn log_reloads(&self, reloads: &[Reload], trigger: ReloadTrigger, metrics: &Metrics) {
+        let is_usable = |reload| matches!(reload, &Reload::Unchanged | &Reload::Reloaded);
+        let are_usable = reloads.iter().all(is_usable);
+        metrics.certificates_usable.set(are_usable.into());
         for reload in reloads {
             match reload {
                 Reload::Unchanged => {}
@@ -122,9 +125,14 @@ impl FileReloader {
             if logged.contains(&lifetime) {
                 continue;
             }
-            metrics.certificate_expiry(lifetime.role.as_str(), lifetime.not_after);
             log_lifetime(&lifetime);
             logged.push(lifetime);
+        }
+        // Several files may have one role. The metric shows the first to expire.
+        logged.sort_by_key(|it| (it.role.as_str(), it.not_after));
+        logged.dedup_by_key(|it| it.role);
+        for first in logged {
+            metrics.certificate_expiry(first.role.as_str(), first.not_after);
         }
     }
 }

@@ -29,6 +29,7 @@ pub use proxy_header::{ProxyHeaderMatch, match_proxy_header};
 pub use redirect::Redirect;
 pub use websocket::HandshakeRefusal;
 
+pub use crate::deprecated::listen::*;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
 use crate::transport::{canonical, tune};
 

@@ -39,6 +39,7 @@ use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, Unidentifie
 use self::pump::PumpEvent;
 use self::record::ConnectionRecord;
 use self::start::{StartedClient, StartedRelay, start_client};
+pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::{Metrics, contain};
 use crate::transport::{self, ClientOrigin, Duplex, SocketStream};

@@ -11,6 +11,8 @@ use tracing::{Event, Level, Subscriber, warn};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
+use super::metrics::DROPPED_LINES;
+
 /// The numbers of lines that may still be written; a negative number counts dropped lines.
 #[derive(Debug)]
 pub(super) struct Ceiling {
@@ -39,6 +41,7 @@ impl Ceiling {
         });
         let lines: i64 = left_out.iter().sum();
         if lines > 0 {
+            DROPPED_LINES.inc_by(lines.unsigned_abs());
             warn!(lines, "log lines dropped");
         }
     }

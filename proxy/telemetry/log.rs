@@ -1,17 +1,16 @@
 //! The log on standard error.
 
-use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tracing::{Level, Subscriber};
+use tracing::{Level, Subscriber, warn};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 use super::ceiling::Ceiling;
-use super::{Flush, Metrics, panics};
+use super::{Flush, Metrics, STDERR, panics};
 
 /// The settings of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,9 +33,16 @@ pub enum LogFormat {
 
 /// Starts logging to standard error, including panics.
 ///
+/// Lines are written by another thread. [`crate::run::Sidecar::run`] and [`crate::cli::EarlyExit::print`]
+/// wait for it before they return, for a limited time.
+///
 /// Fails if called twice.
 pub fn start(log: LogSettings) -> Result<(), TryInitError> {
-    subscriber(log, &CEILING, io::stderr).try_init()?;
+    subscriber(log, &CEILING, || &STDERR).try_init()?;
+    FORMAT.get_or_init(|| log.format);
+    if let Err(error) = STDERR.start() {
+        warn!(%error, "log queue unavailable");
+    }
     panics::install_hook();
     Ok(())
 }
@@ -50,6 +56,7 @@ pub async fn log_every_second(metrics: Arc<Metrics>) {
         metrics.refusals().flush(now, Flush::Due);
         metrics.traffic().begin_second(now, || metrics.sums());
         CEILING.begin_second();
+        log_dropped();
     }
 }
 
@@ -58,7 +65,27 @@ pub fn log_remaining(metrics: &Metrics) {
     CEILING.begin_second();
     metrics.refusals().flush(Instant::now(), Flush::All);
     CEILING.begin_second();
+    log_dropped();
 }
+
+/// Logs how many lines did not fit into the queue.
+fn log_dropped() {
+    if let Some(lines) = STDERR.take_dropped() {
+        warn!(
+            lines,
+            error = "standard error is read too slowly",
+            "log lines dropped"
+        );
+    }
+}
+
+/// The value for the earlier name of a field. Only JSON has it, because only programs need it.
+pub(super) fn in_json<T>(value: T) -> Option<T> {
+    (FORMAT.get() == Some(&LogFormat::Json)).then_some(value)
+}
+
+/// The format of this process's log.
+static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
 /// The rate limit of this process.
 static CEILING: Ceiling = Ceiling::new();

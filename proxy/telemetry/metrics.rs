@@ -4,7 +4,7 @@
 //! the first event as an increase; only a large configuration leaves some out. For an allowed message,
 //! counting neither locks nor allocates.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use gate::policy::Direction;
@@ -36,6 +36,9 @@ pub struct Metrics {
     buffer_used: IntGaugeVec,
     limits_reloads: [IntCounter; 2],
     limits_read: IntGauge,
+    limits_usable: IntGauge,
+    /// 0 while any TLS file is unusable.
+    pub(crate) certificates_usable: IntGauge,
     /// Repeated refusals that are not logged yet.
     refusals: RefusalLog,
     /// Who sends what.
@@ -82,6 +85,8 @@ impl Metrics {
             .set(1);
         let certificate_reloads = CERTIFICATE_RELOADS.counters(&registry)?;
         let limits_reloads = LIMITS_RELOADS.counters(&registry)?;
+        registry.register(Box::new(DROPPED_LINES.clone()))?;
+        HELD.gauge_at(&registry, 0)?;
         let metrics = Self {
             protocols,
             forwarded: Direction::ALL.map(|it| forwarded.with_label_values(&[it.as_str()])),
@@ -98,6 +103,8 @@ impl Metrics {
             limits_read: LIMITS_READ
                 .gauges(&registry)?
                 .with_label_values::<&str>(&[]),
+            limits_usable: LIMITS_USABLE.gauge_at(&registry, 1)?,
+            certificates_usable: CERTIFICATES_USABLE.gauge_at(&registry, 1)?,
             refusals: RefusalLog::default(),
             traffic: Traffic::new(Instant::now()),
             registry,
@@ -223,11 +230,13 @@ impl Metrics {
 
     /// Records that the limits in force were read now.
     pub fn limits_read(&self) {
+        self.limits_usable.set(1);
         self.limits_read.set(seconds(SystemTime::now()));
     }
 
     /// Counts a changed limits file that was unusable.
     pub fn limits_not_reloaded(&self) {
+        self.limits_usable.set(0);
         let [_, failure] = &self.limits_reloads;
         failure.inc();
     }
@@ -301,6 +310,13 @@ impl MetricSpec {
         let vec = IntCounterVec::new(Opts::new(self.name, self.help), self.labels)?;
         registry.register(Box::new(vec.clone()))?;
         Ok(vec)
+    }
+
+    /// A gauge without labels, with its first value.
+    fn gauge_at(&self, registry: &Registry, value: i64) -> Result<IntGauge, Error> {
+        let gauge = self.gauges(registry)?.with_label_values::<&str>(&[]);
+        gauge.set(value);
+        Ok(gauge)
     }
 
     fn gauges(&self, registry: &Registry) -> Result<IntGaugeVec, Error> {
@@ -392,6 +408,26 @@ const BUFFER_USED: MetricSpec = MetricSpec {
     help: "The part of the memory budget that connections have borrowed.",
     labels: &[],
 };
+const LIMITS_USABLE: MetricSpec = MetricSpec {
+    name: "sizegate_limits_last_reload_successful",
+    help: "0 while the limits file is unusable, else 1.",
+    labels: &[],
+};
+const CERTIFICATES_USABLE: MetricSpec = MetricSpec {
+    name: "sizegate_certificate_last_reload_successful",
+    help: "0 while a TLS file is unusable, else 1.",
+    labels: &[],
+};
+const HELD: MetricSpec = MetricSpec {
+    name: "sizegate_held_bytes",
+    help: "Deprecated: always 0.",
+    labels: &[],
+};
+/// Static, because the log starts before the metrics.
+pub(super) static DROPPED_LINES: LazyLock<IntCounter> = LazyLock::new(|| {
+    let help = "Log lines that exceeded the rate limit, or that standard error did not accept.";
+    IntCounter::new("sizegate_log_lines_dropped_total", help).expect("a valid name")
+});
 const DRAINING: MetricSpec = MetricSpec {
     name: "sizegate_draining",
     help: "1 while sizegate shuts down, else 0.",

@@ -9,16 +9,19 @@ mod log;
 mod metrics;
 mod panics;
 mod protocol;
+mod queue;
 mod refusals;
 mod report;
 mod sizes;
 mod traffic;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
+pub use crate::deprecated::telemetry::*;
 pub use client::ClientKey;
 pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
+pub(crate) use queue::STDERR;
 pub use refusals::{Flush, RefusalLog};
 pub use report::{
     ConnectionFields, ConnectionSummary, closed, control_oversize, malformed, panicked, tls_failed,

@@ -15,6 +15,8 @@ use std::thread;
 
 use tracing::error;
 
+use super::STDERR;
+use super::log::in_json;
 use super::report::bounded;
 
 /// The details of a panic.
@@ -60,8 +62,13 @@ fn record_panic(info: &PanicHookInfo<'_>) {
     };
     match LAST_PANIC.take() {
         None if CONTAINED.get() => LAST_PANIC.set(Some(panic)),
-        // A second panic during unwinding ends the process.
-        earlier => earlier.iter().chain([&panic]).for_each(log_panic),
+        earlier => {
+            earlier.iter().chain([&panic]).for_each(log_panic);
+            // A second panic during unwinding ends the process, and so may a panic outside of tasks.
+            if earlier.is_some() || tokio::task::try_id().is_none() {
+                STDERR.wait_until_written();
+            }
+        }
     }
 }
 
@@ -78,6 +85,8 @@ fn log_panic(panic: &Panic) {
     error!(
         error = &*panic.error,
         location = &*panic.location,
+        what = in_json(&*panic.error),
+        place = in_json(&*panic.location),
         backtrace = panic.backtrace.as_deref(),
         "sizegate panicked"
     );

@@ -14,6 +14,7 @@ use gate::{Ending, Side, VerdictKind};
 use tracing::{error, info, warn};
 
 use super::Panic;
+use super::log::in_json;
 
 /// The fields that identify a connection.
 #[derive(Clone, Copy, Debug)]
@@ -87,7 +88,9 @@ pub fn panicked(
         side = ending.side_str(),
         reason = ending.reason.as_str(),
         error = &*panic.error,
+        what = in_json(&*panic.error),
         location = &*panic.location,
+        place = in_json(&*panic.location),
         backtrace = panic.backtrace.as_deref(),
         sent_bytes = closed.sent,
         received_bytes = closed.received,
@@ -139,6 +142,7 @@ pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
         claimed_name = claimed_name.as_deref(),
         side = side.as_str(),
         error = &*bounded(error),
+        what = in_json(&*bounded(error)),
         "malformed data received"
     );
 }
@@ -157,6 +161,7 @@ pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) 
         claimed_name = claimed_name.as_deref(),
         side = side.as_str(),
         error = &*bounded(&fault.to_string()),
+        what = in_json(&*bounded(&fault.to_string())),
         "TLS failed"
     );
 }

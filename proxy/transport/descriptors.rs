@@ -6,6 +6,7 @@
 
 use std::os::fd::{AsFd, AsRawFd};
 
+pub use crate::deprecated::descriptors::*;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{debug, warn};
 

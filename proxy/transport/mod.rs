@@ -17,6 +17,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+pub use crate::deprecated::transport::*;
 pub use socket::{segment_len, tune};
 pub use tls::{HandshakeError, TlsSocket, fault};
 pub use websocket::{WebSocket, is_websocket_fault};

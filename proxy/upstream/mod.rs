@@ -21,6 +21,7 @@ pub use own::{OwnConnectionEntry, OwnConnections};
 
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
+pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
 use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical, tune};

@@ -12,6 +12,7 @@ use crate::support::{
 };
 
 const RELOADS: &str = "sizegate_certificate_reloads_total";
+const USABLE: &str = "sizegate_certificate_last_reload_successful";
 const SUCCESS: [(&str, &str); 1] = [("result", "success")];
 const FAILURE: [(&str, &str); 1] = [("result", "failure")];
 
@@ -61,8 +62,10 @@ fn a_replaced_secret_is_used_for_new_clients_and_a_faulty_one_is_not() {
     let error = field(&sidecar.nth_line("certificates not reloaded", 1), "error");
     assert!(error.contains("the private key does not match"), "{error}");
     assert_eq!(current(&conversation, &certificates), first);
+    assert_eq!(sidecar.metrics().value(USABLE, &[]), 0.0);
     replace(&certificates, "3", &issue());
     sidecar.metric_becomes(RELOADS, &SUCCESS, 1.0);
+    assert_eq!(sidecar.metrics().value(USABLE, &[]), 1.0);
     assert_eq!(current(&conversation, &certificates), in_file());
     assert_ne!(in_file(), first);
     // Each fault is reported once.
@@ -87,6 +90,7 @@ fn a_hangup_signal_reloads_the_certificates_and_is_always_answered() {
     for count in 1..=2 {
         sidecar.signal("HUP");
         sidecar.nth_line("certificates not reloaded", count);
+        assert_eq!(sidecar.metrics().value(USABLE, &[]), 0.0);
     }
     sidecar.metric_becomes(RELOADS, &FAILURE, 1.0);
 }
@@ -154,4 +158,31 @@ fn replaced_cas_apply_to_new_clients_and_new_broker_connections() {
     });
     assert_eq!(are_accepted("alice", "server"), [false; 2]);
     assert_eq!(are_accepted("stranger", "stranger-server"), [true; 2]);
+}
+
+#[test]
+fn the_metric_shows_the_first_ca_of_all_listeners_to_expire() {
+    for names in [["old.crt", "ca.crt"], ["ca.crt", "old.crt"]] {
+        let certificates = Certificates::new();
+        certificates.server("old", &HERE, Valid::Past);
+        let [first, second] = names.map(|name| certificates.file(name));
+        let second = format!("127.0.0.2:0={second}");
+        let listeners = [
+            "--listen",
+            "tls://127.0.0.1:0",
+            "--listen",
+            "tls://127.0.0.2:0",
+        ];
+        let cas = ["--tls-client-ca", &first, "--tls-client-ca", &second];
+        let flags = [&certificates.flags(&SERVER)[..], &listeners, &cas].concat();
+        let sidecar = Conversation::start(&flags).sidecar;
+        let name = "sizegate_certificate_expiry_timestamp_seconds";
+        let expiry = || sidecar.metrics().value(name, &[("role", "client-ca")]);
+        sidecar.nth_line("certificate expired", 1);
+        assert_eq!(expiry(), 1e9, "{names:?}");
+        certificates.server("old", &HERE, Valid::Now);
+        sidecar.signal("HUP");
+        sidecar.nth_line("certificates reloaded", 1);
+        assert!(expiry() > 1e9, "{names:?}");
+    }
 }

@@ -53,12 +53,22 @@ fn every_series_of_a_small_configuration_starts_at_zero() {
         .iter()
         .filter(|(_, value)| value != "0")
         .map(|(series, _)| series.as_str())
+        // These belong to the process, which all tests share.
+        .filter(|it| !it.contains("_buffer_memory_") && !it.contains("_log_lines_"))
         .collect();
     let build = format!(
         "sizegate_build_info{{version=\"{}\"}}",
         env!("CARGO_PKG_VERSION")
     );
-    assert_eq!(not_zero, [build.as_str(), "sizegate_upstream_up"]);
+    assert_eq!(
+        not_zero,
+        [
+            build.as_str(),
+            "sizegate_certificate_last_reload_successful",
+            "sizegate_limits_last_reload_successful",
+            "sizegate_upstream_up"
+        ]
+    );
 }
 
 #[test]

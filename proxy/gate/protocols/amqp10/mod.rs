@@ -39,6 +39,10 @@ use super::{OnUnknown, Opening, Recognition};
 use crate::contract::Gate;
 use crate::walk::{self, Decision};
 
+/// The earlier name of [`OnUnknown`].
+#[deprecated = "use `OnUnknown`"]
+pub type OnOpaque = OnUnknown;
+
 /// The settings that only AMQP 1.0 uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {

@@ -1,0 +1,44 @@
+//! Command lines of earlier releases, translated to today's flags.
+
+use super::TypedFlag;
+
+/// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
+pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
+    let has = |name| typed.iter().any(|typed| typed.flag == name);
+    let (has_certificate, has_interval) = (has("--tls-cert"), has(RELOAD_INTERVAL));
+
+    let listeners = typed.iter_mut().filter(|typed| typed.flag == "--listen");
+    let addresses: Vec<_> = listeners.filter_map(|it| it.value.as_mut()).collect();
+    if has_certificate && !addresses.iter().any(|address| address.contains("://")) {
+        for address in addresses {
+            address.insert_str(0, "tls://");
+        }
+    }
+
+    if let Some(alias) = typed.iter().find(|it| it.flag == TLS_RELOAD_INTERVAL) {
+        if has_interval {
+            return Err(format!(
+                "{TLS_RELOAD_INTERVAL} is an earlier name of {RELOAD_INTERVAL}: expected only one of them"
+            ));
+        }
+        typed.push(TypedFlag {
+            flag: RELOAD_INTERVAL,
+            ..alias.clone()
+        });
+    }
+    Ok(())
+}
+
+impl TypedFlag {
+    /// What to write instead, if the flag is deprecated.
+    pub(crate) fn deprecation(&self) -> Option<&'static str> {
+        match self.flag {
+            TLS_RELOAD_INTERVAL => Some("use --reload-interval instead"),
+            "--hold-memory" => Some("remove it; it has no effect, because no messages are held"),
+            _ => None,
+        }
+    }
+}
+
+const RELOAD_INTERVAL: &str = "--reload-interval";
+const TLS_RELOAD_INTERVAL: &str = "--tls-reload-interval";

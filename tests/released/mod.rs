@@ -1,0 +1,161 @@
+//! What worked with a released commit still works.
+//!
+//! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
+
+#[allow(dead_code, deprecated, reason = "it only has to compile")]
+#[path = "cb43c04/main.rs"]
+mod main_cb43c04;
+#[allow(dead_code, deprecated, reason = "it only has to compile")]
+#[path = "d762efa/main.rs"]
+mod main_d762efa;
+#[allow(unused_imports, deprecated, reason = "it only has to compile")]
+#[path = "d762efa/names.rs"]
+mod names_d762efa;
+
+use std::fs;
+use std::time::SystemTime;
+
+use serde_json::Value;
+use sizegate::config::Config;
+use sizegate::telemetry::Metrics;
+
+use crate::generate::Valid;
+use crate::support::mqtt::{Version, sized_publish};
+use crate::support::{
+    AsClient, Certificates, Conversation, HERE, Peer, expect_quiet, field, program,
+};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+
+/// The lines of a fixture of all releases, without comments.
+fn lines(file: &str) -> Vec<String> {
+    let read = |commit| fs::read_to_string(format!("{FOLDER}/{commit}/{file}")).unwrap();
+    let text = ["d762efa", "cb43c04"].map(read).concat();
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    lines.map(str::to_owned).collect()
+}
+
+#[test]
+fn released_command_lines_and_limits_files_are_accepted() {
+    let certificates = Certificates::new();
+    certificates.server("tls", &HERE, Valid::Now);
+    for line in lines("command-lines.txt") {
+        let words = line.split(' ').map(|word| {
+            let word = word.replace("/tls/", &certificates.file(""));
+            word.replace("/limits/", &format!("{FOLDER}/cb43c04/"))
+        });
+        let output = program().args(words).arg("--check").output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+}
+
+#[test]
+fn released_metrics_keep_their_types_and_labels() {
+    let metrics = Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap();
+    metrics.certificate_expiry("server", SystemTime::now());
+    let text = metrics.render();
+    for line in lines("metrics.txt") {
+        let words: Vec<_> = line.split(' ').collect();
+        let head = format!("# TYPE {} {}\n", words[0], words[1]);
+        let series = text
+            .split_once(&head)
+            .expect(&line)
+            .1
+            .lines()
+            .next()
+            .unwrap();
+        for label in &words[2..] {
+            assert!(series.contains(&format!("{label}=")), "{line}: {series}");
+        }
+    }
+    assert!(text.contains("\nsizegate_held_bytes 0\n"));
+}
+
+#[test]
+fn the_log_and_top_keep_their_json_keys() {
+    let conversation = Conversation::start(&["--max-message-size=2000"]);
+    let sidecar = &conversation.sidecar;
+    let (mut client, mut broker) = conversation.client(Version::V5, "c");
+    client.send(sized_publish(Version::V5, 0, "t", 5000));
+    expect_quiet(&mut client, &mut broker);
+    client.send([0x30, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]);
+    sidecar.nth_line("malformed data received", 1);
+    drop((client, broker));
+    for line in lines("log-keys.txt") {
+        let (message, keys) = line.split_once(": ").unwrap();
+        let logged = sidecar.nth_line(message, 1);
+        for key in keys.split(' ') {
+            assert!(logged.get(key).is_some(), "{key}: {logged}");
+        }
+    }
+    let listen = sidecar.listen().to_string();
+    let top = program().args(["top", "--json", &listen]).output().unwrap();
+    let report: Value = serde_json::from_slice(&top.stdout).unwrap();
+    for pointer in include_str!("cb43c04/top-keys.txt").lines() {
+        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
+    }
+}
+
+#[test]
+fn each_deprecated_flag_logs_what_to_write_instead() {
+    let flags = ["--tls-reload-interval=5s", "--hold-memory", "1Mi"];
+    let conversation = Conversation::start(&flags);
+    let lines = conversation.sidecar.log_lines();
+    let lines = lines.iter().filter(|it| it["message"] == "flag deprecated");
+    let lines: Vec<_> = lines
+        .map(|it| field(it, "flag") + ": " + &field(it, "hint"))
+        .collect();
+    assert_eq!(lines.len(), 2, "{lines:?}");
+    assert!(lines[0].starts_with("--tls-reload-interval: use --reload-interval"));
+    assert!(lines[1].starts_with("--hold-memory: remove it"));
+}
+
+#[test]
+fn the_earlier_name_sets_the_reload_interval() {
+    let parse = |flags: &str| {
+        let line = format!("sizegate --listen=127.0.0.1:1 --upstream=127.0.0.1:2 {flags}");
+        sizegate::cli::parse(line.split(' ').map(Into::into))
+    };
+    let empty = tempfile::NamedTempFile::new().unwrap();
+    let flags = format!(
+        "--tls-reload-interval 7s --limits-file {}",
+        empty.path().display()
+    );
+    let config = Config::new(&parse(&flags).unwrap()).unwrap();
+    assert_eq!(config.reload_interval.unwrap().as_secs(), 7);
+    assert!(config.report().contains("\n  --reload-interval 7s\n"));
+    assert!(config.report().contains("\nwarning: --tls-reload-interval"));
+    assert!(config.limits_file.unwrap().is_empty());
+    for flags in [
+        "--tls-reload-interval=7s --reload-interval=8s",
+        "--tls-reload-interval=7",
+        "--hold-memory=much",
+    ] {
+        let exit = parse(flags).unwrap_err();
+        assert_eq!(exit.code, 64);
+        assert!(
+            exit.text.contains(flags.split('=').next().unwrap()),
+            "{exit:?}"
+        );
+    }
+}
+
+#[test]
+fn a_certificate_is_for_all_listeners_unless_one_has_a_scheme() {
+    let certificates = Certificates::new();
+    let files = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
+    for (second, expected) in [
+        ("127.0.0.1:0", [true, true]),
+        ("tls://127.0.0.1:0", [false, true]),
+    ] {
+        let listeners = ["--listen", "127.0.0.1:0", "--listen", second];
+        let conversation = Conversation::start(&[&listeners[..], &files].concat());
+        let serve_tls = [0, 1].map(|at| {
+            let client = Peer::connect(conversation.sidecar.listeners[at]);
+            client
+                .secure(AsClient::of(&certificates).config(), "localhost")
+                .is_ok()
+        });
+        assert_eq!(serve_tls, expected, "{second}");
+    }
+}
