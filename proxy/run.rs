@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::select;
 use tracing::{error, info, warn};
 
-use crate::admin;
+use crate::admin::AdminPort;
 use crate::config::{Config, Destination};
 use crate::lifecycle::{
     DrainOutcome, DrainTimes, FileReloader, Lifecycle, LiveLimits, Signals, drain,
@@ -25,7 +25,7 @@ use crate::memory::{BUDGET, default_budget};
 use crate::relay::{self, RelayContext};
 use crate::telemetry::{self, Metrics};
 use crate::transport::descriptors;
-use crate::upstream::{OwnConnections, Route};
+use crate::upstream::{BrokerProbes, OwnConnections, Route};
 
 /// The listening sockets of one thread, each with the route to its broker.
 type ListeningSockets = Vec<(std::net::TcpListener, Arc<Route>)>;
@@ -66,7 +66,7 @@ impl Sidecar {
         let limits = config.limits();
         let (listen, threads) = open_listeners(&config)?;
         let open_one = |address: Option<SocketAddr>| {
-            let opened = address.map(|it| open(it, PortSharing::Exclusive));
+            let opened = address.map(open);
             opened.transpose().map(Option::unzip)
         };
         let (admin_listener, admin) = open_one(config.admin)?;
@@ -149,13 +149,17 @@ impl Sidecar {
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         tokio::spawn(self.files.run(reload_signal, Arc::clone(&shared.metrics)));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
+        let routes = sockets.iter().map(|(_, route)| Arc::clone(route)).collect();
+        let brokers =
+            BrokerProbes::new(routes, Arc::clone(&shared.metrics), shared.connect_timeout);
         if let Some(socket) = self.admin_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            tokio::spawn(admin::serve(
-                listener,
-                Arc::clone(&shared.metrics),
-                Arc::clone(&shared.lifecycle),
-            ));
+            let admin = AdminPort {
+                metrics: Arc::clone(&shared.metrics),
+                lifecycle: Arc::clone(&shared.lifecycle),
+                brokers,
+            };
+            tokio::spawn(admin.serve(listener));
         }
         let facts = LiveFacts {
             metrics: Arc::clone(&shared.metrics),
@@ -223,18 +227,14 @@ async fn serve(sockets: ListeningSockets, shared: &Arc<RelayContext>) -> Result<
 
 /// Opens the ports for clients. Returns their addresses, and a socket for each of them and each thread.
 fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSockets>), RunError> {
-    let sharing = match config.threads.get() {
-        1 => PortSharing::Exclusive,
-        _ => PortSharing::PerThread,
-    };
     let mut listen = Vec::new();
     let mut threads: Vec<_> = (0..config.threads.get()).map(|_| Vec::new()).collect();
     for listener in &config.listeners {
-        let mut address = listener.listen.address;
-        for thread in &mut threads {
-            // Further threads share the port that was chosen for the first one.
-            let (socket, opened) = open(address, sharing)?;
-            address = opened;
+        let (first, address) = open(listener.listen.address)?;
+        let further = (1..threads.len()).map(|_| listen::share(&first));
+        let further: io::Result<Vec<_>> = further.collect();
+        let further = further.map_err(|source| RunError::Listen { address, source })?;
+        for (thread, socket) in threads.iter_mut().zip(further.into_iter().chain([first])) {
             thread.push(socket);
         }
         listen.push(address);
@@ -268,11 +268,8 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
 }
 
 /// Opens a port, and returns its address.
-fn open(
-    address: SocketAddr,
-    sharing: PortSharing,
-) -> Result<(std::net::TcpListener, SocketAddr), RunError> {
-    let socket = listen::bind(address, sharing);
+fn open(address: SocketAddr) -> Result<(std::net::TcpListener, SocketAddr), RunError> {
+    let socket = listen::bind(address, PortSharing::Exclusive);
     let opened = socket.and_then(|socket| {
         let address = socket.local_addr()?;
         Ok((socket, address))

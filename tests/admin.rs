@@ -1,7 +1,10 @@
-//! The admin port: the metrics add up for a connection.
+//! The admin port: the metrics, and the health of the brokers.
 
 use crate::support::mqtt::{Connect, DISCONNECT, PUBACK, PUBREC, Version, ack, sized_publish};
-use crate::support::{Conversation, expect_quiet};
+use crate::support::{
+    Certificates, Conversation, FakeBroker, Mosquitto, Peer, Sidecar, as_server, expect_quiet,
+    wait_for,
+};
 
 #[test]
 fn the_metrics_add_up_for_a_connection() {
@@ -94,4 +97,62 @@ fn the_metrics_add_up_for_a_connection() {
         let value = metrics.value(&format!("sizegate_{name}"), labels);
         assert_eq!(value as usize, expected, "{name}{labels:?}");
     }
+}
+
+#[test]
+fn brokerz_and_the_gauge_follow_the_worst_broker() {
+    let (healthy, mut other) = (FakeBroker::start(), Mosquitto::start(""));
+    let second = format!("--upstream=localhost:{}", other.address.port());
+    let flags = ["--listen", "127.0.0.1:0", "--listen=[::1]:0", &second];
+    let sidecar = Sidecar::start(healthy.address, &flags);
+    brokerz_becomes(&sidecar, 200);
+    other.kill();
+    brokerz_becomes(&sidecar, 503);
+    assert_eq!(sidecar.get("/readyz").0, 200);
+    let mut client = Peer::connect(sidecar.listen());
+    client.send(Connect::new(Version::V5, "c").encode());
+    next_with_data(&healthy).read_packet();
+    assert_eq!(sidecar.metrics().value("sizegate_upstream_up", &[]), 0.0);
+    other.start_again();
+    brokerz_becomes(&sidecar, 200);
+    assert_eq!(sidecar.metrics().value("sizegate_upstream_up", &[]), 1.0);
+}
+
+#[test]
+fn brokerz_checks_tls_after_the_proxy_header() {
+    let certificates = Certificates::new();
+    let ca = certificates.file("ca.crt");
+    let flags = [
+        "--upstream-tls",
+        "--upstream-tls-ca",
+        &ca,
+        "--send-proxy-protocol=v2",
+    ];
+    for (name, status) in [("server", 200), ("stranger-server", 503)] {
+        let broker = FakeBroker::start();
+        let sidecar = Sidecar::start(broker.address, &flags);
+        assert_eq!(sidecar.get("/brokerz").0, 503, "before the handshake");
+        let mut probe = next_with_data(&broker);
+        assert!(probe.read(28).starts_with(b"\r\n\r\n\0\r\nQUIT\n"));
+        let [cert, key] = ["crt", "key"].map(|kind| certificates.file(&format!("{name}.{kind}")));
+        match probe.secure_client(as_server(&cert, &key, None)) {
+            Ok(mut probe) => probe.expect_eof("the end of the probe"),
+            Err(_) => drop(sidecar.nth_line("broker unreachable", 1)),
+        }
+        brokerz_becomes(&sidecar, status);
+    }
+}
+
+fn brokerz_becomes(sidecar: &Sidecar, status: u16) {
+    wait_for(&format!("/brokerz answers {status}"), || {
+        (sidecar.get("/brokerz").0 == status).then_some(())
+    });
+}
+
+/// The next connection that is not a port check. A broker sees those only on an overloaded machine.
+fn next_with_data(broker: &FakeBroker) -> Peer {
+    let mut peers = std::iter::repeat_with(|| broker.accept());
+    peers
+        .find(|peer| matches!(peer.socket().peek(&mut [0]), Ok(1)))
+        .unwrap()
 }

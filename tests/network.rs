@@ -1,4 +1,4 @@
-//! Redirected clients, with a packet filter, real brokers and real clients on hosts of their own.
+//! Redirects and ports, with a packet filter, real brokers and real clients on hosts of their own.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -6,7 +6,8 @@ use tempfile::TempDir;
 
 use crate::support::network::{BROKER, BROKER_V6, CLIENT, CLIENT_V6, Host, Network};
 use crate::support::{
-    Metrics, Mosquitto, Output, RabbitMq, Release, Running, Sidecar, field, program, wait_for,
+    Conversation, Metrics, Mosquitto, Output, RabbitMq, Release, Running, Sidecar, field, program,
+    wait_for,
 };
 
 /// Connects clients to their original destination, and limits their messages.
@@ -138,6 +139,77 @@ fn a_client_behind_a_proxy_is_connected_to_the_destination_of_the_proxy() {
     assert_eq!(answer, " 20 02 00 00", "CONNACK of the broker");
     let end = sidecar.nth_line("connection closed", 1);
     assert_eq!(field(&end, "peer"), "203.0.113.7:4711");
+}
+
+#[test]
+fn brokerz_follows_an_original_destination() {
+    let network = Network::new();
+    let broker = mosquitto(&network.broker);
+    network.broker.redirect(REDIRECT);
+    let sidecar = sizegate(&network.broker, "[::]:1884", &[]);
+    let becomes = |text: &str| {
+        wait_for(text, || {
+            (network.broker.get(sidecar.admin(), "/brokerz").trim() == text).then_some(())
+        });
+    };
+    becomes("ok");
+    for address in [BROKER, BROKER_V6] {
+        assert_eq!(publish(&network.client, address, "small").code, Some(0));
+    }
+    drop(broker);
+    becomes("broker unreachable");
+    let _broker = mosquitto(&network.broker);
+    becomes("ok");
+}
+
+#[test]
+fn only_a_loopback_broker_takes_more_clients_than_there_are_ephemeral_ports() {
+    for (broker, clients, served) in [("127.0.0.1:1883", "20", 20), ("198.18.0.2:1883", "5", 4)] {
+        let network = Network::new();
+        let _broker = mosquitto(&network.broker);
+        let four_ports = "echo 40000 40003 >/proc/sys/net/ipv4/ip_local_port_range";
+        let narrowed = network.broker.start("sh", &["-c", four_ports]).finish();
+        assert_eq!(narrowed.code, Some(0));
+        let command = network
+            .broker
+            .command(program().get_program().to_str().unwrap());
+        let flags = [
+            "--listen",
+            "0.0.0.0:1884",
+            "--admin",
+            "127.0.0.1:9090",
+            "--connect-timeout=1s",
+            "--upstream",
+            broker,
+        ];
+        let sidecar = Sidecar::start_by(command, &flags);
+        // Clients without an id, which all stay connected.
+        let script = r#"for _ in $(seq "$1"); do
+            exec {client}<>"/dev/tcp/$0/1884"
+            printf '\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0' >&$client
+            od -An -tx1 -N4 <&$client
+        done"#;
+        let words = ["-c", script, &BROKER.to_string(), clients];
+        let answers = network.client.start("bash", &words).finish().lines;
+        assert_eq!(answers, vec![" 20 02 00 00"; served]);
+        if served == 4 {
+            let line = sidecar.nth_line("local ports exhausted", 1);
+            assert!(field(&line, "error").contains("ip_local_port_range"));
+        }
+        let metrics = metrics(&network.broker, &sidecar);
+        assert_eq!(metrics.value("sizegate_upstream_up", &[]), 1.0);
+    }
+}
+
+#[test]
+fn a_second_sizegate_cannot_share_the_port_of_several_threads() {
+    let conversation = Conversation::start(&["--threads=2"]);
+    let listen = format!("--listen={}", conversation.sidecar.listen());
+    let upstream = format!("--upstream={}", conversation.broker.address);
+    let flags = [&listen, &upstream, "--threads=2", "--admin=off"];
+    let second = Running::start(program().get_program().to_str().unwrap(), &flags).finish();
+    assert_eq!(second.code, Some(1));
+    assert!(second.errors.contains("cannot listen on"), "{second:?}");
 }
 
 /// Starts sizegate on a host.

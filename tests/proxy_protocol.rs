@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use serde_json::Value;
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{Conversation, Peer, expect_quiet, field};
+use crate::support::{AsClient, Certificates, Conversation, Peer, expect_quiet, field};
 
 /// Requires a header from all clients of these tests.
 const REQUIRED: [&str; 2] = ["--proxy-protocol-from", "127.0.0.0/8"];
@@ -125,6 +125,66 @@ fn the_broker_receives_the_address_of_its_client() {
             .broker
             .accept()
             .expect(expected, "the address behind the proxy");
+    }
+}
+
+#[test]
+fn health_checks_are_answered_and_cause_no_warning() {
+    let certificates = Certificates::new();
+    let flags = certificates.flags(&[
+        "--listen",
+        "127.0.0.1:0",
+        "--listen=ws://127.0.0.1:0",
+        "--listen=tls://127.0.0.1:0",
+        "--listen=wss://127.0.0.1:0",
+        "--tls-cert",
+        "@server.crt",
+        "--tls-key",
+        "@server.key",
+    ]);
+    let conversation = Conversation::start(&[&flags[..], &REQUIRED].concat());
+    let sidecar = &conversation.sidecar;
+    let ask = |mut check: Peer, request: &str, status: &str| {
+        check.send(format!("{request} HTTP/1.0\r\n\r\n"));
+        assert!(check.read(12).ends_with(status.as_bytes()), "{request}");
+    };
+    let mut checks = 0;
+    for header in [&b""[..], V1, V2, LOCAL, b"PROXY UNKNOWN\r\n"] {
+        let mut connect = |to| {
+            checks += usize::from(to != sidecar.admin());
+            let mut check = Peer::connect(to);
+            check.send(header);
+            check
+        };
+        for request in ["GET /readyz", "OPTIONS /livez", "OPTIONS /"] {
+            ask(connect(sidecar.admin()), request, "200");
+        }
+        for (&to, scheme) in sidecar.listeners.iter().zip(["tcp", "ws", "tls", "wss"]) {
+            let uses_tls = ["tls", "wss"].contains(&scheme) && !header.is_empty();
+            let secure = |check: Peer| match uses_tls {
+                true => check
+                    .secure(AsClient::of(&certificates).config(), "localhost")
+                    .unwrap(),
+                false => check,
+            };
+            for close in [drop, Peer::reset] {
+                close(connect(to));
+                close(secure(connect(to)));
+                if uses_tls {
+                    let mut check = connect(to);
+                    check.send(b"\x16\x03\x01");
+                    close(check);
+                }
+            }
+            ask(secure(connect(to)), "OPTIONS /", "200");
+            if scheme.starts_with("ws") && !header.is_empty() {
+                ask(secure(connect(to)), "GET /", "426");
+            }
+        }
+    }
+    sidecar.nth_line("connection closed", checks);
+    for line in sidecar.log_lines() {
+        assert_ne!(field(&line, "level"), "WARN", "{line}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Small HTTP/1.1 answers for probes, scrapers and browsers.
 //!
 //! A server accepts one request per connection. Requests share a thread with the clients' traffic, so their
-//! number, duration and size are limited. They never wait for a broker.
+//! number, duration and size are limited.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -20,6 +20,8 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
+use crate::listen::{Rejection, read_proxy_header};
+
 /// Answers requests until the task ends.
 pub async fn serve<F>(
     listener: TcpListener,
@@ -30,11 +32,18 @@ pub async fn serve<F>(
     let mut latest = VecDeque::new();
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => {
+            Ok((mut stream, _)) => {
                 if latest.len() == MAX_CONNECTIONS {
                     latest.pop_front().as_ref().map(AbortHandle::abort);
                 }
-                let task = tokio::spawn(answer(stream, respond.clone()));
+                let respond = respond.clone();
+                let task = tokio::spawn(async move {
+                    // Load balancers may send a PROXY header. Its addresses are not used here.
+                    let header = timeout(HEADER_TIMEOUT, read_proxy_header(&mut stream)).await;
+                    if matches!(header, Ok(Ok(_) | Err(Rejection::NoHeader))) {
+                        answer(stream, respond).await;
+                    }
+                });
                 latest.push_back(task.abort_handle());
             }
             Err(error) => {

@@ -4,46 +4,71 @@ pub mod http;
 #[cfg(test)]
 mod tests;
 
-use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
 
 use http_body_util::Full;
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use self::http::{found, method_not_allowed, text};
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::Metrics;
+use crate::upstream::BrokerProbes;
 
-/// Answers requests until the task ends.
+/// Answers requests until the task ends. `/brokerz` reports only what the attempts of clients have shown.
 pub async fn serve(listener: TcpListener, metrics: Arc<Metrics>, lifecycle: Arc<Lifecycle>) {
-    let admin = AdminPort { metrics, lifecycle };
-    http::serve(listener, move |request| ready(admin.respond(&request))).await;
+    AdminPort::without_routes(metrics, lifecycle)
+        .serve(listener)
+        .await;
 }
 
 /// The state behind the answers.
 #[derive(Clone, Debug)]
-struct AdminPort {
-    metrics: Arc<Metrics>,
-    lifecycle: Arc<Lifecycle>,
+pub(crate) struct AdminPort {
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) lifecycle: Arc<Lifecycle>,
+    pub(crate) brokers: Arc<BrokerProbes>,
 }
 
 impl AdminPort {
-    fn respond<B>(&self, request: &Request<B>) -> Response<Full<Bytes>> {
-        let response = match request.uri().path() {
+    fn without_routes(metrics: Arc<Metrics>, lifecycle: Arc<Lifecycle>) -> Self {
+        let brokers = BrokerProbes::new(Vec::new(), Arc::clone(&metrics), Duration::ZERO);
+        Self {
+            metrics,
+            lifecycle,
+            brokers,
+        }
+    }
+
+    /// Answers requests until the task ends.
+    pub(crate) async fn serve(self, listener: TcpListener) {
+        http::serve(listener, move |request| self.clone().respond(request)).await;
+    }
+
+    async fn respond(self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let reads = matches!(*request.method(), Method::GET | Method::HEAD);
+        // HAProxy's checks use OPTIONS and the path `/` by default.
+        let checks = request.method() == Method::OPTIONS;
+        let path = match request.uri().path() {
+            "/" if checks => "/brokerz",
+            path => path,
+        };
+        match path {
+            "/metrics" if reads => found(METRICS_TYPE, self.metrics.render()),
+            "/metrics" => method_not_allowed("GET, HEAD"),
+            "/livez" | "/healthz" | "/readyz" | "/brokerz" if !reads && !checks => {
+                method_not_allowed("GET, HEAD, OPTIONS")
+            }
             "/livez" | "/healthz" => text(StatusCode::OK, "ok"),
-            "/readyz" if self.lifecycle.is_draining() => {
+            "/readyz" | "/brokerz" if self.lifecycle.is_draining() => {
                 text(StatusCode::SERVICE_UNAVAILABLE, "draining")
             }
             "/readyz" => text(StatusCode::OK, "ready"),
-            "/metrics" => found(METRICS_TYPE, self.metrics.render()),
-            _ => return text(StatusCode::NOT_FOUND, "not found"),
-        };
-        if [Method::GET, Method::HEAD].contains(request.method()) {
-            response
-        } else {
-            method_not_allowed("GET, HEAD")
+            "/brokerz" if self.brokers.are_reachable().await => text(StatusCode::OK, "ok"),
+            "/brokerz" => text(StatusCode::SERVICE_UNAVAILABLE, "broker unreachable"),
+            _ => text(StatusCode::NOT_FOUND, "not found"),
         }
     }
 }

@@ -8,12 +8,12 @@ use super::http::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, MAX_CONNECTIONS};
 use super::*;
 
 fn admin() -> AdminPort {
-    AdminPort {
-        metrics: Arc::new(
+    AdminPort::without_routes(
+        Arc::new(
             Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).expect("metrics that have names"),
         ),
-        lifecycle: Arc::new(Lifecycle::new()),
-    }
+        Arc::new(Lifecycle::new()),
+    )
 }
 
 /// A client of the admin port over a pipe with this capacity.
@@ -21,7 +21,7 @@ fn client(admin: &AdminPort, bytes: usize) -> DuplexStream {
     let (client, server) = duplex(bytes);
     let admin = admin.clone();
     tokio::spawn(
-        async move { http::answer(server, |request| ready(admin.respond(&request))).await },
+        async move { http::answer(server, |request| admin.clone().respond(request)).await },
     );
     client
 }
@@ -62,9 +62,11 @@ async fn probes_are_answered() {
 async fn a_draining_program_is_live_but_not_ready() {
     let admin = admin();
     admin.lifecycle.begin_drain(Duration::ZERO);
-    let answer = ask(&admin, "GET", "/readyz").await;
-    assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-    assert_eq!(head_and_body(&answer).1, "draining");
+    for path in ["/readyz", "/brokerz"] {
+        let answer = ask(&admin, "GET", path).await;
+        assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
+        assert_eq!(head_and_body(&answer).1, "draining");
+    }
     assert!(
         ask(&admin, "GET", "/livez")
             .await

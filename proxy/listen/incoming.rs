@@ -6,17 +6,19 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use certs::ListenerTls;
 use ipnet::IpNet;
 use parsers::proxy_protocol::Malformed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
-use super::proxy_header;
 use super::redirect::Redirect;
 use super::tls::{NegotiatedTls, accept_tls};
 use super::websocket::{HandshakeRefusal, accept_websocket};
+use super::{answer_http_check, is_http_check, proxy_header};
 use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical};
 
 /// What a listener requires before the client's protocol begins.
@@ -58,7 +60,18 @@ pub async fn negotiate_client(
     mut client: TcpStream,
     peer: SocketAddr,
 ) -> Result<IncomingClient, Rejection> {
-    let origin = origin(listener_settings, &mut client, peer).await?;
+    let origin = match origin(listener_settings, &mut client, peer).await {
+        Ok(origin) => origin,
+        Err(
+            rejection @ (Rejection::NoHeader
+            | Rejection::NotRedirected(_)
+            | Rejection::OwnListener(_)),
+        ) => {
+            let check = Box::pin(timeout(CHECK_WAIT, finish_health_check(client))).await;
+            return Err(check.ok().flatten().unwrap_or(rejection));
+        }
+        Err(rejection) => return Err(rejection),
+    };
     let secured = match &listener_settings.tls {
         Some(server) => accept_tls(server, client).await?,
         None => NegotiatedTls::plain(client),
@@ -73,6 +86,22 @@ pub async fn negotiate_client(
         server_name: secured.server_name,
         subject: secured.subject,
     })
+}
+
+/// Ends a connection that cannot be served if it is only a health check; none if it is a client.
+async fn finish_health_check(mut client: TcpStream) -> Option<Rejection> {
+    // The header is optional here, and the read below finds a closed connection as well.
+    let _ = proxy_header::read(&mut client).await;
+    let mut first = Vec::with_capacity(1024);
+    match client.read_buf(&mut first).await {
+        Ok(0) => Some(Rejection::Left),
+        Ok(_) if is_http_check(&first) => {
+            answer_http_check(&mut client).await;
+            Some(Rejection::Left)
+        }
+        Ok(_) => None,
+        Err(error) => Some(error.into()),
+    }
 }
 
 /// Finds the addresses of a client.
@@ -205,5 +234,7 @@ async fn shut_and_drain(mut client: TcpStream) -> io::Result<()> {
     Ok(())
 }
 
+/// The time in which a health check sends its request or closes its connection.
+const CHECK_WAIT: Duration = Duration::from_millis(500);
 /// The maximum number of bytes to discard from a rejected client.
 const MOST_DISCARDED: usize = 256 * 1024;

@@ -3,6 +3,7 @@
 //!
 //! The relay receives each client after that and detects its protocol.
 
+mod health_check;
 mod incoming;
 mod looks_like;
 mod proxy_header;
@@ -17,14 +18,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rustix::io::Errno;
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
+pub(crate) use health_check::{answer_http_check, is_http_check};
 pub use incoming::{IncomingClient, ListenerSettings, Rejection, negotiate_client};
 pub use looks_like::looks_like;
+pub(crate) use proxy_header::read as read_proxy_header;
 pub use proxy_header::{ProxyHeaderMatch, match_proxy_header};
 pub use redirect::Redirect;
 pub use websocket::HandshakeRefusal;
@@ -59,6 +62,15 @@ pub fn bind(address: SocketAddr, sharing: PortSharing) -> io::Result<std::net::T
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())
+}
+
+/// Opens a further socket on the address of `first`, for another thread.
+///
+/// Open `first` as [`PortSharing::Exclusive`]. It is shared only once it listens, so the first socket
+/// of a second sizegate finds the address in use.
+pub(crate) fn share(first: &std::net::TcpListener) -> io::Result<std::net::TcpListener> {
+    SockRef::from(first).set_reuse_port(true)?;
+    bind(first.local_addr()?, PortSharing::PerThread)
 }
 
 /// Accepts clients and passes them to `take` until `stop` is cancelled.

@@ -32,7 +32,7 @@ pub fn match_proxy_header(bytes: &[u8]) -> ProxyHeaderMatch {
 ///
 /// Bytes are peeked at before they are read. If the header is incomplete, all available bytes belong to
 /// it and are read at once. Otherwise the socket would stay readable, and this loop would spin.
-pub(super) async fn read(client: &mut TcpStream) -> Result<Option<Addresses>, Rejection> {
+pub(crate) async fn read(client: &mut TcpStream) -> Result<Option<Addresses>, Rejection> {
     let mut bytes = Vec::new();
     let mut need = 0;
     loop {

@@ -4,14 +4,17 @@
 //! text (AMQP 1.0 §5.2.1). All other clients are rejected. An AMQP client is sent the header that would
 //! have been right.
 
+use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
+
 use certs::{ListenerTls, SubjectError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
+use super::health_check::is_hello_check;
 use super::{Rejection, looks_like};
-use crate::transport::{SocketStream, TlsSocket};
+use crate::transport::{HandshakeError, SocketStream, TlsSocket};
 
 /// A client after the TLS handshake.
 #[derive(Debug)]
@@ -41,22 +44,29 @@ pub(super) async fn accept_tls(
     server: &ListenerTls,
     client: TcpStream,
 ) -> Result<NegotiatedTls, Rejection> {
-    let client = expect_client_hello(client).await?;
+    let mut first = [0; FIRST_LEN];
+    let len = client.peek(&mut first).await?;
+    let first = first.get(..len).unwrap_or_default();
+    let client = expect_client_hello(client, first).await?;
     let acceptor = TlsAcceptor::from(server.current());
     match acceptor.accept(client).into_fallible().await {
         Ok(stream) => client_from_handshake(stream),
-        Err((error, client)) => Err(Rejection::Tls {
-            error: error.into(),
-            client,
+        Err(_) if is_hello_check(first) => Err(Rejection::Left),
+        Err((error, client)) => Err(match error.into() {
+            // Health checks leave as soon as they have seen the server's part of the handshake.
+            HandshakeError::Left => Rejection::Left,
+            HandshakeError::Broke(error)
+                if matches!(error.kind(), ConnectionReset | BrokenPipe) =>
+            {
+                Rejection::Reset(error)
+            }
+            error => Rejection::Tls { error, client },
         }),
     }
 }
 
 /// Removes an AMQP header before the ClientHello, and reads no further.
-async fn expect_client_hello(client: TcpStream) -> Result<TcpStream, Rejection> {
-    let mut first = [0; FIRST_LEN];
-    let len = client.peek(&mut first).await?;
-    let first = first.get(..len).unwrap_or_default();
+async fn expect_client_hello(client: TcpStream, first: &[u8]) -> Result<TcpStream, Rejection> {
     match first {
         [] => Err(Rejection::Left),
         [HANDSHAKE_RECORD, ..] => Ok(client),
@@ -119,5 +129,5 @@ fn client_from_handshake(stream: TlsStream<TcpStream>) -> Result<NegotiatedTls, 
 const AMQP_TLS: &[u8; 8] = b"AMQP\x02\x01\x00\x00";
 /// The content type of a handshake record, with which a ClientHello begins (RFC 8446 §5.1).
 const HANDSHAKE_RECORD: u8 = 0x16;
-/// Enough bytes to guess the protocol.
-const FIRST_LEN: usize = 16;
+/// Enough bytes to guess the protocol, and to recognize a health check.
+const FIRST_LEN: usize = 32;

@@ -12,7 +12,7 @@ use tungstenite::handshake::server::{Request, Response, create_response, write_r
 use tungstenite::http::HeaderValue;
 use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE};
 
-use super::{Rejection, looks_like};
+use super::{Rejection, answer_http_check, is_http_check, looks_like};
 use crate::transport::{SocketStream, WebSocket};
 
 /// Completes the handshake with a client. With `origins`, pages of other origins are refused.
@@ -84,7 +84,7 @@ impl HandshakeRefusal {
 async fn read_request(
     client: &mut SocketStream,
 ) -> Result<Result<Request, HandshakeRefusal>, Rejection> {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(1024);
     loop {
         if client.read_buf(&mut bytes).await? == 0 {
             return Err(Rejection::Left);
@@ -92,6 +92,16 @@ async fn read_request(
         if !bytes.first().is_some_and(u8::is_ascii_uppercase) || bytes.starts_with(b"AMQP") {
             let looks_like = looks_like(&bytes);
             return Err(Rejection::NotWebSocket { looks_like });
+        }
+        if is_http_check(&bytes) {
+            answer_http_check(client).await;
+            return Err(Rejection::Left);
+        }
+        if is_plain_request(&bytes) {
+            let response = HandshakeRefusal::NoUpgrade.response();
+            client.write_all(response.as_bytes()).await?;
+            client.shutdown().await?;
+            return Err(Rejection::Left);
         }
         match Request::try_parse(&bytes) {
             Ok(None) if bytes.len() < MOST_REQUEST => {}
@@ -103,6 +113,17 @@ async fn read_request(
             _ => return Ok(Err(HandshakeRefusal::Malformed)),
         }
     }
+}
+
+/// Whether this is a complete request of a health check. If a proxy has removed the upgrade from a
+/// client's request, the other WebSocket headers are still there.
+fn is_plain_request(bytes: &[u8]) -> bool {
+    const HEADER: &[u8] = b"\nsec-websocket-";
+    (bytes.starts_with(b"GET ") || bytes.starts_with(b"HEAD "))
+        && bytes.ends_with(b"\r\n\r\n")
+        && !bytes
+            .windows(HEADER.len())
+            .any(|it| it.eq_ignore_ascii_case(HEADER))
 }
 
 fn answer(request: &Request, origins: &[String]) -> Result<Response, HandshakeRefusal> {

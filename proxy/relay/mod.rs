@@ -180,7 +180,8 @@ async fn dial(
     origin: ClientOrigin,
     _without_broker: WithoutBroker,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
-    let connected = dial_again(&shared, || upstream::connect(&route, &origin)).await?;
+    let broker = route.broker(&origin.hop).to_string();
+    let connected = dial_again(&shared, &broker, || upstream::connect(&route, &origin)).await?;
     Ok(BrokerConnection {
         broker: connected.stream,
         entry: connected.entry.map(Box::new),
@@ -189,26 +190,35 @@ async fn dial(
 
 /// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker
 /// restarts are over before clients notice.
-async fn dial_again<T, F>(shared: &RelayContext, dial: impl Fn() -> F) -> Result<T, ConnectError>
+async fn dial_again<T, F>(
+    shared: &RelayContext,
+    broker: &str,
+    dial: impl Fn() -> F,
+) -> Result<T, ConnectError>
 where
     F: Future<Output = Result<T, ConnectError>>,
 {
     let deadline = Instant::now() + shared.connect_timeout;
     let mut last = ConnectError::Timeout;
     loop {
-        match timeout_at(deadline, dial()).await.unwrap_or(Err(last)) {
-            Ok(dialled) => {
-                shared.metrics.upstream_reached();
-                return Ok(dialled);
-            }
+        let result = timeout_at(deadline, dial()).await.unwrap_or(Err(last));
+        record_attempt(shared, broker, result.as_ref());
+        match result {
+            Ok(dialled) => return Ok(dialled),
             Err(error) => last = error,
         }
-        shared.metrics.upstream_unreachable();
         if !last.may_recover() || Instant::now() + REDIAL >= deadline {
             shared.metrics.upstream_error(last.reason());
             return Err(last);
         }
         sleep(REDIAL).await;
+    }
+}
+
+/// Records what an attempt has shown about a broker.
+fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<T, &ConnectError>) {
+    if !result.as_ref().is_err_and(|error| error.is_local()) {
+        shared.metrics.brokers().dialled(broker, &result);
     }
 }
 
@@ -255,7 +265,14 @@ async fn run_relay<C, B>(
             }
             Err(error) => {
                 let (connection, peer) = pump.client();
-                warn!(connection, %peer, %broker, reason = error.reason(), %error, "broker unreachable");
+                record_attempt::<()>(shared, &broker.to_string(), Err(&error));
+                let reason = error.reason();
+                match &error {
+                    ConnectError::Unreachable(cause) if error.lacks_ports() => {
+                        warn!(connection, %peer, %broker, error = %cause, "local ports exhausted");
+                    }
+                    _ => warn!(connection, %peer, %broker, reason, %error, "broker unreachable"),
+                }
                 pump.end_without_broker(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
             }
         }
@@ -264,13 +281,12 @@ async fn run_relay<C, B>(
     pump.close(outcome);
 }
 
-/// Records a broker that closed its connection before it sent anything as unreachable.
+/// Counts a broker that closed its connection before it sent anything as unreachable.
 fn broker_lost(shared: &RelayContext, fault: io::Error) -> ConnectError {
     let error = match transport::fault(&fault) {
         Some(_) => ConnectError::Tls(fault.into()),
         None => ConnectError::Unreachable(fault),
     };
-    shared.metrics.upstream_unreachable();
     shared.metrics.upstream_error(error.reason());
     error
 }

@@ -20,7 +20,9 @@ use super::handshake::{Handshake, HandshakeMemory};
 use super::pump::{Pump, PumpSettings};
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, RelayContext, WithoutBroker, broker_lost, dial};
-use crate::listen::{self, ListenerSettings, Rejection, looks_like};
+use crate::listen::{
+    self, ListenerSettings, Rejection, answer_http_check, is_http_check, looks_like,
+};
 use crate::transport::{Duplex, Hop, SocketStream, is_websocket_fault};
 use crate::upstream::{ConnectError, Route};
 
@@ -106,8 +108,8 @@ async fn reject(
             Ending::by(Side::Client, Reason::Tls)
         }
     };
-    // Port checks connect and close at once, often. They are not worth a log line.
-    if ending.reason != Reason::Closed {
+    // Health checks close or reset their connection, often. They are not worth a warning.
+    if !matches!(ending.reason, Reason::Closed | Reason::Reset) {
         let (connection, peer) = (record.connection(), record.peer());
         let looks_like = rejection.looks_like();
         warn!(connection, %peer, looks_like, error = %rejection, "client rejected");
@@ -173,7 +175,7 @@ where
     };
     match protocol {
         Some(protocol) => record.set_protocol(protocol),
-        None if shared.on_unknown == OnUnknown::Close => {
+        None if shared.on_unknown == OnUnknown::Close && !is_http_check(forwarder.undecided()) => {
             log_unknown(&record, forwarder.undecided());
         }
         None => {}
@@ -281,6 +283,12 @@ async fn detect_protocol<C: Duplex>(
             (Detection::NeedMore, _) => {}
             (Detection::ProxyHeader, _) => {
                 return Err(Ending::by(Side::Client, Reason::ProxyProtocol));
+            }
+            (Detection::Unknown, OnUnknown::Close)
+                if is_http_check(forwarder.undecided()) && policy.mode() != Mode::DryRun =>
+            {
+                answer_http_check(client).await;
+                return Err(Ending::by(Side::Client, Reason::Closed));
             }
             (Detection::Unknown, OnUnknown::Forward)
                 if !may_carry_messages(forwarder.undecided()) =>

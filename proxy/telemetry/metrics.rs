@@ -15,6 +15,7 @@ use prometheus::{
 use tokio::time::Instant;
 
 use super::RefusalLog;
+use super::brokers::BrokerStates;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
 use super::traffic::{Sums, Traffic};
@@ -28,6 +29,7 @@ pub struct Metrics {
     protocols: Vec<(&'static str, Arc<ProtocolMetrics>)>,
     forwarded: [IntCounter; 2],
     upstream_up: IntGauge,
+    brokers: BrokerStates,
     upstream_errors: IntCounterVec,
     certificate_expiry: IntGaugeVec,
     certificate_reloads: [IntCounter; 2],
@@ -90,6 +92,7 @@ impl Metrics {
         let metrics = Self {
             protocols,
             forwarded: Direction::ALL.map(|it| forwarded.with_label_values(&[it.as_str()])),
+            brokers: BrokerStates::new(upstream_up.clone()),
             upstream_up,
             upstream_errors,
             certificate_expiry: CERTIFICATE_EXPIRY.gauges(&registry)?,
@@ -175,12 +178,17 @@ impl Metrics {
         }
     }
 
+    /// The state of each broker, from which `sizegate_upstream_up` follows.
+    pub(crate) fn brokers(&self) -> &BrokerStates {
+        &self.brokers
+    }
+
     /// Records that the broker was reached.
     pub fn upstream_reached(&self) {
         self.upstream_up.set(1);
     }
 
-    /// Whether the last attempt to reach the broker succeeded.
+    /// Whether the last attempt to reach each broker succeeded.
     pub fn is_upstream_up(&self) -> bool {
         self.upstream_up.get() != 0
     }
@@ -368,7 +376,7 @@ const MALFORMED: MetricSpec = MetricSpec {
 };
 const UPSTREAM_UP: MetricSpec = MetricSpec {
     name: "sizegate_upstream_up",
-    help: "0 if the last attempt to reach the broker failed, else 1.",
+    help: "0 if the last attempt to reach any one broker failed, else 1.",
     labels: &[],
 };
 const UPSTREAM_ERRORS: MetricSpec = MetricSpec {

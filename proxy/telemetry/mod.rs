@@ -3,6 +3,7 @@
 //! `metrics.rs` defines all metrics. `refusals.rs` and `report.rs` contain the log lines about
 //! connections, and `traffic` counts who sends what.
 
+mod brokers;
 mod ceiling;
 mod client;
 mod log;

@@ -1,30 +1,33 @@
 //! Connections to the broker.
 //!
-//! The broker's name is resolved for each connection, because the address of a broker in a cluster can
-//! change.
+//! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
+//! complete TLS. Probes take the same steps without a client.
 
 mod own;
+mod probe;
 mod proxy_header;
-
+mod resolve;
+mod socket;
+mod stagger;
 mod tls;
 
 use std::fmt;
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parsers::proxy_protocol::Version;
 use rustix::io::Errno;
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::net::TcpStream;
 
 pub use own::{OwnConnectionEntry, OwnConnections};
+pub(crate) use probe::BrokerProbes;
 
+use self::socket::{NoLocalPort, Purpose, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
-use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical, tune};
+use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical};
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]
@@ -62,29 +65,39 @@ pub struct Connected {
 
 /// Connects a client to its broker, including the PROXY header and TLS.
 pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, ConnectError> {
-    let (mut broker, host, entry) = match &route.destination {
+    let (broker, entry) = match &route.destination {
         Destination::Upstream(upstream) => {
-            (connect_to_any(upstream).await?, Some(&*upstream.host), None)
+            (connect_to_any(upstream, Purpose::Traffic).await?, None)
         }
         Destination::Original => {
             let (broker, entry) = connect_to_original(origin.hop, &route.own).await?;
-            (broker, None, Some(entry))
+            (broker, Some(entry))
         }
     };
+    let stream = negotiate(route, broker, origin).await?;
+    Ok(Connected { stream, entry })
+}
+
+/// Sends the PROXY header and completes the TLS handshake, if the route has them.
+async fn negotiate(
+    route: &Route,
+    mut broker: TcpStream,
+    origin: &ClientOrigin,
+) -> Result<SocketStream, ConnectError> {
     if let Some(version) = route.proxy_header {
         proxy_header::write(&mut broker, version, origin)
             .await
             .map_err(ConnectError::Unreachable)?;
     }
-    let stream = match &route.tls {
+    let host = route.destination.upstream().map(|it| &*it.host);
+    Ok(match &route.tls {
         Some(tls) => SocketStream::Tls(
             connect_tls(tls, broker, host)
                 .await
                 .map_err(ConnectError::Tls)?,
         ),
         None => SocketStream::Plain(broker),
-    };
-    Ok(Connected { stream, entry })
+    })
 }
 
 /// Connects to the original destination of a client, unless the client is sizegate itself.
@@ -99,7 +112,7 @@ async fn connect_to_original(
     if own.contains(hop) {
         return Err(ConnectError::Loop);
     }
-    let broker = open(hop.to).await.map_err(not_connected)?;
+    let broker = open(hop.to, Purpose::Traffic).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let entry = own.register(Hop {
         from: canonical(from),
@@ -109,40 +122,12 @@ async fn connect_to_original(
 }
 
 /// Tries each address of a broker until one accepts the connection.
-async fn connect_to_any(upstream: &Upstream) -> Result<TcpStream, ConnectError> {
-    let addresses = lookup_host((&*upstream.host, upstream.port))
-        .await
-        .map_err(ConnectError::Resolve)?;
-    let mut last = None;
-    for address in addresses {
-        match open(address).await {
-            Ok(stream) => return Ok(stream),
-            Err(error) => last = Some(error),
-        }
-    }
-    Err(match last {
-        Some(error) => not_connected(error),
-        None => ConnectError::Resolve(io::Error::from(io::ErrorKind::NotFound)),
-    })
-}
-
-/// Connects to an address, unless only reserved descriptors are left.
-async fn open(address: SocketAddr) -> io::Result<TcpStream> {
-    let socket = match address {
-        SocketAddr::V4(_) => TcpSocket::new_v4()?,
-        SocketAddr::V6(_) => TcpSocket::new_v6()?,
-    };
-    if DescriptorReserve::read().includes(&socket, DescriptorUse::Broker) {
-        return Err(Errno::MFILE.into());
-    }
-    tune(&socket)?;
-    socket.connect(address).await
-}
-
-fn not_connected(error: io::Error) -> ConnectError {
-    match error.kind() {
-        io::ErrorKind::ConnectionRefused => ConnectError::Refused(error),
-        _ => ConnectError::Unreachable(error),
+async fn connect_to_any(upstream: &Upstream, purpose: Purpose) -> Result<TcpStream, ConnectError> {
+    let addresses = resolve::resolve(upstream).await;
+    let addresses = addresses.map_err(ConnectError::Resolve)?;
+    match *addresses {
+        [only] => open(only, purpose).await,
+        _ => stagger::first_connected(addresses, |address| open(address, purpose)).await,
     }
 }
 
@@ -179,11 +164,29 @@ impl ConnectError {
         !matches!(self, Self::Loop | Self::Tls(HandshakeError::Fault(_)))
     }
 
+    /// Whether this host has no ephemeral port left for the connection.
+    pub(crate) fn lacks_ports(&self) -> bool {
+        matches!(self, Self::Unreachable(error) if error.get_ref().is_some_and(|it| it.is::<NoLocalPort>()))
+    }
+
+    /// Whether this host lacks ports or descriptors, which says nothing about the broker.
+    pub(crate) fn is_local(&self) -> bool {
+        let Self::Unreachable(error) = self else {
+            return false;
+        };
+        self.lacks_ports()
+            || matches!(
+                Errno::from_io_error(error),
+                Some(Errno::MFILE | Errno::NFILE)
+            )
+    }
+
     /// The value of the `reason` label and log field.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Resolve(_) => "resolve",
             Self::Refused(_) => "refused",
+            Self::Unreachable(_) if self.lacks_ports() => "other",
             Self::Unreachable(_) => "unreachable",
             Self::Timeout => "timeout",
             Self::Loop => "loop",

@@ -22,7 +22,7 @@ pub(super) async fn relay<C, B, D>(
     B: Duplex + Send,
     D: Future<Output = Result<BrokerConnection<B>, ConnectError>> + Send,
 {
-    let dial = Box::pin(dial_again(shared, dial));
+    let dial = Box::pin(dial_again(shared, "broker", dial));
     if let Some(started) = start_relay(shared, client, record, opening, handshake, dial).await {
         run_relay(shared, started, &"broker").await;
     }

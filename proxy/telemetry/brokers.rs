@@ -1,0 +1,146 @@
+//! The result of the latest attempt to reach each broker.
+//!
+//! Configured brokers are known from the start. Original destinations are learned from clients, so
+//! their number is limited, and they are forgotten when they seem to have been replaced.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use prometheus::IntGauge;
+use tokio::time::Instant;
+
+/// The state of all brokers, by their address as in the log.
+#[derive(Debug)]
+pub(crate) struct BrokerStates {
+    states: Mutex<BTreeMap<String, BrokerState>>,
+    /// 0 while any broker is unreachable.
+    gauge: IntGauge,
+}
+
+/// The state of one broker.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BrokerState {
+    /// Whether the latest attempt succeeded; none before the first one.
+    pub(crate) is_up: Option<bool>,
+    is_configured: bool,
+    was_ever_up: bool,
+    last_client: Option<Instant>,
+}
+
+impl BrokerStates {
+    pub(super) fn new(gauge: IntGauge) -> Self {
+        let states = Mutex::default();
+        Self { states, gauge }
+    }
+
+    /// Adds a broker that is never forgotten.
+    pub(crate) fn configure(&self, broker: String) {
+        self.lock().entry(broker).or_default().is_configured = true;
+    }
+
+    /// Records the result of a client's attempt.
+    pub(crate) fn dialled<T, E>(&self, broker: &str, result: &Result<T, E>) {
+        let mut states = self.lock();
+        states.entry(broker.into()).or_default().last_client = Some(Instant::now());
+        self.update(&mut states, broker, result);
+    }
+
+    /// Records the result of a probe.
+    pub(crate) fn probed<T, E>(&self, broker: &str, result: &Result<T, E>) {
+        self.update(&mut self.lock(), broker, result);
+    }
+
+    /// The brokers on which the health of this sizegate depends.
+    ///
+    /// Any client can name an original destination where no broker has ever listened. Such a destination
+    /// counts only while no real broker is known.
+    pub(crate) fn required(&self) -> BTreeMap<String, BrokerState> {
+        let mut states = self.lock().clone();
+        let is_real = |state: &BrokerState| state.is_configured || state.was_ever_up;
+        if states.values().any(is_real) {
+            states.retain(|_, state| is_real(state));
+        }
+        states
+    }
+
+    fn update<T, E>(
+        &self,
+        states: &mut BTreeMap<String, BrokerState>,
+        broker: &str,
+        result: &Result<T, E>,
+    ) {
+        if let Some(state) = states.get_mut(broker) {
+            state.is_up = Some(result.is_ok());
+            state.was_ever_up |= result.is_ok();
+        }
+        if result.is_ok() {
+            states.retain(|_, state| !state.is_abandoned());
+        }
+        let learned = states.iter().filter(|(_, state)| !state.is_configured);
+        if learned.clone().count() > MAX_LEARNED
+            && let Some((least, _)) = learned.min_by_key(|(_, it)| (it.was_ever_up, it.last_client))
+        {
+            states.remove(&least.clone());
+        }
+        let are_up = states.values().all(|state| state.is_up != Some(false));
+        self.gauge.set(are_up.into());
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, BrokerState>> {
+        self.states.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl BrokerState {
+    fn is_abandoned(&self) -> bool {
+        !self.is_configured
+            && self.is_up == Some(false)
+            && self.last_client.is_some_and(|at| at.elapsed() >= ABANDONED)
+    }
+}
+
+/// The maximum number of original destinations.
+const MAX_LEARNED: usize = 64;
+/// The time without a client after which an unreachable original destination is forgotten, if another
+/// broker is reachable.
+const ABANDONED: Duration = Duration::from_secs(600);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UP: &Result<(), ()> = &Ok(());
+    const DOWN: &Result<(), ()> = &Err(());
+
+    fn brokers() -> BrokerStates {
+        BrokerStates::new(IntGauge::new("up", "up").unwrap())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_replaced_original_destination_is_forgotten() {
+        let brokers = brokers();
+        brokers.configure("configured".into());
+        brokers.dialled("configured", DOWN);
+        brokers.dialled("old", UP);
+        tokio::time::advance(ABANDONED).await;
+        brokers.probed("old", DOWN);
+        assert!(brokers.required().keys().eq(["configured", "old"]));
+        brokers.dialled("new", UP);
+        assert!(brokers.required().keys().eq(["configured", "new"]));
+        assert_eq!(brokers.gauge.get(), 0);
+        brokers.probed("configured", UP);
+        assert_eq!(brokers.gauge.get(), 1);
+    }
+
+    #[test]
+    fn destinations_without_a_broker_are_limited_and_displace_no_broker() {
+        let brokers = brokers();
+        brokers.dialled("first", DOWN);
+        assert!(brokers.required().keys().eq(["first"]));
+        brokers.dialled("real", UP);
+        (0..2 * MAX_LEARNED).for_each(|it| brokers.dialled(&it.to_string(), DOWN));
+        assert_eq!(brokers.lock().len(), MAX_LEARNED);
+        assert!(brokers.required().keys().eq(["real"]));
+    }
+}

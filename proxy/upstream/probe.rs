@@ -1,0 +1,184 @@
+//! Probes of the brokers, on demand and without a client.
+//!
+//! The usual probe is a port check, which a broker does not notice. Only a handshake shows that TLS
+//! works, but brokers log it, so handshakes are rare.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::{Instant, timeout};
+use tracing::{info, warn};
+
+use super::socket::Purpose;
+use super::{ConnectError, Route, connect_to_any, negotiate};
+use crate::config::Upstream;
+use crate::telemetry::Metrics;
+use crate::transport::{ClientOrigin, Hop, fault};
+
+/// Finds out whether the brokers of all listeners are reachable.
+#[derive(Debug)]
+pub(crate) struct BrokerProbes {
+    routes: Vec<Arc<Route>>,
+    metrics: Arc<Metrics>,
+    connect_timeout: Duration,
+    /// The history of each broker. A running probe holds its lock.
+    histories: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<ProbeHistory>>>>,
+}
+
+#[derive(Debug, Default)]
+struct ProbeHistory {
+    /// When the latest probe ended.
+    probed: Option<Instant>,
+    /// When the latest TLS handshake began; none if the port has been closed since then.
+    handshake: Option<Instant>,
+}
+
+impl BrokerProbes {
+    pub(crate) fn new(
+        routes: Vec<Arc<Route>>,
+        metrics: Arc<Metrics>,
+        connect_timeout: Duration,
+    ) -> Arc<Self> {
+        for upstream in routes.iter().filter_map(|it| it.destination.upstream()) {
+            metrics.brokers().configure(upstream.to_string());
+        }
+        Arc::new(Self {
+            routes,
+            metrics,
+            connect_timeout,
+            histories: Mutex::default(),
+        })
+    }
+
+    /// Whether all brokers are reachable. While a slow probe runs, the previous result holds.
+    pub(crate) async fn are_reachable(self: &Arc<Self>) -> bool {
+        let histories = self.start_due_probes();
+        let ended = async {
+            for history in histories {
+                drop(history.lock().await);
+            }
+        };
+        let _ = timeout(MAX_WAIT, ended).await;
+        let states = self.metrics.brokers().required();
+        states.values().all(|state| state.is_up == Some(true))
+    }
+
+    fn start_due_probes(self: &Arc<Self>) -> Vec<Arc<tokio::sync::Mutex<ProbeHistory>>> {
+        let states = self.metrics.brokers().required();
+        let mut histories = self
+            .histories
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        histories.retain(|broker, _| states.contains_key(broker));
+        for (broker, state) in states {
+            let history = Arc::clone(histories.entry(broker.clone()).or_default());
+            if let Ok(history) = history.try_lock_owned()
+                && history.probed.is_none_or(|at| at.elapsed() >= PROBE_PAUSE)
+            {
+                tokio::spawn(Arc::clone(self).probe(broker, state.is_up, history));
+            }
+        }
+        histories.values().cloned().collect()
+    }
+
+    /// Probes one broker, records the result, and logs a change.
+    async fn probe(
+        self: Arc<Self>,
+        broker: String,
+        was_up: Option<bool>,
+        mut history: OwnedMutexGuard<ProbeHistory>,
+    ) {
+        let Some((route, upstream)) = self.route_to(&broker) else {
+            return;
+        };
+        let result = self.check(route, &upstream, was_up, &mut history).await;
+        history.probed = Some(Instant::now());
+        let Some(result) = result else { return };
+        match &result {
+            Err(error) if error.is_local() => return,
+            Err(error) if was_up != Some(false) => {
+                warn!(broker, reason = error.reason(), %error, "broker unreachable");
+            }
+            Ok(()) if was_up == Some(false) => info!(broker, "broker reachable"),
+            _ => {}
+        }
+        self.metrics.brokers().probed(&broker, &result);
+    }
+
+    /// Checks the port, and TLS if that is due; none if the result of the last handshake still holds.
+    async fn check(
+        &self,
+        route: &Route,
+        upstream: &Upstream,
+        was_up: Option<bool>,
+        history: &mut ProbeHistory,
+    ) -> Option<Result<(), ConnectError>> {
+        let port_check = connect_to_any(upstream, Purpose::PortCheck);
+        let port = timeout(self.connect_timeout, port_check).await;
+        let port = port.unwrap_or(Err(ConnectError::Timeout)).map(drop);
+        if port.is_err() || route.tls.is_none() {
+            history.handshake = None;
+            return Some(port);
+        }
+        let pause = match was_up {
+            Some(true) => HANDSHAKE_PAUSE,
+            _ => FAILED_HANDSHAKE_PAUSE,
+        };
+        if history.handshake.is_some_and(|at| at.elapsed() < pause) {
+            return None;
+        }
+        history.handshake = Some(Instant::now());
+        let tls = timeout(self.connect_timeout, check_tls(route, upstream)).await;
+        Some(tls.unwrap_or(Err(ConnectError::Timeout)))
+    }
+
+    fn route_to(&self, broker: &str) -> Option<(&Route, Upstream)> {
+        self.routes.iter().find_map(|route| {
+            let upstream = match route.destination.upstream() {
+                Some(upstream) => (upstream.to_string() == broker).then(|| upstream.clone())?,
+                None => {
+                    let port = broker.parse::<SocketAddr>().ok()?.port();
+                    // The text keeps the scope of a link-local address.
+                    let host = broker.rsplit_once(':')?.0.trim_matches(['[', ']']).into();
+                    Upstream { host, port }
+                }
+            };
+            Some((&**route, upstream))
+        })
+    }
+}
+
+/// Completes a TLS handshake as for a client with sizegate's own address, and closes the connection.
+async fn check_tls(route: &Route, upstream: &Upstream) -> Result<(), ConnectError> {
+    let broker = connect_to_any(upstream, Purpose::Traffic).await?;
+    let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
+    let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
+    let origin = ClientOrigin {
+        peer: from,
+        destination: to,
+        hop: Hop { from, to },
+    };
+    let mut stream = negotiate(route, broker, &origin).await?;
+    // With TLS 1.3, a broker rejects sizegate's certificate only after the handshake. Its alert can
+    // still be read if the shutdown fails.
+    let _ = stream.shutdown().await;
+    match timeout(ALERT_WAIT, stream.read_u8()).await {
+        Ok(Err(error)) if fault(&error).is_some() => Err(ConnectError::Tls(error.into())),
+        _ => Ok(()),
+    }
+}
+
+/// How long a request waits for probes. A kubelet's request times out after a second.
+const MAX_WAIT: Duration = Duration::from_millis(750);
+/// The shortest time between two probes of a broker.
+const PROBE_PAUSE: Duration = Duration::from_millis(500);
+/// The shortest time between two TLS handshakes with a reachable broker.
+const HANDSHAKE_PAUSE: Duration = Duration::from_secs(60);
+/// The same for a broker whose port is open, but with which TLS has failed.
+const FAILED_HANDSHAKE_PAUSE: Duration = Duration::from_secs(5);
+/// The time for a broker's alert after the handshake.
+const ALERT_WAIT: Duration = Duration::from_millis(500);

@@ -1,0 +1,146 @@
+//! One TCP connection to one address of a broker.
+//!
+//! Each connection from one address to another needs an ephemeral port of its own. When these ports
+//! are used up, connections to a loopback broker come from further loopback addresses.
+
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use rustix::io::Errno;
+use socket2::{Domain, SockRef, Socket, Type};
+use tokio::net::{TcpSocket, TcpStream};
+
+use super::ConnectError;
+use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
+use crate::transport::{canonical, tune};
+
+/// What a connection is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// It carries data.
+    Traffic,
+    /// It shows that the port is open, and is dropped at once. On Linux a reset replaces the last ACK
+    /// of the TCP handshake, so the broker never accepts the connection and has nothing to log.
+    PortCheck,
+}
+
+/// Connects to an address.
+pub(super) async fn open(address: SocketAddr, purpose: Purpose) -> Result<TcpStream, ConnectError> {
+    let connected = connect(canonical(address), purpose).await;
+    connected.map_err(|error| match error.kind() {
+        ErrorKind::ConnectionRefused => ConnectError::Refused(error),
+        _ => ConnectError::Unreachable(error),
+    })
+}
+
+async fn connect(address: SocketAddr, purpose: Purpose) -> io::Result<TcpStream> {
+    if !SpareSources::lock().are_needed_for(address) {
+        match new_socket(address, purpose)?.connect(address).await {
+            Err(error) if error.kind() == ErrorKind::AddrNotAvailable && has_source(address) => {}
+            result => return result,
+        }
+        if !(address.is_ipv4() && address.ip().is_loopback()) {
+            return Err(io::Error::other(NoLocalPort));
+        }
+        SpareSources::lock().exhausted = Some((address, Instant::now()));
+    }
+    let socket = new_socket(address, purpose)?;
+    let bound = SpareSources::lock().bind(&socket);
+    bound.map_err(|_| io::Error::other(NoLocalPort))?;
+    socket.connect(address).await
+}
+
+/// A socket with its options, unless only reserved descriptors are left.
+fn new_socket(address: SocketAddr, purpose: Purpose) -> io::Result<TcpSocket> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    match purpose {
+        Purpose::Traffic if DescriptorReserve::read().includes(&socket, DescriptorUse::Broker) => {
+            return Err(Errno::MFILE.into());
+        }
+        Purpose::Traffic => tune(&socket)?,
+        Purpose::PortCheck => {
+            SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
+            #[cfg(all(target_os = "linux", not(portable)))]
+            SockRef::from(&socket).set_tcp_quickack(false)?;
+        }
+    }
+    Ok(socket)
+}
+
+/// Whether this host has a source address for a destination. A host without IPv6 addresses returns the
+/// same error as one without free ports. Connecting a UDP socket sends nothing.
+fn has_source(destination: SocketAddr) -> bool {
+    Socket::new(Domain::for_address(destination), Type::DGRAM, None)
+        .is_ok_and(|socket| socket.connect(&destination.into()).is_ok())
+}
+
+/// All ephemeral ports towards an address are in use.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "all ephemeral ports of this host towards the broker are in use: widen \
+     net.ipv4.ip_local_port_range, or give the broker's name further addresses"
+)]
+pub(super) struct NoLocalPort;
+
+/// Further loopback source addresses, which are used in turn.
+#[derive(Debug)]
+struct SpareSources {
+    /// The latest destination without a free port, and when the kernel reported that.
+    exhausted: Option<(SocketAddr, Instant)>,
+    /// The address that was used last: `index < SPARE_ADDRESSES`.
+    index: u32,
+    /// The port that was used last.
+    port: u16,
+}
+
+impl SpareSources {
+    fn lock() -> MutexGuard<'static, Self> {
+        static SOURCES: Mutex<SpareSources> = Mutex::new(SpareSources {
+            exhausted: None,
+            index: 0,
+            port: 0,
+        });
+        SOURCES.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn are_needed_for(&self, destination: SocketAddr) -> bool {
+        self.exhausted
+            .is_some_and(|(full, since)| full == destination && since.elapsed() < SEARCH_PAUSE)
+    }
+
+    /// Binds a socket to the next address, with the same port as long as possible: the kernel withholds
+    /// each bound port from the outgoing connections of all programs.
+    fn bind(&mut self, socket: &TcpSocket) -> io::Result<()> {
+        self.index = (self.index + 1) % SPARE_ADDRESSES;
+        let ip = Ipv4Addr::from_bits(FIRST_SPARE.to_bits() + self.index);
+        let bind = |port| socket.bind((ip, port).into());
+        bind(self.port).or_else(|_| bind(0))?;
+        self.port = socket.local_addr()?.port();
+        Ok(())
+    }
+}
+
+/// The first spare address. Resolvers and service meshes use lower ones.
+const FIRST_SPARE: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 0);
+/// The number of spare addresses.
+const SPARE_ADDRESSES: u32 = 1024;
+/// The pause after the kernel has found no free port. Each such search visits all ports.
+const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+
+#[cfg(all(test, target_os = "linux", not(portable)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_check_withholds_its_ack_and_ends_with_a_reset() {
+        let socket = new_socket((Ipv4Addr::LOCALHOST, 1).into(), Purpose::PortCheck).unwrap();
+        let socket = SockRef::from(&socket);
+        assert!(!socket.tcp_quickack().unwrap());
+        assert_eq!(socket.linger().unwrap(), Some(Duration::ZERO));
+    }
+}
