@@ -246,7 +246,7 @@ async fn an_accepted_socket_inherits_the_socket_options() {
         .accept()
         .await
         .unwrap();
-    let socket = socket2::SockRef::from(&accepted);
+    let socket = SockRef::from(&accepted);
     assert!(socket.tcp_nodelay().unwrap());
     assert!(!socket.keepalive().unwrap(), "probes cut sleeping devices");
 }
