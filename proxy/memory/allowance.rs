@@ -44,10 +44,8 @@ struct Flow {
     /// Covers two batches, less two of [`MIN_BATCH`].
     batches: Loan,
     receive: SocketBuffer,
-    /// None if the limit of unsent bytes bounds all that the sink holds.
+    /// None before the sink is connected.
     send: Option<SocketBuffer>,
-    /// Whether the sink's unsent bytes have been limited.
-    knows_sink: bool,
     /// Bytes read since `since`; less than [`SAMPLE`] batches.
     sample: usize,
     since: Instant,
@@ -129,11 +127,12 @@ impl Allowance {
 
     fn flow(&mut self, sockets: Sockets<'_>) -> &mut Flow {
         let flow = self.flow.get_or_insert_with(|| Box::new(Flow::new()));
-        if let Some(sink) = sockets.sink.filter(|_| !flow.knows_sink) {
-            flow.knows_sink = true;
-            if !limit_unsent(sink, 2 * flow.batch()) || !is_local(sink) {
-                flow.send = Some(SocketBuffer::new(BufferKind::Send));
-            }
+        if let Some(sink) = sockets.sink.filter(|_| flow.send.is_none()) {
+            let kind = match limit_unsent(sink, 2 * flow.batch()) && is_local(sink) {
+                true => BufferKind::LocalSend,
+                false => BufferKind::Send,
+            };
+            flow.send = Some(SocketBuffer::new(kind));
         }
         flow
     }
@@ -145,7 +144,6 @@ impl Flow {
             batches: Loan::default(),
             receive: SocketBuffer::new(BufferKind::Receive),
             send: None,
-            knows_sink: false,
             sample: 0,
             since: Instant::now(),
             streak: 0,

@@ -45,17 +45,25 @@ impl Budget {
         self.used() > self.size() / 2
     }
 
+    /// Whether too little is left to cover the kernel's next step in enlarging a buffer.
+    pub(super) fn is_spent(&self, pace: Pace) -> bool {
+        self.used() + MIN_LEFT > self.available(pace)
+    }
+
+    /// The last quarter is only for fast connections, so that many stalled ones do not slow these down.
+    fn available(&self, pace: Pace) -> usize {
+        match pace {
+            Pace::Fast => self.size(),
+            Pace::Slow => self.size() - self.size() / 4,
+        }
+    }
+
     /// Raises a loan of `held` bytes towards `wanted`, and returns its new size.
     ///
     /// A loan takes at most half of what the other loans leave, so the next borrower gets something too.
-    /// The last quarter is only for fast connections: many stalled ones do not slow these down.
     fn lend(&self, held: usize, wanted: usize, pace: Pace) -> usize {
-        let size = self.size();
-        let available = match pace {
-            Pace::Fast => size,
-            Pace::Slow => size - size / 4,
-        };
-        let wanted = wanted.min(MAX_LOAN.max(size / 4));
+        let available = self.available(pace);
+        let wanted = wanted.min(MAX_LOAN.max(self.size() / 4));
         let mut lent = held;
         let _ = self.used.fetch_update(Relaxed, Relaxed, |used| {
             let others = used - held;
@@ -103,10 +111,12 @@ impl Drop for Loan {
 }
 
 /// The budget of a process without a memory limit.
-pub(super) const DEFAULT_SIZE: usize = 32 << 20;
+pub(super) const DEFAULT_SIZE: usize = 24 << 20;
 /// The largest loan, unless a quarter of the budget is more. A receive buffer of this size holds all that
 /// a Linux sender keeps in flight by default.
 const MAX_LOAN: usize = 8 << 20;
+/// With less than this left, the budget counts as spent.
+const MIN_LEFT: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests {

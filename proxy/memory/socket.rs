@@ -14,7 +14,7 @@ use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::budget::{Loan, Pace};
+use super::budget::{BUDGET, Loan, Pace};
 
 /// One buffer of a socket. Its size is at most [`BASE`] plus the loan.
 #[derive(Debug)]
@@ -29,6 +29,9 @@ pub(super) struct SocketBuffer {
 pub(super) enum BufferKind {
     Receive,
     Send,
+    /// Towards a peer on this host. The buffer is large from the start, but holds more than the unsent bytes
+    /// only if the host is so short of memory that it drops segments.
+    LocalSend,
 }
 
 impl SocketBuffer {
@@ -49,12 +52,19 @@ impl SocketBuffer {
         if self.is_fixed {
             return;
         }
+        if let BufferKind::LocalSend = self.kind {
+            if BUDGET.is_spent(Pace::Slow) {
+                self.fix(socket, BASE);
+            }
+            return;
+        }
         let size = self.size(socket);
         if size > self.covered() {
             self.loan.raise(size - BASE, pace);
-            if size > self.covered() {
-                self.fix(socket, self.covered());
-            }
+        }
+        // A sender on this host fills new room at once, so the next growth is not waited for.
+        if size > self.covered() || BUDGET.is_spent(pace) && is_local(socket) {
+            self.fix(socket, self.covered());
         }
     }
 
@@ -80,7 +90,7 @@ impl SocketBuffer {
                 self.fix(socket, BASE);
                 self.loan.lower(0);
             }
-            BufferKind::Send => {
+            BufferKind::Send | BufferKind::LocalSend => {
                 self.fix(socket, BASE);
                 if has_room(socket) {
                     self.loan.lower(0);
@@ -98,7 +108,7 @@ impl SocketBuffer {
     fn size(&self, socket: &TcpStream) -> usize {
         let size = match self.kind {
             BufferKind::Receive => SockRef::from(socket).recv_buffer_size(),
-            BufferKind::Send => SockRef::from(socket).send_buffer_size(),
+            BufferKind::Send | BufferKind::LocalSend => SockRef::from(socket).send_buffer_size(),
         };
         size.unwrap_or(0)
     }
@@ -108,7 +118,9 @@ impl SocketBuffer {
         let value = size / if cfg!(target_os = "linux") { 2 } else { 1 };
         let _ = match self.kind {
             BufferKind::Receive => SockRef::from(socket).set_recv_buffer_size(value),
-            BufferKind::Send => SockRef::from(socket).set_send_buffer_size(value),
+            BufferKind::Send | BufferKind::LocalSend => {
+                SockRef::from(socket).set_send_buffer_size(value)
+            }
         };
         self.is_fixed = true;
     }
