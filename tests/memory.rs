@@ -1,12 +1,14 @@
 //! The memory use of the program.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::Shutdown;
 use std::thread;
 
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
-    AsClient, Certificates, Conversation, PROTOCOLS, message, raise_descriptor_limit,
+    AsClient, Certificates, Conversation, PROTOCOLS, message, pass, raise_descriptor_limit,
+    wait_for,
 };
 
 #[test]
@@ -100,4 +102,81 @@ fn an_idle_tls_connection_needs_little_memory() {
     }
     let grown = conversation.sidecar.rss_kib().saturating_sub(before);
     assert!(grown < 60 * 48, "60 idle connections cost {grown} KiB");
+}
+
+#[test]
+fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
+    const CLIENTS: usize = 24;
+    let conversation = Conversation::start(&["--buffer-memory=4Mi"]);
+    let large = sized_publish(Version::V5, 0, "t", 1 << 20).repeat(3);
+    let small = sized_publish(Version::V5, 0, "t", 1 << 10).repeat(3 << 10);
+    let mut streams: Vec<_> = (0..CLIENTS)
+        .map(|number| {
+            let (client, broker) = conversation.greeted("mqtt");
+            let (mut sender, mut receiver) = match number % 2 {
+                0 => (broker, client),
+                _ => (client, broker),
+            };
+            let socket = socket2::SockRef::from(receiver.socket());
+            socket.set_recv_buffer_size(128 << 10).unwrap();
+            let bytes = if number % 3 == 0 { &small } else { &large };
+            pass(&mut sender, &mut receiver, bytes, "what is read fast");
+            (sender, receiver, bytes)
+        })
+        .collect();
+    let mut most = 0;
+    thread::scope(|scope| {
+        let mut receivers = Vec::new();
+        for (sender, receiver, bytes) in &mut streams {
+            let bytes = *bytes;
+            scope.spawn(move || sender.send(bytes));
+            receivers.push((receiver, bytes));
+        }
+        // All other receivers are stalled while one reads.
+        for (receiver, bytes) in receivers {
+            receiver.expect(bytes, "the backlog");
+            most = most.max(queued_bytes(&conversation));
+        }
+    });
+    let expected = CLIENTS * (32 << 10)..(4 << 20) + CLIENTS * (256 << 10);
+    assert!(expected.contains(&most), "{most} bytes in sockets");
+}
+
+#[test]
+fn connections_borrow_while_they_are_fast_and_repay_when_quiet_or_closed() {
+    const USED: &str = "sizegate_buffer_memory_used_bytes";
+    let conversation = Conversation::start(&["--buffer-memory=1Mi"]);
+    let metric = |name| conversation.sidecar.metrics().value(name, &[]);
+    let budget = metric("sizegate_buffer_memory_limit_bytes");
+    let (mut client, mut broker) = conversation.greeted("mqtt");
+    assert_eq!((budget, metric(USED)), (1_048_576.0, 0.0));
+    let publish = sized_publish(Version::V5, 0, "t", 1 << 20);
+    wait_for("more than half of the budget is lent", || {
+        pass(&mut broker, &mut client, &publish, "a message");
+        (metric(USED) > budget / 2.0).then_some(())
+    });
+    assert!(metric(USED) <= budget);
+    wait_for("the quiet connection repays", || {
+        (metric(USED) <= budget / 2.0).then_some(())
+    });
+    pass(&mut broker, &mut client, &publish, "a message");
+    drop((client, broker));
+    conversation.sidecar.metric_becomes(USED, &[], 0.0);
+}
+
+/// The bytes in the sockets of sizegate.
+fn queued_bytes(conversation: &Conversation) -> usize {
+    let [listener, broker] = [conversation.sidecar.listen(), conversation.broker.address]
+        .map(|address| format!(":{:04X}", address.port()));
+    let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
+    let rows = table.lines().map(|row| row.split_whitespace().collect());
+    // A row can appear twice while other tests open sockets.
+    let queues: BTreeMap<_, _> = rows
+        .filter(|row: &Vec<_>| row[1].ends_with(&listener) || row[2].ends_with(&broker))
+        .map(|row| ((row[1], row[2]), row[4]))
+        .collect();
+    let queues = queues.values().flat_map(|both| both.split(':'));
+    queues
+        .map(|it| usize::from_str_radix(it, 16).unwrap())
+        .sum()
 }

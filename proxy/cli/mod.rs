@@ -330,7 +330,7 @@ pub struct Args {
     pub threads: usize,
 
     /// operation: the memory that fast connections may borrow for larger buffers; auto is an eighth of
-    /// the container's memory limit, or 32Mi without a limit [default: auto]
+    /// the container's memory limit, or 24Mi without a limit [default: auto]
     #[argh(
         option,
         arg_name = "SIZE|auto",

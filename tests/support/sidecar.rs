@@ -139,6 +139,8 @@ impl Sidecar {
             }
             let late = start.elapsed() > DEADLINE;
             assert!(!late, "{name}{labels:?} is {last:?}, not {value}");
+            // Leaves the processor to the other processes.
+            std::thread::park_timeout(std::time::Duration::from_millis(2));
         }
     }
 
