@@ -216,8 +216,8 @@ where
 }
 
 /// Records what an attempt has shown about a broker.
-fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<T, &ConnectError>) {
-    if !result.as_ref().is_err_and(|error| error.is_local()) {
+fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<&T, &ConnectError>) {
+    if !result.is_err_and(ConnectError::is_local) {
         shared.metrics.brokers().dialled(broker, &result);
     }
 }
