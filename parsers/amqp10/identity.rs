@@ -65,6 +65,18 @@ pub fn identity<'a>(mechanism: Mechanism<'_>, message: &'a [u8]) -> Option<Cow<'
     (!name.is_empty()).then_some(name)
 }
 
+/// Reads the name under which the client asks to act, if its first message has one.
+#[doc(hidden)]
+pub fn authorization_identity(mechanism: Mechanism<'_>, message: &[u8]) -> Option<String> {
+    let message = String::from_utf8_lossy(message);
+    let name = match mechanism {
+        Mechanism::Plain => Cow::Borrowed(message.split_once('\0')?.0),
+        Mechanism::Scram(_) => saslname(message.split(',').nth(1)?.strip_prefix("a=")?)?,
+        _ => return None,
+    };
+    (!name.is_empty()).then(|| name.into_owned())
+}
+
 /// ```text
 /// +---------+------+---------+------+----------+
 /// | authzid | 0x00 | authcid | 0x00 | password |   RFC 4616 §2

@@ -44,7 +44,7 @@ pub use error::{AmqpError, InfoValue, condition};
 pub use fault::{Fault, Malformed};
 pub use flow::Flow;
 pub use frame_header::{Channel, FrameHeader, FrameType, Handle, frame_header};
-pub use identity::{Mechanism, identity};
+pub use identity::{Mechanism, authorization_identity, identity};
 pub use message::{message_subject, message_to};
 pub use patch::Change;
 pub use performative::{Fields, Performative, performative};

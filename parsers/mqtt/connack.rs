@@ -3,14 +3,24 @@
 use super::encode::{LONGEST, integer};
 use super::fields::block;
 use super::fixed_header::FixedHeader;
-use super::properties::{MAXIMUM_PACKET_SIZE, Properties};
+use super::properties::{MAXIMUM_PACKET_SIZE, Properties, SERVER_KEEP_ALIVE};
 
 /// Reads the Maximum Packet Size (MQTT 5.0 §3.2.2.3.6) from a complete CONNACK. `None` if it has
 /// none, or if its properties cannot be read.
 pub fn maximum_packet_size(header: &FixedHeader, packet: &[u8]) -> Option<u32> {
+    number(header, packet, MAXIMUM_PACKET_SIZE)
+}
+
+/// Reads the Server Keep Alive in seconds (MQTT 5.0 §3.2.2.3.14) from a complete CONNACK.
+#[doc(hidden)]
+pub fn server_keep_alive(header: &FixedHeader, packet: &[u8]) -> Option<u16> {
+    number(header, packet, SERVER_KEEP_ALIVE)?.try_into().ok()
+}
+
+fn number(header: &FixedHeader, packet: &[u8], identifier: usize) -> Option<u32> {
     let (_, rest) = block(packet.get(header.len + 2..)?).ok()?;
     Properties { rest }
-        .filter(|property| property.identifier == MAXIMUM_PACKET_SIZE)
+        .filter(|property| property.identifier == identifier)
         .last()
         .map(|property| property.number())
 }

@@ -124,6 +124,15 @@ pub fn connect<'a>(
     }
 }
 
+/// Reads the Keep Alive in seconds (MQTT 5.0 §3.1.2.10) from a complete CONNECT.
+#[doc(hidden)]
+pub fn keep_alive(header: &FixedHeader, packet: &[u8]) -> Option<u16> {
+    match binary(packet.get(header.len..)?).ok()? {
+        (&[_level, _flags, high, low, ..], _name) => Some(u16::from_be_bytes([high, low])),
+        _ => None,
+    }
+}
+
 /// The variable header and the payload up to the user name (MQTT 5.0 §3.1.2, §3.1.3).
 fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
     let (rest, (_name, _level, flags, _keep_alive)) =

@@ -59,3 +59,4 @@ pub(super) const REQUEST_PROBLEM_INFORMATION: usize = 0x17;
 pub(super) const TOPIC_ALIAS_MAXIMUM: usize = 0x22;
 pub(super) const TOPIC_ALIAS: usize = 0x23;
 pub(super) const MAXIMUM_PACKET_SIZE: usize = 0x27;
+pub(super) const SERVER_KEEP_ALIVE: usize = 0x13;

@@ -2,9 +2,11 @@
 //! task, no clock.
 //!
 //! `contract` is the interface to the relay. `protocols` finds the messages in the bytes, with their
-//! sizes and addresses, and writes refusals. `policy` finds the limit of a message.
+//! sizes and addresses, and writes refusals. `policy` finds the limit of a message. `guard` holds
+//! the rules that all protocols share, and `walk` carries out their decisions.
 
 pub mod contract;
+mod guard;
 pub mod policy;
 pub mod protocols;
 mod timer;

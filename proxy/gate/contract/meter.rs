@@ -61,6 +61,13 @@ impl Meter {
         }
     }
 
+    /// Counts and reports a message of `size` bytes that is over its limit.
+    #[cold]
+    pub(crate) fn refused(&mut self, size: u64, refusal: Refusal) {
+        self.message(refusal.direction, refusal.verdict, size);
+        self.reports.push(Report::Refused(refusal));
+    }
+
     /// Whether a message of this size is counted without its address.
     #[inline]
     #[expect(

@@ -7,11 +7,14 @@
 
 #[cfg(test)]
 pub(crate) mod harness;
+mod login;
 mod meter;
 mod step;
 
 use std::time::Instant;
 
+#[doc(hidden)]
+pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{
     Histogram, LargeMessage, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal,
     Report, VerdictKind,
@@ -88,6 +91,12 @@ pub trait Gate: Send {
     /// Whether the broker has accepted the client, and neither side has closed the connection since.
     fn is_accepted(&self) -> bool {
         self.phase() == Phase::Accepted && self.ending().is_none() && self.closed_by().is_none()
+    }
+
+    /// The outcome of the client's login, once the broker has accepted it or sizegate has refused it.
+    #[doc(hidden)]
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        None
     }
 
     /// The names of the client, for logs.

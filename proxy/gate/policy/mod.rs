@@ -25,6 +25,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 pub use action::{Action, Mode, OnOversize};
@@ -55,6 +56,8 @@ pub struct Policy {
     on_oversize: OnOversize,
     /// Whether limits are enforced.
     mode: Mode,
+    /// The users that may only log in from a loopback address.
+    local_users: Vec<String>,
 }
 
 impl Policy {
@@ -80,7 +83,28 @@ impl Policy {
             clients,
             on_oversize: spec.on_oversize,
             mode: spec.mode,
+            local_users: Vec::new(),
         }
+    }
+
+    /// The same policy with users that may only log in from a loopback address (`--local-user`).
+    #[doc(hidden)]
+    pub fn with_local_users(self, local_users: Vec<String>) -> Self {
+        Self {
+            local_users,
+            ..self
+        }
+    }
+
+    /// Whether the login of a client with this address must be read before it is forwarded.
+    #[doc(hidden)]
+    pub fn checks_login(&self, peer: IpAddr) -> bool {
+        !self.local_users.is_empty() && !peer.to_canonical().is_loopback()
+    }
+
+    /// Whether a user may only log in from a loopback address.
+    pub(crate) fn is_local_user(&self, name: &str) -> bool {
+        self.local_users.iter().any(|user| user == name)
     }
 
     /// The action on a message over its limit.

@@ -1,6 +1,5 @@
 //! A gate for tests that write down the input and the expected output.
 
-use std::net::IpAddr;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
@@ -29,6 +28,8 @@ pub(super) struct Terms {
     pub(super) vhost: VhostSource,
     pub(super) server_name: Option<&'static str>,
     pub(super) subject: Option<&'static str>,
+    pub(super) peer: &'static str,
+    pub(super) local_users: &'static [&'static str],
     /// Whether [`TestGate::replace_settings`] will be called.
     pub(super) may_change: bool,
 }
@@ -55,6 +56,8 @@ impl Terms {
         message_size: MessageSize,
         vhost: VhostSource,
         subject: Option<&'static str>,
+        peer: &'static str,
+        local_users: &'static [&'static str],
         may_change: bool,
     }
 
@@ -72,6 +75,8 @@ impl Terms {
         vhost: VhostSource::Nowhere,
         server_name: None,
         subject: None,
+        peer: "10.8.0.1",
+        local_users: &[],
         may_change: false,
     };
 
@@ -96,6 +101,8 @@ impl Terms {
             on_oversize: self.on_oversize,
             mode: self.mode,
         });
+        let policy =
+            policy.with_local_users(self.local_users.iter().map(|&it| it.into()).collect());
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,
@@ -118,7 +125,7 @@ impl Terms {
         let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
         let gate = (protocol.expect("a protocol").open)(&Opening {
             settings,
-            peer: IpAddr::from([10, 8, 0, 1]),
+            peer: self.peer.parse().expect("an address"),
             server_name: self.server_name,
             subject: self.subject,
         });

@@ -4,57 +4,41 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Instant;
 
-use parsers::amqp091::{Channel, FrameHeader, Malformed, Version};
+use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 
 use super::Halt;
 use super::channel::ChannelState;
-use super::claim::Claim;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, Meter, PeerClose, PerSide, Phase, Reason, Side, Step,
+    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase, Reason, Side,
+    Step,
 };
-use crate::policy::Mode;
-use crate::protocols::{Opening, Settings};
-use crate::timer::Timer;
+use crate::guard::{Breach, Grammar, Guard};
+use crate::policy::{AddressSyntax, OnOversize};
+use crate::protocols::Opening;
 use crate::walk::{self, Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 0-9-1 connection.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The settings for all connections.
-    pub(super) settings: Arc<Settings>,
-    /// The client's network address.
-    pub(super) peer: IpAddr,
+    /// The state that all protocols share.
+    pub(super) guard: Guard,
     /// The protocol version of the client.
     pub(super) version: Version,
     /// The state of each side.
     pub(super) sides: PerSide<Peer>,
-    /// The names of the client.
-    pub(super) claim: Claim,
-    /// Its limits, once it has sent connection.open.
-    pub(super) limits: Option<Limits>,
     /// The largest frame that the client may send, if there is a maximum. RabbitMQ accepts payloads of
     /// this size, because some clients do not count the 8 bytes around them.
     pub(super) frame_max: Option<u32>,
-    /// Seconds between two heartbeats, as negotiated; 0 for none.
-    pub(super) heartbeat: u16,
-    /// Runs while frames of a side are dropped.
-    pub(super) heartbeat_timer: Timer,
     /// The channels; at most [`Connection::MOST_CHANNELS`].
     pub(super) channels: BTreeMap<Channel, ChannelState>,
     /// The memory for all channels in bytes; at most [`Connection::MOST_KEPT`].
     pub(super) kept: usize,
-    /// Bytes that the client sent to the broker before the broker accepted it.
-    pub(super) passed: u64,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker in the client's place.
     pub(super) answers_broker: bool,
-    /// Whether messages from a side can be refused.
-    pub(super) refuses: PerSide<bool>,
     /// A buffer for addresses: exchange and routing key.
     pub(super) address: Vec<u8>,
     /// The end of the connection, if it has to wait until the broker accepts the client.
@@ -63,8 +47,6 @@ pub(super) struct Connection {
     pub(super) ending: Option<Ending>,
     /// The first close that a peer sent.
     pub(super) closed_by: Option<PeerClose>,
-    /// Whether everything is forwarded unread, because a side sent malformed bytes.
-    pub(super) is_unread: bool,
 }
 
 /// One side of the connection.
@@ -132,39 +114,18 @@ impl Connection {
 
     pub(super) fn new(opening: &Opening<'_>) -> Self {
         Self {
-            settings: Arc::clone(opening.settings),
-            peer: opening.peer,
+            guard: Guard::new(opening, GRAMMAR),
             version: Version::default(),
             sides: PerSide::default(),
-            claim: Claim::shown(opening),
-            limits: None,
             frame_max: None,
-            heartbeat: 0,
-            heartbeat_timer: Timer::default(),
             channels: BTreeMap::new(),
             kept: 0,
-            passed: 0,
             answers_broker: false,
-            refuses: PerSide::default(),
             address: Vec::new(),
             pending_close: None,
             ending: None,
             closed_by: None,
-            is_unread: false,
         }
-    }
-
-    /// Whether no message of this client is ever refused.
-    pub(super) fn only_observes(&self) -> bool {
-        match self.limits {
-            Some(_) => !self.refuses.client && !self.refuses.broker,
-            None => self.settings.policy.mode() == Mode::DryRun,
-        }
-    }
-
-    /// Whether messages from a side can be refused, now or with later settings.
-    pub(super) fn may_refuse(&self, from: Side) -> bool {
-        *self.refuses.of(from) || self.settings.may_change
     }
 
     /// Whether the broker has accepted the client.
@@ -216,6 +177,9 @@ impl Connection {
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
     pub(super) fn too_many(&mut self, what: &str) -> Halt {
+        if self.forward_unread() {
+            return Halt::Over;
+        }
         let why = CloseReason::Fault {
             side: Side::Client,
             code: RESOURCE_ERROR,
@@ -239,12 +203,37 @@ impl FrameHandler for Connection {
     }
 
     #[inline]
-    fn refresh(&mut self) {
-        if let Some(settings) = self.settings.replacement() {
-            self.settings = settings;
-            self.update_limits();
-            self.end_if_unreadable();
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
+
+    fn close_for(&mut self, breach: Breach, ending: Ending) {
+        self.on_breach(breach, ending);
+    }
+
+    fn apply_limits(&mut self) {
+        let settings = self.guard.settings();
+        let closes = settings.policy.on_oversize() == OnOversize::Close;
+        self.answers_broker = settings.may_change || !closes && self.guard.has_limit(Side::Broker);
+    }
+
+    fn stop_writing(&mut self) {
+        self.sides.client.is_cut = true;
+        self.sides.broker.is_cut = true;
+    }
+
+    fn write_sign_of_life(&mut self, to: Side) {
+        if let (None, Some(to_send)) = (self.ending, self.sides.of_mut(to).outgoing()) {
+            encode::heartbeat(to_send);
         }
+    }
+
+    fn has_own_step(&self, from: Side) -> bool {
+        self.ending_of(from).is_some()
     }
 
     #[inline]
@@ -282,7 +271,7 @@ impl Gate for Connection {
     }
 
     fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from) || self.ending_of(from).is_some()
+        walk::is_pending(self, from)
     }
 
     fn hang_up(&mut self) {
@@ -314,33 +303,31 @@ impl Gate for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        self.next_heartbeat(now)
+        walk::next_tick(self, now).filter(|_| self.ending.is_none())
     }
 
     fn tick(&mut self, now: Instant) {
-        self.send_heartbeats(now);
+        walk::tick(self, now);
     }
 
     fn phase(&self) -> Phase {
-        if self.is_accepted() {
-            Phase::Accepted
-        } else if self.sides.client.layer > Layer::Start {
-            Phase::Claimed
-        } else {
-            Phase::Unidentified
-        }
+        self.guard.phase()
+    }
+
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        self.guard.login_outcome()
     }
 
     fn identity(&self) -> Identity<'_> {
-        Identity {
-            peer: Some(self.peer),
-            vhost: self.claim.vhost.as_deref(),
-            user: self.claim.user.as_deref(),
-            client: self.claim.client.as_deref(),
-        }
+        self.guard.identity()
     }
 
     fn limits(&self) -> Option<&Limits> {
-        self.limits.as_ref()
+        self.guard.limits()
     }
 }
+
+const GRAMMAR: Grammar = Grammar {
+    addresses: AddressSyntax::Name,
+    repeats_login: false,
+};

@@ -16,6 +16,7 @@ use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::{Ahead, ContentMethod, IncomingContent, look_ahead};
 use crate::contract::{Direction, Meter, Side};
+use crate::guard::Excess;
 use crate::policy::Verdict;
 use crate::walk;
 
@@ -33,14 +34,15 @@ impl Connection {
             }
             _ => return false,
         };
-        let (Some(limits), Some(state)) = (&self.limits, self.channels.get_mut(&common.channel))
+        let (Some(limits), Some(state)) =
+            (self.guard.limits(), self.channels.get_mut(&common.channel))
         else {
             return false;
         };
         let is_free = state.close_state == CloseState::Open
             && matches!(state.contents.of(from), Content::None);
         let control = common.method_len.max(common.header_len);
-        if !is_free || control as u64 > self.settings.max_control_size.0 {
+        if !is_free || control > self.guard.ceiling() {
             return false;
         }
         let size = common.message_size();
@@ -78,7 +80,7 @@ impl Connection {
         let behind = input.get(len..).unwrap_or_default();
         let (next, size) = match look_ahead(channel, behind) {
             Ahead::ContentHeader(header, size) => (header, size),
-            Ahead::NeedMore(octets) if self.may_refuse(from) => {
+            Ahead::NeedMore(octets) if self.guard.may_refuse(from) => {
                 return Err(Halt::NeedMore(len + octets));
             }
             Ahead::NeedMore(_) | Ahead::Other => return self.hold(from, channel, input, len),
@@ -94,7 +96,7 @@ impl Connection {
         };
         let fate = match self.judge(&incoming, meter) {
             // A method only waits for a content header within the limit.
-            Err(Halt::NeedMore(octets)) if octets as u64 > self.settings.max_control_size.0 => {
+            Err(Halt::NeedMore(octets)) if octets > self.guard.ceiling() => {
                 return self.hold(from, channel, input, len);
             }
             fate => fate?,
@@ -132,7 +134,7 @@ impl Connection {
         input: &[u8],
         len: usize,
     ) -> Result<usize, Halt> {
-        let passes = !self.may_refuse(from);
+        let passes = !self.guard.may_refuse(from);
         if let Some(state) = self.channels.get_mut(&channel) {
             let frame = input.get(..len).unwrap_or_default().to_vec();
             *state.contents.of_mut(from) = Content::Held { frame, passes };
@@ -183,11 +185,11 @@ impl Connection {
         let is_brokers =
             from == Side::Broker || self.frame_max.is_some_and(|most| header.size > most);
         if !is_brokers {
-            self.refuse_size(len, meter)?;
+            self.guard.check_control(from, len)?;
         }
         let passing = self.content_begins(from, header, content, input);
         if let (false, Ok(_) | Err(Halt::Decided(_))) = (is_brokers, &passing) {
-            self.would_deny(len, meter);
+            self.guard.observe_control(from, len, meter);
         }
         passing
     }
@@ -332,29 +334,27 @@ impl Connection {
             size,
             ..
         } = *incoming;
-        let Some(limits) = &self.limits else {
+        let Some(limits) = self.guard.limits() else {
             return Err(unexpected());
         };
         let direction = from.direction();
         let is_copied = matches!(method, ContentMethod::Publish(_))
             && limits.heeds_addresses(direction)
             && !limits.allow_anywhere(direction, size)
-            && incoming.header.frame_len() as u64 <= self.settings.max_control_size.0;
+            && incoming.header.frame_len() <= self.guard.ceiling();
         let properties = if is_copied {
             incoming.properties()?
         } else {
             &[]
         };
-        match method.judge(limits, properties, size, &mut self.address) {
-            Verdict::Denied(limit) => {
-                let limit = limit.clone();
-                return self.refuse(incoming, &limit, meter);
-            }
-            Verdict::WouldDeny(limit) => {
-                let limit = limit.clone();
-                self.would_refuse(incoming, &limit, meter);
-            }
-            Verdict::Allowed => meter.allowed(direction, size, || method.address()),
+        let verdict = method.judge(limits, properties, size, &mut self.address);
+        match Excess::of(verdict, size) {
+            Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, meter),
+            Some(excess) => meter.refused(
+                size,
+                excess.report(from, self.action(incoming), Some(&self.address)),
+            ),
+            None => meter.allowed(direction, size, || method.address()),
         }
         if let Some(state) = self.channels.get_mut(&channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {

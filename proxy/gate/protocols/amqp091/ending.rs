@@ -3,12 +3,13 @@
 use parsers::amqp091::{Close, Malformed, encode};
 
 use super::connection::{Connection, Layer};
-use super::refuse::{CloseReason, REPLY_SUCCESS};
-use crate::contract::{Ending, Meter, PerSide, Reason, Report, Side};
+use super::refuse::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
+use crate::contract::{Ending, Meter, PerSide, Reason, Side};
+use crate::guard::Breach;
+use crate::walk::FrameHandler;
 
 impl Connection {
-    /// Handles bytes of `side` that are not allowed. If no message is ever refused, everything is
-    /// forwarded unread from here on. Otherwise the connection ends.
+    /// Handles bytes of `side` that are not allowed.
     pub(super) fn on_malformed(&mut self, side: Side, fault: &Malformed, meter: &mut Meter) {
         self.sides.of_mut(side).partial = None;
         if self.ending.is_some() {
@@ -16,24 +17,36 @@ impl Connection {
             self.sides.of_mut(side).owes_close_ok = false;
             return;
         }
-        meter.reports.push(Report::Malformed {
-            side,
-            what: fault.to_string(),
-        });
-        if self.only_observes() {
-            self.is_unread = true;
-            self.sides.client.is_cut = true;
-            self.sides.broker.is_cut = true;
-            return;
+        if !self.tolerate(side, fault.to_string(), meter) {
+            let why = CloseReason::malformed(side, fault);
+            self.end(Ending::by(side, Reason::Malformed), &why);
         }
-        let why = CloseReason::malformed(side, fault);
-        self.end(Ending::by(side, Reason::Malformed), &why);
     }
 
-    /// Ends a connection that is forwarded unread, if messages may now be refused.
-    pub(super) fn end_if_unreadable(&mut self) {
-        if self.is_unread && !self.only_observes() && self.ending.is_none() {
-            self.set_ending(Ending::ours(Reason::Malformed));
+    /// Ends the connection because of a shared rule.
+    pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
+        let side = Side::Client;
+        let fault = |code, text| CloseReason::Fault { side, code, text };
+        match breach {
+            _ if self.ending.is_some() => {}
+            Breach::ControlSize(size) => {
+                let limit = self.guard.ceiling();
+                let text = format!(
+                    "FRAME_ERROR - frame size {size} is larger than configured max size {limit}, set by \
+                     --max-control-size"
+                );
+                self.end_if_accepted(side, ending.reason, fault(FRAME_ERROR, text));
+            }
+            Breach::Login(why) => {
+                // RabbitMQ also answers a refused login with a close, although the connection is not open.
+                let why = fault(ACCESS_REFUSED, format!("ACCESS_REFUSED - {}", why.text()));
+                if let Some(to_send) = self.sides.client.outgoing() {
+                    why.write(side, self.version, to_send);
+                }
+                self.sides.client.is_closed = true;
+                self.set_ending(ending);
+            }
+            Breach::Unread => self.set_ending(ending),
         }
     }
 

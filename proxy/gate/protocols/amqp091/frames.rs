@@ -7,9 +7,8 @@ use parsers::amqp091::{
 
 use super::Halt;
 use super::connection::{Connection, Layer, Partial};
-use super::refuse::{CloseReason, FRAME_ERROR};
-use crate::contract::{Meter, Reason, Report, Side, VerdictKind};
-use crate::policy::Mode;
+use crate::contract::{Meter, Side};
+use crate::walk::FrameHandler;
 
 impl Connection {
     /// A faster version of [`Connection::next_frame`] for complete messages in their most common form.
@@ -24,7 +23,6 @@ impl Connection {
         let is_plain = peer.layer == Layer::Opened
             && peer.partial.is_none()
             && self.ending.is_none()
-            && !self.is_unread
             && self.is_accepted();
         let common = if is_plain {
             common_content(input)?
@@ -42,12 +40,6 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        if self.is_unread && self.ending.is_none() {
-            return match input.len() {
-                0 => Err(Halt::NeedMore(1)),
-                len => Ok(len),
-            };
-        }
         if self.sides.of(from).partial.is_some() {
             return self.rest_of_frame(from, input);
         }
@@ -55,13 +47,13 @@ impl Connection {
             return self.last_frame(from, input);
         }
         match (self.sides.of(from).layer, from) {
-            (Layer::Header, Side::Client) => return self.protocol_header(input),
+            (Layer::Header, Side::Client) => return self.protocol_header(input, meter),
             // This letter is not a frame type.
             (Layer::Header, Side::Broker) if input.first() == Some(&b'A') => {
                 return self.other_protocol_header(input);
             }
             (Layer::Closing | Layer::Closed, Side::Client) | (Layer::Closed, Side::Broker)
-                if self.only_observes() && !input.is_empty() =>
+                if self.guard.only_observes() && !input.is_empty() =>
             {
                 return Ok(input.len());
             }
@@ -72,27 +64,9 @@ impl Connection {
             Parsed::Value(header) => header,
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
-        let is_unaccepted = from == Side::Client && !self.is_accepted();
-        let total = self.passed + header.frame_len() as u64;
-        let most = self.settings.max_control_size.0;
-        if is_unaccepted && total > most {
-            if self.sides.client.layer == Layer::Opened {
-                return Err(Halt::Wait);
-            }
-            // Before connection.open the broker waits for the client, so waiting for the broker would
-            // never end.
-            self.refuse_size(total, meter)?;
-        }
+        self.guard.admit(from, header.frame_len())?;
         let passing = self.frame(from, &header, input, meter)?;
-        if is_unaccepted {
-            // A dry run reports this once. A frame that is too long by itself was reported already.
-            if total > most && self.passed <= most && header.frame_len() as u64 <= most {
-                self.would_deny(total, meter);
-            }
-            let partial = &self.sides.client.partial;
-            let is_cut = partial.is_some_and(|partial| partial.passes);
-            self.passed += passing as u64 + u64::from(is_cut);
-        }
+        self.guard.admitted(from, header.frame_len(), meter);
         Ok(passing)
     }
 
@@ -109,7 +83,7 @@ impl Connection {
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
         let is_method = header.frame_type == FrameType::Method && header.channel == Channel(0);
-        let is_long = header.frame_len() as u64 > self.settings.max_control_size.0;
+        let is_long = header.frame_len() > self.guard.ceiling();
         if is_method && !is_long {
             let frame = whole(&header, input)?;
             if let Ok(Method::ConnectionCloseOk) = method(self.version, &header, frame) {
@@ -127,6 +101,9 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         if header.frame_type == FrameType::Heartbeat {
+            if header.size > 0 {
+                self.guard.check_unreadable(from)?;
+            }
             return self.pass(from, header, input);
         }
         let is_closing = from == Side::Client && self.sides.client.layer == Layer::Closing;
@@ -138,13 +115,17 @@ impl Connection {
             FrameType::Method => {
                 let len = header.frame_len() as u64;
                 if from == Side::Client {
-                    self.refuse_size(len, meter)?;
+                    self.guard.check_control(from, len)?;
                 }
-                if len > self.settings.max_control_size.0 {
+                if len > self.guard.settings().max_control_size.0 {
                     // Methods with a content are never that long.
                     let passing = self.pass(from, header, input)?;
                     if from == Side::Client {
-                        self.would_deny(len, meter);
+                        self.guard.observe_control(from, len, meter);
+                        // The rest of the handshake cannot be followed without this method.
+                        if self.sides.client.layer < Layer::Opened && self.forward_unread() {
+                            return Err(Halt::Over);
+                        }
                     }
                     return Ok(passing);
                 }
@@ -161,42 +142,6 @@ impl Connection {
             FrameType::Header => self.content_header(from, header, input, meter),
             _ => self.body(from, header, input),
         }
-    }
-
-    /// Checks the length of a client's frame without a body; ends the connection if it is refused.
-    pub(super) fn refuse_size(&mut self, size: u64, meter: &mut Meter) -> Result<(), Halt> {
-        let limit = self.settings.max_control_size.0;
-        if size <= limit || self.settings.policy.mode() == Mode::DryRun {
-            return Ok(());
-        }
-        self.note_size(VerdictKind::Denied, size, meter);
-        let why = CloseReason::Fault {
-            side: Side::Client,
-            code: FRAME_ERROR,
-            text: format!(
-                "FRAME_ERROR - frame size {size} is larger than configured max size {limit}, set by \
-                 --max-control-size"
-            ),
-        };
-        self.end_if_accepted(Side::Client, Reason::Oversize, why);
-        Err(Halt::Over)
-    }
-
-    /// Reports a frame that is only forwarded because this is a dry run. Call this after all other
-    /// checks, so that the frame is reported once.
-    pub(super) fn would_deny(&self, size: u64, meter: &mut Meter) {
-        if size > self.settings.max_control_size.0 {
-            self.note_size(VerdictKind::WouldDeny, size, meter);
-        }
-    }
-
-    fn note_size(&self, verdict: VerdictKind, size: u64, meter: &mut Meter) {
-        meter.reports.push(Report::ControlOversize {
-            side: Side::Client,
-            verdict,
-            size,
-            limit: self.settings.max_control_size.0,
-        });
     }
 
     /// Forwards a frame, without waiting for its last bytes.
@@ -229,7 +174,6 @@ impl Connection {
         header: &FrameHeader,
         input: &[u8],
     ) -> Result<usize, Halt> {
-        self.sides.of_mut(from).stream.dropped_since_tick = true;
         match header.whole(input)? {
             Parsed::Value(frame) => {
                 self.frame_ended(from, header)?;
@@ -253,7 +197,6 @@ impl Connection {
         let (Some(partial), Some(&next)) = (&mut peer.partial, input.first()) else {
             return Err(Halt::NeedMore(1));
         };
-        peer.stream.dropped_since_tick |= !partial.passes;
         if partial.left > 0 {
             let there = input.len().min(partial.left);
             partial.left -= there;
@@ -278,7 +221,7 @@ impl Connection {
         if header.frame_type != FrameType::Method {
             return self.drop_frame(from, header, input);
         }
-        if header.frame_len() as u64 > self.settings.max_control_size.0 {
+        if header.frame_len() > self.guard.ceiling() {
             return self.drop_frame(from, header, input);
         }
         let frame = whole(header, input)?;

@@ -1,18 +1,25 @@
 //! Begins and ends a connection: protocol headers, and the methods on channel 0.
 
 use parsers::Parsed;
-use parsers::amqp091::{Close, Fault, FrameHeader, Method, ProtocolHeader, Tune, protocol_header};
+use parsers::amqp091::{
+    Close, Fault, FrameHeader, Method, ProtocolHeader, StartOk, Tune, protocol_header,
+};
 
 use super::Halt;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
-use super::refuse::{REPLY_SUCCESS, cut};
-use crate::contract::{Direction, Gate, PeerClose, PerSide, Side};
-use crate::policy::{AddressSyntax, Limits, Mode, OnOversize, Verdict};
+use super::refuse::REPLY_SUCCESS;
+use crate::contract::{LoginRefusal, Meter, PeerClose, Side};
+use crate::guard::{Login, cut};
+use crate::walk::FrameHandler;
 
 impl Connection {
     /// Reads the protocol header of the client.
-    pub(super) fn protocol_header(&mut self, input: &[u8]) -> Result<usize, Halt> {
+    pub(super) fn protocol_header(
+        &mut self,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
         let header = match protocol_header(input) {
             Parsed::Value(header) => header,
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
@@ -22,7 +29,8 @@ impl Connection {
         };
         self.version = header.version();
         self.sides.client.layer = Layer::Start;
-        self.passed = ProtocolHeader::LEN as u64;
+        self.guard
+            .admitted(Side::Client, ProtocolHeader::LEN, meter);
         Ok(ProtocolHeader::LEN)
     }
 
@@ -32,6 +40,7 @@ impl Connection {
         match protocol_header(input) {
             Parsed::Value(Some(_)) => {
                 self.sides.broker.layer = Layer::Closed;
+                self.guard.end_handshake();
                 Ok(ProtocolHeader::LEN)
             }
             Parsed::Value(None) => Err(unexpected()),
@@ -56,17 +65,21 @@ impl Connection {
             }
             (_, _, M::ConnectionCloseOk) => L::Closed,
             (Side::Client, L::Start, M::ConnectionStartOk(start_ok)) => {
-                self.claim.starts(start_ok);
+                self.start_ok(start_ok)?;
                 L::Tune
             }
-            (Side::Client, L::Tune, M::ConnectionSecureOk) => L::Tune,
+            (Side::Client, _, M::ConnectionStartOk(_)) => {
+                return Ok(self.guard.refuse_remote(LoginRefusal::Unreadable)?);
+            }
+            (Side::Client, _, M::ConnectionSecureOk) => return Ok(self.guard.check_response()?),
             (Side::Client, L::Tune, M::ConnectionTuneOk(tune)) => {
                 self.tune_ok(tune);
                 L::Open
             }
             (Side::Client, L::Open, M::ConnectionOpen(open)) => {
-                self.claim.opens(open.virtual_host);
-                self.identify();
+                self.guard.names_mut().set_vhost(open.virtual_host);
+                self.guard.identify();
+                self.apply_limits();
                 L::Opened
             }
             (Side::Broker, L::Header, M::ConnectionStart) => L::Tune,
@@ -75,6 +88,7 @@ impl Connection {
             (Side::Broker, L::Open, M::ConnectionOpenOk)
                 if self.sides.client.layer >= L::Opened =>
             {
+                self.guard.accept();
                 L::Opened
             }
             (
@@ -82,10 +96,14 @@ impl Connection {
                 _,
                 M::BasicPublish(_) | M::BasicReturn(_) | M::BasicDeliver(_) | M::BasicGetOk(_),
             ) => return Err(fault(1, Fault::ChannelZero)),
+            (Side::Client, L::Start, _) => return Ok(self.guard.check_logged_in()?),
             // The other side judges everything else.
             _ => return Ok(()),
         };
         self.sides.of_mut(from).layer = layer;
+        if from == Side::Broker && layer > L::Opened {
+            self.guard.end_handshake();
+        }
         if layer == L::Opened
             && from == Side::Broker
             && let Some((ending, why)) = self.pending_close.take()
@@ -97,36 +115,26 @@ impl Connection {
 
     fn tune_ok(&mut self, tune: &Tune) {
         self.frame_max = Some(tune.frame_max).filter(|&most| most > 0);
-        self.heartbeat = tune.heartbeat;
-    }
-
-    /// Applies new rules to a client whose names are known.
-    #[cold]
-    pub(super) fn update_limits(&mut self) {
-        if self.limits.is_some() {
-            self.identify();
+        // A side waits for two intervals (AMQP 0-9-1 §4.2.7), so a heartbeat may be late by half of one.
+        for peer in [&mut self.sides.client, &mut self.sides.broker] {
+            peer.stream
+                .keep_alive
+                .set_delay(u32::from(tune.heartbeat) * 500);
         }
     }
 
-    /// Finds the limits of the client, whose names are complete.
-    fn identify(&mut self) {
-        let policy = &self.settings.policy;
-        let limits = policy.identify(&self.identity(), AddressSyntax::Name);
-        let limits_any = |direction| limits_something(&limits, direction);
-        self.answers_broker = self.settings.may_change
-            || policy.on_oversize() != OnOversize::Close && limits_any(Direction::ToClient);
-        let enforces = policy.mode() == Mode::Enforce;
-        self.refuses = PerSide {
-            client: enforces && limits_any(Direction::ToBroker),
-            broker: enforces && limits_any(Direction::ToClient),
-        };
-        self.limits = Some(limits);
+    fn start_ok(&mut self, start_ok: &StartOk<'_>) -> Result<(), Halt> {
+        let name = start_ok.client_properties.longstr(b"connection_name");
+        if let Some(name) = name.filter(|name| !name.is_empty()) {
+            self.guard.names_mut().set_client(name);
+        }
+        let mechanism = String::from_utf8_lossy(start_ok.mechanism);
+        self.guard
+            .log_in(&Login::sasl(&mechanism, start_ok.response))?;
+        // Brokers of this protocol follow RabbitMQ.
+        self.guard.broker_is_rabbitmq();
+        Ok(())
     }
-}
-
-/// Whether any message can be over its limit.
-fn limits_something(limits: &Limits, direction: Direction) -> bool {
-    limits.heeds_addresses(direction) || limits.judge(direction, b"", u64::MAX) != Verdict::Allowed
 }
 
 /// A frame that is not allowed at this point.

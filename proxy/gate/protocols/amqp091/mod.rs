@@ -5,7 +5,6 @@
 //! handles exchanges, queues, bindings and properties, and the policy holds the limits.
 
 mod channel;
-mod claim;
 mod closing;
 mod confirms;
 mod connection;
@@ -15,7 +14,6 @@ mod ending;
 mod frames;
 mod handshake;
 mod incoming;
-mod keepalive;
 mod methods;
 mod oversize;
 mod refuse;

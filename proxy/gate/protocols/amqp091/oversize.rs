@@ -7,29 +7,19 @@ use super::channel::{ChannelMode, CloseState, Fate, Refused, Replies};
 use super::connection::Connection;
 use super::consumers::Acknowledges;
 use super::incoming::{ContentMethod, IncomingContent};
-use super::refuse::{CONTENT_TOO_LARGE, CloseReason, Note, note, precondition_failed, text};
+use super::refuse::{CONTENT_TOO_LARGE, CloseReason, precondition_failed, text};
 use super::repeats::{Attempt, PublisherKey};
-use crate::contract::{Gate, Meter, Reason, Side, VerdictKind};
-use crate::policy::{Action, Limit, OnOversize};
+use crate::contract::{Gate, Meter, Reason, Side};
+use crate::guard::Excess;
+use crate::policy::{Action, OnOversize};
 
 impl Connection {
-    /// Records a message that is only forwarded because this is a dry run.
-    pub(super) fn would_refuse(
-        &self,
-        incoming: &IncomingContent<'_>,
-        limit: &Limit,
-        meter: &mut Meter,
-    ) {
-        let action = self.action(incoming);
-        self.note(incoming, VerdictKind::WouldDeny, action, limit, meter);
-    }
-
     /// Refuses a message and drops it.
     #[cold]
     pub(super) fn refuse(
         &mut self,
         incoming: &IncomingContent<'_>,
-        limit: &Limit,
+        excess: &Excess,
         meter: &mut Meter,
     ) -> Result<Fate, Halt> {
         let action = self.action(incoming);
@@ -37,8 +27,11 @@ impl Connection {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        self.note(incoming, VerdictKind::Denied, action, limit, meter);
-        let text = text(incoming.size, limit);
+        meter.refused(
+            incoming.size,
+            excess.report(incoming.from, action, Some(&self.address)),
+        );
+        let text = text(incoming.size, &excess.limit);
         let mut replies = Replies::default();
         match (action, incoming.method) {
             (Action::Close, _) => {
@@ -74,7 +67,8 @@ impl Connection {
             }
             (Action::Reject, ContentMethod::Deliver(deliver)) => {
                 // Headers that are too long to be read may be those of a stream.
-                let is_unread = u64::from(incoming.header.size) > self.settings.max_control_size.0;
+                let is_unread =
+                    u64::from(incoming.header.size) > self.guard.settings().max_control_size.0;
                 let headers = headers(properties);
                 let is_of_stream = is_unread || headers.is_some_and(|it| it.has(STREAM_OFFSET));
                 settle(incoming, deliver.delivery_tag, is_of_stream, &mut replies);
@@ -98,7 +92,7 @@ impl Connection {
     /// There is no basic.return, because aio-pika takes a returned message for a delivered one.
     fn nack(&mut self, incoming: &IncomingContent<'_>, replies: &mut Replies) -> bool {
         if let Some(attempt) = self.attempt(incoming) {
-            self.settings.amqp091.note(attempt);
+            self.guard.settings().amqp091.note(attempt);
         }
         let Some(state) = self.channels.get_mut(&incoming.channel) else {
             return false;
@@ -139,7 +133,7 @@ impl Connection {
         let is_confirmed = state.is_some_and(|state| matches!(state.mode, ChannelMode::Confirm(_)));
         let most = match incoming.method {
             ContentMethod::Publish(_) if !is_confirmed => MOST_RETURNED,
-            ContentMethod::Deliver(_) => self.settings.max_control_size.0,
+            ContentMethod::Deliver(_) => self.guard.settings().max_control_size.0,
             _ => 0,
         };
         if u64::from(incoming.header.size) > most {
@@ -150,15 +144,16 @@ impl Connection {
 
     fn loops(&self, incoming: &IncomingContent<'_>) -> bool {
         let attempt = self.attempt(incoming);
-        attempt.is_some_and(|attempt| self.settings.amqp091.is_loop(attempt))
+        attempt.is_some_and(|attempt| self.guard.settings().amqp091.is_loop(attempt))
     }
 
-    fn action(&self, incoming: &IncomingContent<'_>) -> Action {
+    /// The action on a message over its limit.
+    pub(super) fn action(&self, incoming: &IncomingContent<'_>) -> Action {
         let Some(state) = self.channels.get(&incoming.channel) else {
             return Action::Drop;
         };
         let is_tx = matches!(state.mode, ChannelMode::Tx { .. });
-        match self.settings.policy.on_oversize() {
+        match self.guard.settings().policy.on_oversize() {
             // A side has closed the connection, so no answer is possible.
             _ if self.sides.client.is_closed || self.sides.broker.is_closed => Action::Drop,
             OnOversize::Close => Action::Close,
@@ -185,24 +180,6 @@ impl Connection {
                 }
             }
         }
-    }
-
-    fn note(
-        &self,
-        incoming: &IncomingContent<'_>,
-        verdict: VerdictKind,
-        action: Action,
-        limit: &Limit,
-        meter: &mut Meter,
-    ) {
-        let what = Note {
-            from: incoming.from,
-            verdict,
-            action,
-            address: &self.address,
-            size: incoming.size,
-        };
-        note(meter, what, limit);
     }
 }
 

@@ -2,8 +2,9 @@
 
 use parsers::amqp091::{Close, Malformed, Version, encode};
 
-use crate::contract::{Meter, Refusal, Report, Side, VerdictKind};
-use crate::policy::{Action, Limit};
+use crate::contract::Side;
+use crate::guard::cut;
+use crate::policy::Limit;
 
 /// The reason for a refusal in RabbitMQ's wording, with the rule that set the limit.
 pub(super) fn text(size: u64, limit: &Limit) -> String {
@@ -15,50 +16,6 @@ pub(super) fn text(size: u64, limit: &Limit) -> String {
 /// The same text for a close.
 pub(super) fn precondition_failed(text: &str) -> String {
     format!("PRECONDITION_FAILED - {text}")
-}
-
-/// The text, cut to this many bytes.
-pub(super) fn cut(text: &str, most: usize) -> &str {
-    let mut end = text.len().min(most);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.get(..end).unwrap_or_default()
-}
-
-/// The details of a message over its limit.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Note<'a> {
-    /// The side that sent it.
-    pub(super) from: Side,
-    pub(super) verdict: VerdictKind,
-    pub(super) action: Action,
-    /// The exchange and the routing key.
-    pub(super) address: &'a [u8],
-    pub(super) size: u64,
-}
-
-/// Records a message over its limit.
-#[cold]
-pub(super) fn note(meter: &mut Meter, what: Note<'_>, limit: &Limit) {
-    let Note {
-        from,
-        verdict,
-        action,
-        address,
-        size,
-    } = what;
-    let direction = from.direction();
-    meter.message(direction, verdict, size);
-    meter.reports.push(Report::Refused(Refusal {
-        direction,
-        verdict,
-        action,
-        address: Some(String::from_utf8_lossy(address).into_owned()),
-        size,
-        limit: limit.size.0,
-        rule: limit.rule.clone(),
-    }));
 }
 
 /// Why a connection is closed.
@@ -109,6 +66,8 @@ pub(super) const REPLY_SUCCESS: u16 = 200;
 pub(super) const CONTENT_TOO_LARGE: u16 = 311;
 /// connection-forced: closed by an operator. The client may connect again.
 const CONNECTION_FORCED: u16 = 320;
+/// access-refused: a refused login.
+pub(super) const ACCESS_REFUSED: u16 = 403;
 /// precondition-failed: a channel closed because of a message, as RabbitMQ does it.
 pub(super) const PRECONDITION_FAILED: u16 = 406;
 /// frame-error: a frame that the peer does not accept.

@@ -4,49 +4,41 @@
 //! there is a [`Decision`], which is carried out after the run before it.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parsers::amqp10::{Channel, Close, Malformed, encode};
 
-use super::claim::Claim;
+use super::handshake::Negotiation;
 use super::oversize::PendingClose;
 use super::presettled::{Presettled, PresettledState};
 use super::refuse::OwnFrame;
 use super::session::Session;
 use super::{FollowUp, Halt};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, Meter, PeerClose, PerSide, Phase, Reason, Side, Step,
+    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase, Reason, Side,
+    Step,
 };
-use crate::policy::Mode;
-use crate::protocols::{Opening, Settings};
+use crate::guard::{Breach, Grammar, Guard};
+use crate::policy::AddressSyntax;
+use crate::protocols::Opening;
 use crate::timer::Timer;
 use crate::walk::{self, Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 1.0 connection.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The settings for all connections.
-    pub(super) settings: Arc<Settings>,
-    /// The client's network address.
-    pub(super) peer: IpAddr,
+    /// The state that all protocols share.
+    pub(super) guard: Guard,
     /// The state of each side.
     pub(super) sides: PerSide<Peer>,
     /// The sessions. The index of a session does not change. At most [`Connection::MOST_SESSIONS`].
     pub(super) sessions: Vec<Option<Session>>,
-    /// The names of the client.
-    pub(super) claim: Claim,
-    /// Its limits, once its open has been read.
-    pub(super) limits: Option<Limits>,
-    /// Bytes that the client sent to the broker before the broker accepted it.
-    pub(super) passed: u64,
+    /// The choices of the handshake.
+    pub(super) negotiation: Negotiation,
     /// A refusal that closes the connection after the end of the message.
     pub(super) pending_close: Option<PendingClose>,
     /// Runs while that close waits.
     pub(super) close_timer: Timer,
-    /// Runs while frames of a side are dropped.
-    pub(super) empty_frame_timer: Timer,
     /// How the connection ends, once that is decided.
     pub(super) ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
@@ -68,8 +60,6 @@ pub(super) struct Peer {
     pub(super) layer: Layer,
     /// Its max-frame-size, once its open has been read.
     pub(super) max_frame_size: Option<u32>,
-    /// Its idle-time-out: it closes the connection after this time without a frame.
-    pub(super) idle_time_out: Option<Duration>,
     /// Its channels, with the index of the session of each.
     pub(super) channels: BTreeMap<Channel, usize>,
     /// The decision on its next frames, and the frames to send to it.
@@ -103,23 +93,24 @@ impl Connection {
     pub(super) const MOST_SESSIONS: usize = 1_024;
 
     pub(super) fn new(opening: &Opening<'_>) -> Self {
+        let mut guard = Guard::new(opening, GRAMMAR);
+        if let Some(name) = opening.server_name {
+            guard.names_mut().set_vhost(name);
+        }
+        let unsettles =
+            opening.settings.amqp10.presettled == Presettled::Unsettled && guard.begin_rewriting();
         Self {
-            settings: Arc::clone(opening.settings),
-            peer: opening.peer,
+            guard,
             sides: PerSide::default(),
             sessions: Vec::new(),
-            claim: Claim::shown(opening),
-            limits: None,
-            passed: 0,
+            negotiation: Negotiation::default(),
             pending_close: None,
             close_timer: Timer::default(),
-            empty_frame_timer: Timer::default(),
             ending: None,
             client_has_left: false,
             closed_by: None,
             advertised: None,
-            unsettles: opening.settings.amqp10.presettled == Presettled::Unsettled
-                && opening.settings.policy.mode() == Mode::Enforce,
+            unsettles,
             presettled: PresettledState::default(),
         }
     }
@@ -185,11 +176,45 @@ impl FrameHandler for Connection {
     }
 
     #[inline]
-    fn refresh(&mut self) {
-        if let Some(settings) = self.settings.replacement() {
-            self.settings = settings;
-            self.update_limits();
-            self.end_if_unreadable();
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
+
+    fn close_for(&mut self, breach: Breach, ending: Ending) {
+        self.on_breach(breach, ending);
+    }
+
+    fn apply_limits(&mut self) {
+        let Some(limits) = self.guard.limits() else {
+            return;
+        };
+        let sessions = self.sessions.iter_mut().flatten();
+        for link in sessions.flat_map(|session| session.links.iter_mut().flatten()) {
+            link.update_limit(limits);
+        }
+    }
+
+    fn stop_writing(&mut self) {
+        self.sides.client.layer = Layer::Opaque;
+        self.sides.broker.layer = Layer::Opaque;
+    }
+
+    fn write_sign_of_life(&mut self, to: Side) {
+        let is_open = self.sides.of(to.other()).layer == Layer::Opened;
+        let peer = self.sides.of_mut(to);
+        if is_open && !peer.is_closed {
+            encode::empty_frame(&mut peer.stream.to_send);
+        }
+    }
+
+    fn has_own_step(&self, from: Side) -> bool {
+        match self.ending {
+            Some(_) => !self.awaits_close(),
+            None => self.sides.of(from).stream.decision.is_none() && self.has_credit_to_send(from),
         }
     }
 
@@ -260,11 +285,7 @@ impl Gate for Connection {
     }
 
     fn pending(&self, from: Side) -> bool {
-        let has_more = match self.ending {
-            Some(_) => !self.awaits_close(),
-            None => self.sides.of(from).stream.decision.is_none() && self.has_credit_to_send(from),
-        };
-        has_more || walk::is_pending(self, from)
+        walk::is_pending(self, from)
     }
 
     fn hang_up(&mut self) {
@@ -277,7 +298,7 @@ impl Gate for Connection {
         }
         self.client_has_left = true;
         // The rest of an incomplete frame will not arrive.
-        self.sides.client.stream.decision = None;
+        self.sides.client.stream.abandon_frame();
         let broker = &mut self.sides.broker;
         if !broker.is_closed {
             encode::close(&mut broker.stream.to_send, &Close { error: None });
@@ -311,29 +332,23 @@ impl Gate for Connection {
     }
 
     fn phase(&self) -> Phase {
-        let accepted = matches!(
-            self.sides.broker.layer,
-            Layer::Opened | Layer::Closed | Layer::Opaque
-        );
-        if accepted {
-            Phase::Accepted
-        } else if self.limits.is_some() || self.claim.has_begun {
-            Phase::Claimed
-        } else {
-            Phase::Unidentified
-        }
+        self.guard.phase()
+    }
+
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        self.guard.login_outcome()
     }
 
     fn identity(&self) -> Identity<'_> {
-        Identity {
-            peer: Some(self.peer),
-            vhost: self.claim.vhost.as_deref(),
-            user: self.claim.user.as_deref(),
-            client: self.claim.client.as_deref(),
-        }
+        self.guard.identity()
     }
 
     fn limits(&self) -> Option<&Limits> {
-        self.limits.as_ref()
+        self.guard.limits()
     }
 }
+
+const GRAMMAR: Grammar = Grammar {
+    addresses: AddressSyntax::Node,
+    repeats_login: false,
+};

@@ -8,39 +8,32 @@ use parsers::amqp10::{
 use super::Halt;
 use super::connection::{Connection, Layer};
 use super::refuse::close;
-use crate::contract::{Ending, Meter, Reason, Report, Side, Step};
+use crate::contract::{Ending, Meter, Reason, Side, Step};
+use crate::guard::{Breach, size_exceeded};
+use crate::walk::FrameHandler;
 
 impl Connection {
-    /// Forwards everything unread from now on, if no message is ever refused. Returns whether it does.
-    fn forwards_unread(&mut self) -> bool {
-        let only_observes = self.settings.policy.only_observes() && !self.unsettles;
-        if only_observes {
-            self.sides.client.layer = Layer::Opaque;
-            self.sides.broker.layer = Layer::Opaque;
-        }
-        only_observes
-    }
-
-    /// Ends a connection that is forwarded unread, if messages may now be refused. A security layer of
-    /// SASL is forwarded in any case.
-    pub(super) fn end_if_unreadable(&mut self) {
-        let is_unread = self.sides.client.layer == Layer::Opaque && !self.claim.is_opaque;
-        if is_unread && !self.settings.policy.only_observes() {
-            self.ending = Some(Ending::ours(Reason::Malformed));
+    /// Ends the connection because of a shared rule.
+    pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
+        match breach {
+            Breach::ControlSize(size) => {
+                let text = size_exceeded("Frame", size, self.guard.ceiling(), "--max-control-size");
+                self.end(ending, &close(condition::FRAMING_ERROR, &text, &[]));
+            }
+            Breach::Login(why) => {
+                self.write_not_authorized(why);
+                self.end(ending, &[]);
+            }
+            Breach::Unread => self.end(ending, &[]),
         }
     }
 
     /// Handles bytes of `side` that are not allowed.
     pub(super) fn on_malformed(&mut self, side: Side, fault: Malformed, meter: &mut Meter) {
-        let what = fault.to_string();
-        meter.reports.push(Report::Malformed {
-            side,
-            what: what.clone(),
-        });
-        if self.forwards_unread() {
+        if self.tolerate(side, fault.to_string(), meter) {
             return;
         }
-        let text = format!("{what}, sent by the {}", side.as_str());
+        let text = format!("{fault}, sent by the {}", side.as_str());
         let close = close(condition::FRAMING_ERROR, &text, &[]);
         self.end(Ending::by(side, Reason::Malformed), &close);
     }
@@ -86,7 +79,7 @@ impl Connection {
                 len => Step::Withhold(len as u64),
             };
         }
-        let ceiling = usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX);
+        let ceiling = self.guard.ceiling();
         let header = match frame_header(input) {
             Ok(Parsed::Value(header)) => header,
             Ok(Parsed::NeedMore(octets)) => return Step::More(octets),
@@ -118,7 +111,7 @@ impl Connection {
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
     pub(super) fn too_many(&mut self, what: &str) -> Halt {
-        if !self.forwards_unread() {
+        if !self.forward_unread() {
             let text = format!("Too many {what}");
             let close = close(condition::RESOURCE_LIMIT_EXCEEDED, &text, &[]);
             self.end(Ending::by(Side::Client, Reason::Oversize), &close);

@@ -19,7 +19,7 @@ impl Connection {
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered =
-            self.unsettles || self.settings.policy.on_oversize() == OnOversize::Close;
+            self.unsettles || self.guard.settings().policy.on_oversize() == OnOversize::Close;
         if is_open != [Layer::Opened; 2] || is_remembered {
             return 0;
         }

@@ -3,15 +3,14 @@
 use parsers::Parsed;
 use parsers::amqp10::{
     Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, common_transfer,
-    condition, frame_header, performative,
+    frame_header, performative,
 };
 
 use super::Halt;
 use super::connection::{Connection, Layer};
-use super::refuse::close;
 use super::session::Session;
-use crate::contract::{Ending, Meter, PeerClose, Reason, Report, Side, VerdictKind};
-use crate::policy::Mode;
+use crate::contract::{Meter, PeerClose, Side};
+use crate::walk::FrameHandler;
 
 impl Connection {
     /// Reads the first frame of `input`. Returns its length if it is forwarded unchanged.
@@ -23,10 +22,10 @@ impl Connection {
     ) -> Result<usize, Halt> {
         self.sides.of_mut(from).waits_on = None;
         match self.sides.of(from).layer {
-            Layer::Header => return self.protocol_header(from, input),
+            Layer::Header => return self.protocol_header(from, input, meter),
             Layer::Sasl if input.first() == Some(&b'A') => {
                 // A SASL frame with this first byte would be too long.
-                return self.protocol_header(from, input);
+                return self.protocol_header(from, input, meter);
             }
             Layer::Opaque if input.is_empty() => return Err(Halt::NeedMore(1)),
             Layer::Opaque => return Ok(input.len()),
@@ -45,12 +44,7 @@ impl Connection {
             let what = Fault::FrameTooLong { len, agreed };
             return Err(Halt::Malformed(Malformed { at: 0, what }));
         }
-        if from == Side::Client && !self.is_accepted() {
-            let most = self.settings.max_control_size.0;
-            if self.passed + len as u64 > most && self.passed > 0 {
-                return Err(Halt::Wait);
-            }
-        }
+        self.guard.admit(from, len)?;
         let passing = match (self.sides.of(from).layer, header.frame_type) {
             (Layer::Sasl, FrameType::Sasl) => self.sasl_frame(from, &header, input, meter)?,
             (Layer::Open | Layer::Opened, FrameType::Amqp) => {
@@ -58,9 +52,7 @@ impl Connection {
             }
             _ => return Err(unexpected(&header)),
         };
-        if from == Side::Client && !self.is_accepted() {
-            self.passed += passing as u64;
-        }
+        self.guard.admitted(from, passing, meter);
         Ok(passing)
     }
 
@@ -68,14 +60,6 @@ impl Connection {
     pub(super) fn frame_ceiling(&self, side: Side) -> usize {
         let size = self.sides.of(side).max_frame_size.unwrap_or(0);
         usize::try_from(size.max(MIN_MAX_FRAME_SIZE)).unwrap_or(usize::MAX)
-    }
-
-    /// Whether the broker has accepted the client.
-    fn is_accepted(&self) -> bool {
-        matches!(
-            self.sides.broker.layer,
-            Layer::Opened | Layer::Closed | Layer::Opaque
-        )
     }
 
     fn amqp_frame(
@@ -93,12 +77,16 @@ impl Connection {
         if opened && let Some(transfer) = common_transfer(header, input) {
             return self.transfer(from, header, &transfer, None, input, meter);
         }
-        let ceiling = usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX);
+        let ceiling = self.guard.ceiling();
         let body = match performative(header, input, ceiling) {
             Ok(Parsed::Value(body)) => body,
             Ok(Parsed::NeedMore(octets)) => return Err(Halt::NeedMore(octets)),
             Err(fault) if fault.what == Fault::OverCeiling => {
-                self.control_size(from, len, meter)?;
+                self.guard.control(from, len, meter)?;
+                // The connection cannot be followed without its open.
+                if !opened && self.forward_unread() {
+                    return Err(Halt::Over);
+                }
                 return Ok(len);
             }
             Err(fault) => return Err(fault.into()),
@@ -110,7 +98,7 @@ impl Connection {
             let transfer = body.transfer()?;
             return self.transfer(from, header, &transfer, Some(&body), input, meter);
         }
-        self.control_size(from, len, meter)?;
+        self.guard.control(from, len, meter)?;
         match body.descriptor {
             Descriptor::Open => self.open(from, &body)?,
             Descriptor::Begin => self.begin(from, &body, meter)?,
@@ -136,6 +124,9 @@ impl Connection {
                 }
                 self.sides.of_mut(from).layer = Layer::Closed;
                 self.sides.of_mut(from.other()).is_closed = true;
+                if from == Side::Broker {
+                    self.guard.end_handshake();
+                }
                 let is_answer = self.sides.of(from).is_closed;
                 if !is_answer {
                     let why = body.close()?.error.map(|error| error.to_string().into());
@@ -152,45 +143,11 @@ impl Connection {
     /// A frame with an unknown link or descriptor. It is malformed if it comes from the client, because the
     /// broker could read it as part of a message that was not counted.
     pub(super) fn unknown(&self, from: Side, header: &FrameHeader) -> Result<usize, Halt> {
-        let must_pass = self.settings.policy.only_observes() && self.unsettles;
+        let must_pass = self.guard.only_observes() && self.unsettles;
         if from == Side::Client && !must_pass {
             return Err(unexpected(header));
         }
         Ok(header.frame_len())
-    }
-
-    /// Checks the length of a frame that is not a transfer; ends the connection if it is refused.
-    pub(super) fn control_size(
-        &mut self,
-        from: Side,
-        len: usize,
-        meter: &mut Meter,
-    ) -> Result<(), Halt> {
-        let (size, limit) = (len as u64, self.settings.max_control_size.0);
-        if size <= limit {
-            return Ok(());
-        }
-        let enforce = self.settings.policy.mode() == Mode::Enforce;
-        meter.reports.push(Report::ControlOversize {
-            side: from,
-            verdict: if enforce {
-                VerdictKind::Denied
-            } else {
-                VerdictKind::WouldDeny
-            },
-            size,
-            limit,
-        });
-        if !enforce {
-            return Ok(());
-        }
-        let text =
-            format!("Frame size exceeded: {size} bytes, limit {limit}, set by --max-control-size");
-        self.end(
-            Ending::by(from, Reason::Oversize),
-            &close(condition::FRAMING_ERROR, &text, &[]),
-        );
-        Err(Halt::Over)
     }
 
     fn begin(

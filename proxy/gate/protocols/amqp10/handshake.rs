@@ -1,23 +1,39 @@
 //! Begins a connection: protocol headers, the SASL layer, and open.
 
-use std::time::Duration;
-
 use parsers::Parsed;
 use parsers::amqp10::{
-    Descriptor, Fault, FrameHeader, Malformed, Mechanism, Performative, Protocol, ProtocolHeader,
-    identity, performative, protocol_header,
+    Channel, Descriptor, Fault, FrameHeader, Malformed, Mechanism, Open, Performative, Protocol,
+    ProtocolHeader, encode, performative, protocol_header,
 };
 
 use super::Halt;
 use super::connection::{Connection, Layer};
 use super::frames::unexpected;
-use crate::contract::{Ending, Gate, Meter, Reason, Report, Side};
-use crate::policy::{AddressSyntax, Mode};
+use super::refuse::close;
+use crate::contract::{Ending, LoginRefusal, Meter, Reason, Side};
+use crate::guard::Login;
 use crate::protocols::OnUnknown;
+use crate::walk::FrameHandler;
+
+/// The choices of a handshake that its later frames depend on.
+#[derive(Debug, Default)]
+pub(super) struct Negotiation {
+    /// Whether the broker has sent sasl-mechanisms.
+    has_mechanisms: bool,
+    /// Whether the SASL mechanism may encrypt everything after the exchange.
+    is_opaque: bool,
+    /// Whether the client's open names a vhost as `vhost:NAME`, the only form that RabbitMQ reads.
+    names_vhost: bool,
+}
 
 impl Connection {
     /// Reads a protocol header, which selects the next layer.
-    pub(super) fn protocol_header(&mut self, from: Side, input: &[u8]) -> Result<usize, Halt> {
+    pub(super) fn protocol_header(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
         let header = match protocol_header(input) {
             Parsed::Value(Some(header)) => header,
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
@@ -29,10 +45,18 @@ impl Connection {
             }
         };
         self.sides.of_mut(from).layer = match header.protocol() {
-            Protocol::Amqp10 => Layer::Open,
+            Protocol::Amqp10 => {
+                if from == Side::Client {
+                    self.guard.check_logged_in()?;
+                }
+                Layer::Open
+            }
             Protocol::Sasl => Layer::Sasl,
             // The broker names a protocol that it supports, and then closes the connection.
-            _ if from == Side::Broker => Layer::Opaque,
+            _ if from == Side::Broker => {
+                self.guard.end_handshake();
+                Layer::Opaque
+            }
             _ => {
                 return Err(Halt::Malformed(Malformed {
                     at: 4,
@@ -40,9 +64,7 @@ impl Connection {
                 }));
             }
         };
-        if from == Side::Client {
-            self.passed += ProtocolHeader::LEN as u64;
-        }
+        self.guard.admitted(from, ProtocolHeader::LEN, meter);
         Ok(ProtocolHeader::LEN)
     }
 
@@ -55,24 +77,21 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let len = header.frame_len();
-        let mode = self.settings.policy.mode();
-        if mode == Mode::Enforce {
-            self.control_size(from, len, meter)?;
+        self.guard.control(from, len, meter)?;
+        if len > self.guard.ceiling() && self.forward_unread() {
+            return Err(Halt::Over);
         }
         let body = match performative(header, input, len)? {
             Parsed::Value(body) => body,
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
-        if mode == Mode::DryRun {
-            // The frame is complete, so it is reported once.
-            self.control_size(from, len, meter)?;
-        }
         match (from, body.descriptor) {
             (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body, meter)?,
             (Side::Broker, Descriptor::SaslOutcome) => {
                 let outcome = body.sasl_outcome()?;
-                let hides = self.claim.is_opaque && outcome.is_ok();
+                let hides = self.negotiation.is_opaque && outcome.is_ok();
                 if hides {
+                    self.guard.accept();
                     self.sides.client.layer = Layer::Opaque;
                 } else if !outcome.is_ok() {
                     // The broker has refused the client. Further frames of the client are dropped.
@@ -80,9 +99,12 @@ impl Connection {
                 }
                 self.sides.broker.layer = if hides { Layer::Opaque } else { Layer::Header };
             }
-            (Side::Client, Descriptor::SaslResponse)
-            | (Side::Broker, Descriptor::SaslMechanisms | Descriptor::SaslChallenge)
-            | (_, Descriptor::Unknown) => {}
+            (Side::Client, Descriptor::SaslResponse) => self.guard.check_response()?,
+            (Side::Client, Descriptor::Unknown) => {
+                self.guard.refuse_remote(LoginRefusal::Unreadable)?
+            }
+            (Side::Broker, Descriptor::SaslMechanisms) => self.negotiation.has_mechanisms = true,
+            (Side::Broker, Descriptor::SaslChallenge | Descriptor::Unknown) => {}
             _ => return Err(unexpected(header)),
         }
         Ok(len)
@@ -90,22 +112,51 @@ impl Connection {
 
     fn sasl_init(&mut self, body: &Performative<'_>, meter: &mut Meter) -> Result<(), Halt> {
         let init = body.sasl_init()?;
+        let response = init.initial_response.unwrap_or_default();
+        self.guard
+            .log_in(&Login::sasl(init.mechanism.name(), response))?;
         if let Mechanism::MayAddSecurityLayer(name) = init.mechanism {
-            if self.settings.amqp10.on_opaque == OnUnknown::Close {
-                meter.reports.push(Report::Malformed {
-                    side: Side::Client,
-                    what: format!("SASL mechanism {name}, which may hide all that follows"),
-                });
-                self.end(Ending::by(Side::Client, Reason::UnknownProtocol), &[]);
+            if self.guard.settings().amqp10.on_opaque == OnUnknown::Close {
+                let what = format!("SASL mechanism {name}, which may hide all that follows");
+                if !self.tolerate(Side::Client, what, meter) {
+                    self.end(Ending::by(Side::Client, Reason::UnknownProtocol), &[]);
+                }
                 return Err(Halt::Over);
             }
-            self.claim.is_opaque = true;
+            self.negotiation.is_opaque = true;
         }
-        let response = init.initial_response.unwrap_or_default();
-        let name = identity(init.mechanism, response);
-        self.claim.authenticates(init.mechanism, name.as_deref());
-        self.claim.has_begun = true;
         Ok(())
+    }
+
+    /// Writes the refusal of a login, after the frames that must precede it.
+    pub(super) fn write_not_authorized(&mut self, why: LoginRefusal) {
+        let layers = (self.sides.client.layer, self.sides.broker.layer);
+        let out = &mut self.sides.client.stream.to_send;
+        match layers {
+            (Layer::Sasl, broker @ (Layer::Header | Layer::Sasl)) => {
+                if broker == Layer::Header {
+                    out.extend(ProtocolHeader::SASL.octets());
+                }
+                if !self.negotiation.has_mechanisms {
+                    encode::sasl_mechanisms(out, "PLAIN");
+                }
+                encode::sasl_outcome(out, SASL_AUTH);
+            }
+            (Layer::Header, Layer::Header) => {
+                out.extend(ProtocolHeader::AMQP.octets());
+                let open = Open {
+                    container_id: "sizegate",
+                    hostname: None,
+                    max_frame_size: u32::MAX,
+                    channel_max: Channel(u16::MAX),
+                    idle_time_out: None,
+                };
+                encode::open(out, &open);
+                out.extend(close("amqp:unauthorized-access", &why.text(), &[]));
+            }
+            // The peers disagree about the layer, so the client could not read an answer.
+            _ => {}
+        }
     }
 
     /// Reads an open: the names of the client, and the largest frame that each side accepts.
@@ -114,38 +165,34 @@ impl Connection {
         let peer = self.sides.of_mut(from);
         peer.layer = Layer::Opened;
         peer.max_frame_size = Some(open.max_frame_size);
-        let time_out = open.idle_time_out.filter(|&time_out| time_out > 0);
-        peer.idle_time_out = time_out.map(|time_out| Duration::from_millis(time_out.into()));
+        // Peers send frames after half of the time-out (AMQP 1.0 §2.4.5), so one may be late by a third.
+        peer.stream
+            .keep_alive
+            .set_delay(open.idle_time_out.unwrap_or(0).div_ceil(3));
         if from == Side::Client {
-            self.claim.opens(open.hostname);
-            self.claim.client = Some(open.container_id.into());
-            self.identify();
-        } else if !self.claim.names_vhost && body.product() == Some("RabbitMQ") {
-            self.claim.vhost = Some(RABBITMQ_VHOST.into());
-            self.identify();
+            if let Some(hostname) = open.hostname.filter(|name| !name.is_empty()) {
+                let vhost = hostname.strip_prefix("vhost:");
+                self.negotiation.names_vhost = vhost.is_some();
+                self.guard.names_mut().set_vhost(vhost.unwrap_or(hostname));
+            }
+            self.guard.names_mut().set_client(open.container_id);
+            self.guard.identify();
+        } else {
+            if body.product() == Some("RabbitMQ") {
+                self.guard.broker_is_rabbitmq();
+                if !self.negotiation.names_vhost {
+                    self.guard.names_mut().set_vhost(RABBITMQ_VHOST);
+                    self.guard.identify();
+                }
+            }
+            self.guard.accept();
         }
+        self.apply_limits();
         Ok(())
-    }
-
-    /// Applies new rules to a client whose names are known.
-    #[cold]
-    pub(super) fn update_limits(&mut self) {
-        if self.limits.is_some() {
-            self.identify();
-        }
-    }
-
-    /// Finds the limits of the client and applies them to links that are attached already.
-    fn identify(&mut self) {
-        let policy = &self.settings.policy;
-        let limits = policy.identify(&self.identity(), AddressSyntax::Node);
-        let sessions = self.sessions.iter_mut().flatten();
-        for link in sessions.flat_map(|session| session.links.iter_mut().flatten()) {
-            link.update_limit(&limits);
-        }
-        self.limits = Some(limits);
     }
 }
 
+/// The sasl-code for refused credentials (AMQP 1.0 §5.3.3.6).
+const SASL_AUTH: u8 = 1;
 /// The default vhost of RabbitMQ.
 const RABBITMQ_VHOST: &str = "/";

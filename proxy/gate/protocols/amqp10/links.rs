@@ -8,8 +8,7 @@ use super::frames::unexpected;
 use super::link::{Link, LinkLimit, LinkState};
 use super::refuse::OwnFrame;
 use crate::contract::{Direction, Meter, Side};
-use crate::policy::{ByteSize, Mode};
-use crate::protocols::Advertise;
+use crate::policy::ByteSize;
 
 impl Connection {
     /// An attach (AMQP 1.0 §2.7.3).
@@ -28,7 +27,7 @@ impl Connection {
             return Err(self.too_many("links"));
         };
         let (link, _) = session.link_and_deliveries(link_at);
-        link.attach(from, &attach, self.limits.as_ref());
+        link.attach(from, &attach, self.guard.limits());
         let mode = shown_mode(from, &attach, link).filter(|_| self.unsettles);
         if let LinkState::Detached(text) = link.state.clone() {
             // sizegate detached the link before this side answered the attach.
@@ -67,11 +66,8 @@ impl Connection {
 
     /// The max-message-size to advertise to a client, if it differs from the broker's.
     fn advertised_size(&self, from: Side, attach: &Attach<'_>, limit: &LinkLimit) -> Option<u64> {
-        let limits = self.limits.as_ref()?;
-        let is_told = from == Side::Broker
-            && attach.role == Role::Receiver
-            && self.settings.advertise == Advertise::Largest
-            && self.settings.policy.mode() == Mode::Enforce;
+        let limits = self.guard.advertised_limits()?;
+        let is_told = from == Side::Broker && attach.role == Role::Receiver;
         let ByteSize(ours) = match limit {
             _ if !is_told => return None,
             LinkLimit::Exempt => return None,

@@ -5,7 +5,6 @@
 //! with the same code for both directions. The peers interpret messages, settlements and transactions,
 //! and the policy holds the limits.
 
-mod claim;
 mod connection;
 mod credit;
 mod delivery;
@@ -16,7 +15,6 @@ mod frames;
 mod handshake;
 mod head;
 mod incoming;
-mod keepalive;
 mod link;
 mod links;
 mod oversize;
@@ -26,6 +24,7 @@ mod rewrite;
 mod session;
 #[cfg(test)]
 mod tests;
+mod timers;
 mod transfer;
 mod translate;
 mod windows;

@@ -49,7 +49,6 @@ impl Connection {
         if let Some(id) = id {
             session.deliveries.of_mut(from).number_from(id).refuse(id);
         }
-        self.sides.of_mut(from).stream.dropped_since_tick = true;
         self.keep_window_open(from, at.0);
         Halt::drop(incoming.len())
     }
@@ -89,7 +88,6 @@ impl Connection {
 
     /// Drops a frame of a refused delivery. The sender is sent the outcome after the last frame.
     pub(super) fn drop_frame(&mut self, incoming: &IncomingTransfer<'_>) -> Halt {
-        self.sides.of_mut(incoming.from).stream.dropped_since_tick = true;
         Halt::decided(Decision {
             drop: incoming.len() as u64,
             then: incoming.is_last().then_some(FollowUp::Answer(incoming.at)),
@@ -139,8 +137,7 @@ impl Connection {
         is_first: bool,
         limit: &Limit,
     ) -> Halt {
-        let IncomingTransfer { from, at, .. } = *incoming;
-        self.sides.of_mut(from).stream.dropped_since_tick = true;
+        let IncomingTransfer { at, .. } = *incoming;
         let (link, _) = self.session_at(at.0).link_and_deliveries(at.1);
         let delivery = link.delivery();
         let size = delivery.size();

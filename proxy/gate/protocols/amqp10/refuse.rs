@@ -9,6 +9,7 @@ use parsers::amqp10::{
     condition,
 };
 
+use crate::guard::{cut, size_exceeded};
 use crate::policy::Limit;
 
 /// A frame that sizegate sends on a session.
@@ -124,27 +125,17 @@ fn too_large(text: &str) -> AmqpError<'_> {
 
 /// The reason as text, with size, limit and rule.
 pub(super) fn text(at_least: &str, size: u64, limit: &Limit) -> String {
-    let (most, rule) = (limit.size, short(&limit.rule));
-    format!("Message size exceeded: {at_least}{size} bytes, limit {most}, set by {rule}")
+    size_exceeded(
+        "Message",
+        format_args!("{at_least}{size}"),
+        limit.size,
+        short(&limit.rule),
+    )
 }
 
 /// The name of a rule, cut so that the frame fits the smallest maximum of a peer (AMQP 1.0 §2.4.1).
 fn short(rule: &str) -> &str {
-    let mut end = rule.len().min(128);
-    while !rule.is_char_boundary(end) {
-        end -= 1;
-    }
-    rule.get(..end).unwrap_or_default()
-}
-
-#[cfg(test)]
-#[test]
-fn the_name_of_a_rule_is_cut_between_two_characters() {
-    assert_eq!(short(&"é".repeat(70)), "é".repeat(64));
-    assert_eq!(
-        short(&format!("a{}", "é".repeat(70))),
-        format!("a{}", "é".repeat(63))
-    );
+    cut(rule, 128)
 }
 
 /// The close that gives a client the reason.

@@ -18,8 +18,9 @@ use super::presettled::{How, RESTORED, change};
 use super::refuse::OwnFrame;
 use super::rewrite::{Wanted, front};
 use super::{FollowUp, Halt};
-use crate::contract::{Meter, Refusal, Report, Side, VerdictKind};
-use crate::policy::{Action, Mode, OnOversize};
+use crate::contract::{Meter, Refusal, Side};
+use crate::guard::Excess;
+use crate::policy::{Action, OnOversize};
 use crate::walk::Decision;
 
 impl Connection {
@@ -96,17 +97,17 @@ impl Connection {
         let Some(id) = transfer.delivery_id else {
             return Err(unexpected(incoming.header));
         };
-        let policy = &self.settings.policy;
-        let close = policy.on_oversize() == OnOversize::Close && policy.mode() == Mode::Enforce;
-        let ceiling = usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX);
+        let policy = &self.guard.settings().policy;
+        let close = policy.on_oversize() == OnOversize::Close && self.guard.refuses(from);
+        let ceiling = self.guard.ceiling();
         let ceiling = ceiling.saturating_sub(transfer.payload_at);
-        let limits = self.limits.as_ref();
+        let limits = self.guard.limits();
         let session = self.sessions.get_mut(at.0).and_then(Option::as_mut);
         let session = session.expect("a link is on a session");
-        // A dry run does not wait for more frames.
-        let frames = match policy.mode() {
-            Mode::Enforce => session.deliveries.of(from).window.left(),
-            Mode::DryRun => 0,
+        // A message that cannot be refused does not wait for more frames.
+        let frames = match self.guard.refuses(from) {
+            true => session.deliveries.of(from).window.left(),
+            false => 0,
         };
         let (link, deliveries) = session.link_and_deliveries(at.1);
         let direction = link.direction();
@@ -185,18 +186,18 @@ impl Connection {
         is_first: bool,
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let policy = &self.settings.policy;
-        let (on_oversize, mode) = (policy.on_oversize(), policy.mode());
+        let policy = &self.guard.settings().policy;
+        let (on_oversize, verdict) = (policy.on_oversize(), self.guard.verdict_on_excess());
         let (link, deliveries) = self
             .session_at(incoming.at.0)
             .link_and_deliveries(incoming.at.1);
         deliveries.of_mut(incoming.from).window.receive();
-        let (direction, address) = (link.direction(), link.address.clone());
+        let address = link.address.clone();
         let delivery = link.delivery();
         delivery.count(incoming.transfer, incoming.payload_len());
         let (size, is_size_known) = (delivery.size(), delivery.is_size_known(incoming.is_last()));
         if let Some(refusal) = delivery.refusal.take_if(|_| is_size_known) {
-            record(meter, Refusal { size, ..*refusal });
+            meter.refused(size, Refusal { size, ..*refusal });
         }
         if delivery.fate != Fate::Passing {
             return Err(self.drop_frame(incoming));
@@ -216,35 +217,28 @@ impl Connection {
             // announced.
             OnOversize::Detach | OnOversize::Reject => Action::Detach,
         };
-        let verdict = match mode {
-            Mode::DryRun => VerdictKind::WouldDeny,
-            Mode::Enforce => VerdictKind::Denied,
+        let excess = Excess {
+            verdict,
+            size,
+            limit,
         };
-        if mode == Mode::DryRun {
+        if !excess.is_denied() {
             // The verdict is recorded, and the rest of the message is forwarded.
             delivery.limit = None;
             delivery.is_counted = true;
         }
-        let refusal = Refusal {
-            direction,
-            verdict,
-            action,
-            address: address.as_deref().map(Into::into),
-            size,
-            limit: limit.size.0,
-            rule: limit.rule.clone(),
-        };
-        let ends_link = mode == Mode::Enforce && matches!(action, Action::Detach | Action::Close);
+        let refusal = excess.report(incoming.from, action, address.as_deref().map(str::as_bytes));
+        let ends_link = excess.is_denied() && matches!(action, Action::Detach | Action::Close);
         if is_size_known || ends_link {
-            record(meter, refusal);
+            meter.refused(size, refusal);
         } else {
             delivery.refusal = Some(Box::new(refusal));
         }
-        match (mode, action) {
-            (Mode::DryRun, _) => self.forward(incoming, is_first, meter),
-            (_, Action::Reject | Action::Drop) => Err(self.reject(incoming, is_first)),
-            (_, Action::Detach) => Err(self.refuse_link(incoming, is_first, &limit)),
-            (_, Action::Close) => Err(self.refuse_connection(incoming, is_first, &limit)),
+        match action {
+            _ if !excess.is_denied() => self.forward(incoming, is_first, meter),
+            Action::Reject | Action::Drop => Err(self.reject(incoming, is_first)),
+            Action::Detach => Err(self.refuse_link(incoming, is_first, &excess.limit)),
+            Action::Close => Err(self.refuse_connection(incoming, is_first, &excess.limit)),
         }
     }
 
@@ -335,10 +329,4 @@ impl Connection {
     pub(super) fn link_at(&mut self, at: (usize, usize)) -> Option<&mut Link> {
         self.session_mut(at.0)?.at_mut(at.1)
     }
-}
-
-/// Counts and reports a refused message.
-fn record(meter: &mut Meter, refusal: Refusal) {
-    meter.message(refusal.direction, refusal.verdict, refusal.size);
-    meter.reports.push(Report::Refused(refusal));
 }

@@ -8,21 +8,20 @@ use parsers::mqtt::packet_len;
 use super::MessageSize;
 use super::connection::Connection;
 use crate::contract::Direction;
-use crate::policy::Mode;
-use crate::protocols::Advertise;
 
 impl Connection {
     /// The Maximum Packet Size to advertise: the largest limit that applies to any message of the
     /// client. `None` if there is nothing to advertise.
     pub(super) fn largest_packet(&self) -> Option<u32> {
-        let client = self.client.as_ref().filter(|client| client.is_v5())?;
-        let mode = self.settings.policy.mode();
-        if self.settings.advertise == Advertise::Nothing || mode == Mode::DryRun {
-            return None;
-        }
-        let limit = client.limits.largest(Direction::ToBroker).size.0;
+        self.client.as_ref().filter(|client| client.is_v5())?;
+        let limit = self
+            .guard
+            .advertised_limits()?
+            .largest(Direction::ToBroker)
+            .size
+            .0;
         let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;
-        let size = match self.settings.mqtt.message_size {
+        let size = match self.guard.settings().mqtt.message_size {
             MessageSize::Packet => limit,
             // `packet_len` grows with the remaining length, so the largest message makes the largest
             // packet.

@@ -2,37 +2,36 @@
 //!
 //! The packets of the two sides are read in `from_client` and `from_broker`.
 
-use std::sync::Arc;
+use std::time::Instant;
 
 use parsers::mqtt::Version;
 
-use super::Halt;
+use super::aliases::ReceiverAlias;
 use super::broker_acks::{AckContext, BrokerAcks};
-use super::client::{Client, ConnectionOrigin};
+use super::client::Client;
 use super::ending::PACKET_TOO_LARGE;
 use super::fault::Fault;
 use super::peer::Peer;
+use super::pings::Pings;
 use super::refuse::{Answer, Answers, ClosePacket, Connack, PendingClose, SendClose};
+use super::{Halt, VhostSource};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, Meter, PeerClose, Phase, Reason, Side, Step,
+    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, Phase, Reason, Side, Step,
 };
-use crate::protocols::{Opening, Settings};
+use crate::guard::{Breach, Grammar, Guard};
+use crate::policy::AddressSyntax;
+use crate::protocols::Opening;
 use crate::walk::{self, Decision, FrameHandler};
 
 /// The gate of one MQTT connection.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The settings for all connections.
-    pub(super) settings: Arc<Settings>,
-    /// The names of the client before its CONNECT.
-    pub(super) origin: ConnectionOrigin,
+    /// The state that all protocols share.
+    pub(super) guard: Guard,
     /// The state of the connection.
     pub(super) stage: Stage,
     /// The contents of CONNECT; set in all stages but `AwaitingConnect`.
     pub(super) client: Option<Client>,
-    /// Bytes that the client sent to the broker before the broker accepted it; at most
-    /// `max_control_size`.
-    pub(super) passed: u64,
     /// The state of the client's packets.
     pub(super) from_client: Peer,
     /// The state of the broker's packets.
@@ -43,6 +42,8 @@ pub(super) struct Connection {
     /// Acknowledgements to send to the broker in the client's place; none if no message can be dropped
     /// on the way to the client, or after a disconnect.
     pub(super) broker_acks: Option<Box<BrokerAcks>>,
+    /// The unanswered PINGREQs.
+    pub(super) pings: Pings,
     /// How the connection ends, once that is decided.
     pub(super) pending_close: Option<Box<PendingClose>>,
     /// Whether the last packet has been sent to the client.
@@ -62,9 +63,6 @@ pub(super) struct Connection {
 ///                                | CONNACK other than 0          v  of either side
 ///                                +---------------------> Disconnected
 /// ```
-///
-/// A malformed packet leads from every state but `Disconnected` to `Unread`, if no message is ever
-/// refused. The connection ends when new settings refuse messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     /// The client has not sent a CONNECT.
@@ -76,24 +74,28 @@ pub(super) enum Stage {
         /// CONNACK's Session Present: packet identifiers of an earlier connection may be in use.
         resumed: bool,
     },
-    /// A side sent DISCONNECT, or the broker refused the client. sizegate sends nothing more.
+    /// A side sent DISCONNECT, the broker refused the client, or the connection is forwarded unread.
+    /// sizegate sends nothing more.
     Disconnected,
-    /// A packet could not be read, and everything is forwarded.
-    Unread,
 }
 
 impl Connection {
     pub(super) fn new(opening: &Opening<'_>) -> Self {
+        let mut guard = Guard::new(opening, GRAMMAR);
+        if let (VhostSource::ServerName, Some(name)) =
+            (opening.settings.mqtt.vhost, opening.server_name)
+        {
+            guard.names_mut().set_vhost(name);
+        }
         Self {
-            settings: Arc::clone(opening.settings),
-            origin: ConnectionOrigin::new(opening),
+            guard,
             stage: Stage::AwaitingConnect,
             client: None,
-            passed: 0,
             from_client: Peer::default(),
             from_broker: Peer::default(),
             answers: Answers::default(),
             broker_acks: None,
+            pings: Pings::default(),
             pending_close: None,
             is_close_sent: false,
             closed_by: None,
@@ -101,12 +103,11 @@ impl Connection {
         }
     }
 
-    /// Applies new rules to a client whose names are known.
-    #[cold]
-    fn update_limits(&mut self) {
-        let policy = &self.settings.policy;
-        if let Some(client) = &mut self.client {
-            client.update_limits(self.origin.peer, policy);
+    /// Applies the Keep Alive. A broker waits half as long again (MQTT 5.0 §3.1.2.10), so a sign of life
+    /// may be late by a quarter.
+    pub(super) fn set_keep_alive(&mut self, seconds: u16) {
+        for peer in [&mut self.from_client, &mut self.from_broker] {
+            peer.walk.keep_alive.set_delay(u32::from(seconds) * 250);
         }
     }
 
@@ -114,6 +115,7 @@ impl Connection {
     /// sent.
     pub(super) fn disconnected(&mut self, side: Side, why: Option<Box<str>>) {
         self.stage = Stage::Disconnected;
+        self.guard.end_handshake();
         let peer_close = || Box::new(PeerClose { side, why });
         self.closed_by.get_or_insert_with(peer_close);
         self.forget_answers();
@@ -188,10 +190,9 @@ impl Connection {
     }
 
     fn close_is_due(&self) -> bool {
-        let is_accepted = self.phase() == Phase::Accepted;
-        self.pending_close
-            .as_ref()
-            .is_some_and(|pending_close| pending_close.when == SendClose::Now || is_accepted)
+        self.pending_close.as_ref().is_some_and(|pending_close| {
+            pending_close.when == SendClose::Now || self.phase() == Phase::Accepted
+        })
     }
 }
 
@@ -211,15 +212,38 @@ impl FrameHandler for Connection {
     }
 
     #[inline]
-    fn refresh(&mut self) {
-        if let Some(settings) = self.settings.replacement() {
-            self.settings = settings;
-            self.update_limits();
-            if self.stage == Stage::Unread && !self.settings.policy.only_observes() {
-                let ending = Ending::ours(Reason::Malformed);
-                self.end(ending, SendClose::Now, ClosePacket::None);
-            }
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
+
+    fn close_for(&mut self, breach: Breach, ending: Ending) {
+        self.on_breach(breach, ending);
+    }
+
+    fn stop_writing(&mut self) {
+        self.stage = Stage::Disconnected;
+        self.from_client.long_properties = None;
+        self.from_broker.long_properties = None;
+        self.forget_answers();
+    }
+
+    fn write_sign_of_life(&mut self, to: Side) {
+        if matches!(self.stage, Stage::Connected { .. }) && self.pending_close.is_none() {
+            let packet = self.pings.sign_of_life(to);
+            self.side(to).walk.to_send.extend_from_slice(packet);
         }
+    }
+
+    fn has_own_step(&self, from: Side) -> bool {
+        let is_over = match from {
+            Side::Client => self.pending_close.is_some(),
+            Side::Broker => self.close_is_due(),
+        };
+        is_over && self.may_send(from.other())
     }
 
     #[inline]
@@ -240,14 +264,15 @@ impl FrameHandler for Connection {
 
     #[inline]
     fn has_frames_for(&self, to: Side) -> bool {
-        match to {
-            Side::Broker => self.pending_close.is_none() && self.broker_acks_are_due(),
-            Side::Client => {
-                let answers =
-                    !self.answers.is_empty() && matches!(self.stage, Stage::Connected { .. });
-                answers || !self.is_close_sent && self.close_is_due()
+        !self.stream(to).to_send.is_empty()
+            || match to {
+                Side::Broker => self.pending_close.is_none() && self.broker_acks_are_due(),
+                Side::Client => {
+                    let answers =
+                        !self.answers.is_empty() && matches!(self.stage, Stage::Connected { .. });
+                    answers || !self.is_close_sent && self.close_is_due()
+                }
             }
-        }
     }
 
     fn write_frames(&mut self, to: Side) {
@@ -257,13 +282,15 @@ impl FrameHandler for Connection {
         }
     }
 
-    /// Nothing can be sent in the middle of a packet.
+    /// Nothing can be sent in the middle of a forwarded packet.
     fn may_send(&self, to: Side) -> bool {
         let from = match to {
             Side::Client => &self.from_broker,
             Side::Broker => &self.from_client,
         };
-        from.long_properties.is_none()
+        from.long_properties
+            .as_ref()
+            .is_none_or(|rest| rest.receiver == ReceiverAlias::Unknown)
     }
 
     fn must_wait(&self, from: Side) -> bool {
@@ -286,11 +313,7 @@ impl Gate for Connection {
     }
 
     fn pending(&self, from: Side) -> bool {
-        let is_over = match from {
-            Side::Client => self.pending_close.is_some(),
-            Side::Broker => self.close_is_due(),
-        };
-        walk::is_pending(self, from) || is_over && self.may_send(from.other())
+        walk::is_pending(self, from)
     }
 
     fn hang_up(&mut self) {
@@ -309,22 +332,33 @@ impl Gate for Connection {
         self.advertised.map(u64::from)
     }
 
+    fn next_tick(&mut self, now: Instant) -> Option<Instant> {
+        walk::next_tick(self, now)
+    }
+
+    fn tick(&mut self, now: Instant) {
+        walk::tick(self, now);
+    }
+
     fn phase(&self) -> Phase {
-        match self.stage {
-            Stage::AwaitingConnect => Phase::Unidentified,
-            Stage::Connecting => Phase::Claimed,
-            Stage::Connected { .. } | Stage::Disconnected | Stage::Unread => Phase::Accepted,
-        }
+        self.guard.phase()
+    }
+
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        self.guard.login_outcome()
     }
 
     fn identity(&self) -> Identity<'_> {
-        match &self.client {
-            Some(client) => client.identity(self.origin.peer),
-            None => self.origin.identity(),
-        }
+        self.guard.identity()
     }
 
     fn limits(&self) -> Option<&Limits> {
-        self.client.as_ref().map(|client| &client.limits)
+        self.guard.limits()
     }
 }
+
+const GRAMMAR: Grammar = Grammar {
+    addresses: AddressSyntax::Topic,
+    // RabbitMQ 3 accepts a second CONNECT.
+    repeats_login: true,
+};

@@ -5,58 +5,37 @@ use parsers::mqtt::{Version, reason_name};
 use super::connection::{Connection, Stage};
 use super::fault::Fault;
 use super::refuse::{ClosePacket, PendingClose, SendClose};
-use crate::contract::{Ending, Meter, Reason, Report, Side, VerdictKind};
+use crate::contract::{Ending, Meter, Reason, Side};
+use crate::guard::{Breach, size_exceeded};
+use crate::walk::FrameHandler;
 
 impl Connection {
-    /// Handles bytes of `side` that cannot be read. If no message is ever refused, everything is
-    /// forwarded unread from here on. Otherwise the connection ends, because messages could pass
-    /// uncounted.
+    /// Handles bytes of `side` that cannot be read.
     pub(super) fn on_malformed(&mut self, side: Side, fault: &Fault, meter: &mut Meter) {
-        let what = fault.to_string();
-        let packet = self.close_packet(MALFORMED_PACKET, what.clone());
-        meter.reports.push(Report::Malformed { side, what });
-        if self.settings.policy.only_observes() {
-            self.stage = Stage::Unread;
-            self.forget_answers();
-            return;
+        if !self.tolerate(side, fault.to_string(), meter) {
+            let packet = self.close_packet(MALFORMED_PACKET, fault.to_string());
+            self.end(Ending::by(side, Reason::Malformed), SendClose::Now, packet);
         }
-        self.end(Ending::by(side, Reason::Malformed), SendClose::Now, packet);
     }
 
-    /// Checks the length of a packet that is not a PUBLISH; ends the connection if it is refused.
-    pub(super) fn control_size(&mut self, side: Side, size: usize, meter: &mut Meter) -> Control {
-        let (size, limit) = (size as u64, self.settings.max_control_size.0);
-        if size <= limit {
-            return Control::Passes;
-        }
-        let (verdict, control) = if self.settings.policy.only_observes() {
-            (VerdictKind::WouldDeny, Control::Passes)
-        } else {
-            (VerdictKind::Denied, Control::Ends)
+    /// Ends the connection because of a shared rule.
+    pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
+        let packet = match breach {
+            Breach::ControlSize(size) => {
+                let text =
+                    size_exceeded("Packet", size, self.guard.ceiling(), "--max-control-size");
+                self.close_packet(PACKET_TOO_LARGE, text)
+            }
+            Breach::Login(_) if self.version() == Some(Version::V3) => ClosePacket::NotAuthorized,
+            Breach::Login(why) => self.close_packet(NOT_AUTHORIZED, why.text()),
+            Breach::Unread => ClosePacket::None,
         };
-        meter.reports.push(Report::ControlOversize {
-            side,
-            verdict,
-            size,
-            limit,
-        });
-        if control == Control::Ends {
-            let text = format!(
-                "Packet size exceeded: {size} bytes, limit {limit}, set by --max-control-size"
-            );
-            self.end(
-                Ending::by(side, Reason::Oversize),
-                // There is no CONNACK to wait for if the CONNECT is dropped, or if the broker itself is
-                // at fault.
-                if self.stage == Stage::AwaitingConnect || side == Side::Broker {
-                    SendClose::Now
-                } else {
-                    SendClose::OnceAccepted
-                },
-                self.close_packet(PACKET_TOO_LARGE, text),
-            );
-        }
-        control
+        // There is no CONNACK to wait for if the CONNECT is dropped, or if the broker is at fault.
+        let when = match (self.stage, ending.side) {
+            (Stage::Connecting, Some(Side::Client)) => SendClose::OnceAccepted,
+            _ => SendClose::Now,
+        };
+        self.end(ending, when, packet);
     }
 
     /// The last packet to the client. Only MQTT 5.0 has one.
@@ -83,15 +62,8 @@ impl Connection {
     }
 }
 
-/// The result of the length check of a packet that is not a PUBLISH.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Control {
-    /// The packet is forwarded.
-    Passes,
-    /// The packet ends the connection.
-    Ends,
-}
-
+/// CONNACK "Not authorized" (MQTT 5.0 §2.4).
+const NOT_AUTHORIZED: u8 = 0x87;
 /// CONNACK and DISCONNECT "Packet too large" (MQTT 5.0 §2.4).
 pub(super) const PACKET_TOO_LARGE: u8 = 0x95;
 /// CONNACK and DISCONNECT "Malformed Packet" (MQTT 5.0 §2.4).

@@ -17,14 +17,16 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> usize {
-        let (Some(client), Stage::Connected { .. }) = (&self.client, self.stage) else {
+        let (Some(client), Some(limits), Stage::Connected { .. }) =
+            (&self.client, self.guard.limits(), self.stage)
+        else {
             return 0;
         };
         let direction = match from {
             Side::Client => Direction::ToBroker,
             Side::Broker => Direction::ToClient,
         };
-        let counts = self.settings.mqtt.message_size;
+        let counts = self.guard.settings().mqtt.message_size;
         let mut run = 0;
         while let Some(packet) = input
             .get(run..)
@@ -33,7 +35,7 @@ impl Connection {
             let len = packet.packet_len;
             let size = counts.of(len, len - packet.header_len, packet.payload_len);
             let fits = from == Side::Client || client.takes(len);
-            if !fits || !client.limits.allow_anywhere(direction, size) {
+            if !fits || !limits.allow_anywhere(direction, size) {
                 break;
             }
             // Its topic is noted.

@@ -1,12 +1,13 @@
 //! Handles packets from the broker: CONNACK and all others except PUBLISH.
 
 use parsers::mqtt::{
-    FixedHeader, PacketType, Version, maximum_packet_size, with_maximum_packet_size,
+    FixedHeader, PacketType, Version, maximum_packet_size, server_keep_alive,
+    with_maximum_packet_size,
 };
 
 use super::Halt;
 use super::connection::{Connection, Stage};
-use super::ending::{Control, disconnect_reason, refusal_reason};
+use super::ending::{disconnect_reason, refusal_reason};
 use super::packets::{reason_code, two_octets};
 use crate::contract::{Meter, Side};
 
@@ -20,7 +21,8 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         use PacketType as P;
-        let is_answer = header.packet_type == P::Connack && self.stage == Stage::Connecting;
+        let is_answer =
+            header.packet_type == P::Connack && !matches!(self.stage, Stage::Connected { .. });
         let leaves = header.packet_type == P::Disconnect && version == Version::V5;
         // Read the answer completely before the length check reports anything.
         let answer = if is_answer {
@@ -37,10 +39,9 @@ impl Connection {
             self.pubrel(Side::Broker, header, packet)?;
         }
         let len = header.packet_len();
-        if len as u64 > self.settings.max_control_size.0
-            && self.control_size(Side::Broker, len, meter) == Control::Ends
-        {
-            return Err(Halt::Over);
+        self.guard.control(Side::Broker, len, meter)?;
+        if header.packet_type == P::Pingresp && !self.pings.answered() {
+            return Err(Halt::drop(len));
         }
         if let Some(answer) = answer {
             self.connack(version, header, packet, answer)?;
@@ -64,12 +65,14 @@ impl Connection {
             self.disconnected(Side::Broker, Some(refusal_reason(code)));
             return Ok(());
         }
-        let connected = Stage::Connected {
-            resumed: flags & SESSION_PRESENT != 0,
-        };
         let len = header.packet_len();
-        if version == Version::V5 && len as u64 <= self.settings.max_control_size.0 {
+        let is_awaited = self.stage == Stage::Connecting;
+        let mut result = Ok(());
+        if is_awaited && version == Version::V5 && len <= self.guard.ceiling() {
             let whole = packet.get(..len).ok_or(Halt::NeedMore(len))?;
+            if let Some(seconds) = server_keep_alive(header, whole) {
+                self.set_keep_alive(seconds);
+            }
             let own = maximum_packet_size(header, whole);
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);
             let takes = |octets: &Vec<u8>| {
@@ -81,13 +84,17 @@ impl Connection {
                     with_maximum_packet_size(header, whole, ceiling).filter(takes)
             {
                 self.advertised = Some(ceiling);
-                self.stage = connected;
-                return Err(Halt::replace(len, lowered, 0));
+                result = Err(Halt::replace(len, lowered, 0));
+            } else {
+                self.advertised = own;
             }
-            self.advertised = own;
         }
-        self.stage = connected;
-        Ok(())
+        self.guard.accept();
+        if is_awaited {
+            let resumed = flags & SESSION_PRESENT != 0;
+            self.stage = Stage::Connected { resumed };
+        }
+        result
     }
 }
 

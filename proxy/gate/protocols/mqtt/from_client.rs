@@ -1,20 +1,21 @@
 //! Handles packets from the client: CONNECT and all others except PUBLISH.
 
 use parsers::Parsed;
-use parsers::mqtt::{FixedHeader, PacketType, Version, connect, connect_start, packet_len};
+use parsers::mqtt::{
+    FixedHeader, PacketType, Version, connect, connect_start, keep_alive, packet_len,
+};
 
 use super::Halt;
 use super::broker_acks::BrokerAcks;
-use super::client::Client;
+use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
-use super::ending::{Control, PACKET_TOO_LARGE, disconnect_reason};
+use super::ending::{PACKET_TOO_LARGE, disconnect_reason};
 use super::fault::Fault;
 use super::packets::{packet_id, reason_code};
 use super::refuse::SendClose;
-use super::verdict::{Excess, Note, note};
-use crate::contract::{Direction, Ending, Gate, Meter, Reason, Side};
-use crate::policy::{Action, AddressSyntax, OnOversize};
-use crate::protocols::Settings;
+use crate::contract::{Direction, Ending, Meter, Reason, Side};
+use crate::guard::Excess;
+use crate::policy::Action;
 
 impl Connection {
     /// A packet from the client other than PUBLISH.
@@ -37,17 +38,15 @@ impl Connection {
             _ => {}
         }
         let len = header.packet_len();
-        self.admit(Side::Client, len)?;
-        if len as u64 > self.settings.max_control_size.0
-            && self.control_size(Side::Client, len, meter) == Control::Ends
-        {
-            return Err(Halt::Over);
-        }
+        self.guard.admit(Side::Client, len)?;
+        self.guard.control(Side::Client, len, meter)?;
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
         }
-        if header.packet_type == P::Disconnect {
-            self.disconnected(Side::Client, disconnect_reason(reason));
+        match header.packet_type {
+            P::Pingreq => self.pings.requested(),
+            P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
+            _ => {}
         }
         Ok(len)
     }
@@ -60,7 +59,7 @@ impl Connection {
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
         let len = start.header.packet_len();
-        let is_long = len as u64 > self.settings.max_control_size.0;
+        let is_long = len > self.guard.ceiling();
         match (start.version, input.get(..len)) {
             (Some(version), Some(packet)) if !is_long => {
                 self.whole_connect(&start.header, version, packet, meter)
@@ -79,18 +78,15 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         // The version is in the first bytes, so a refusal can have the right format.
-        let stranger = self.identity();
-        let policy = &self.settings.policy;
-        let limits = policy.identify(&stranger, AddressSyntax::Topic);
-        self.client = Some(Client::unread(version.unwrap_or(Version::V3), limits));
+        self.client = Some(Client::unread(version.unwrap_or(Version::V3)));
+        self.guard.check_unreadable(Side::Client)?;
+        self.guard.control(Side::Client, len, meter)?;
+        self.guard.identify();
+        self.guard.admit_no_more();
         // Its topic alias settings are unknown.
         self.from_client.has_aliases = true;
         self.from_broker.has_aliases = true;
-        if self.control_size(Side::Client, len, meter) == Control::Ends {
-            return Err(Halt::Over);
-        }
         self.stage = Stage::Connecting;
-        self.passed = self.settings.max_control_size.0;
         Ok(len)
     }
 
@@ -105,34 +101,29 @@ impl Connection {
         let connect = match connect(header, version, packet) {
             Ok(connect) => connect,
             Err(fault) => {
-                let policy = &self.settings.policy;
-                let limits = policy.identify(&self.identity(), AddressSyntax::Topic);
-                self.client = Some(Client::unread(version, limits));
+                self.client = Some(Client::unread(version));
                 return Err(fault.into());
             }
         };
-        let Settings { policy, mqtt, .. } = &*self.settings;
-        let client = Client::new(version, &connect, &self.origin, mqtt.vhost, policy);
-        let client = self.client.insert(client);
-        if let Some(will) = &connect.will {
+        let client = self.client.insert(Client::new(version, &connect));
+        log_in(&mut self.guard, &connect)?;
+        self.guard.identify();
+        if let (Some(will), Some(limits)) = (&connect.will, self.guard.limits()) {
             let topic = will.topic;
-            let counts = self.settings.mqtt.message_size;
+            let counts = self.guard.settings().mqtt.message_size;
             // The Will has the size of the PUBLISH that the broker makes from it.
             let len = will.remaining_length;
             let size = counts.of(packet_len(len), len, will.payload_len);
-            let verdict = client.limits.judge(Direction::ToBroker, topic, size);
-            let excess = Excess::of(verdict, size, OnOversize::Close);
+            let verdict = limits.judge(Direction::ToBroker, topic, size);
+            let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
-                let what = Note {
-                    direction: Direction::ToBroker,
-                    action: Action::Close,
-                    topic,
-                    message_size: size,
-                };
-                note(meter, what, excess);
+                meter.refused(
+                    size,
+                    excess.report(Side::Client, Action::Close, Some(topic)),
+                );
             }
             if let Some(excess) = excess.filter(Excess::is_denied) {
-                let packet = self.close_packet(PACKET_TOO_LARGE, excess.oversize.text());
+                let packet = self.close_packet(PACKET_TOO_LARGE, excess.text());
                 self.end(
                     Ending::by(Side::Client, Reason::Oversize),
                     SendClose::Now,
@@ -142,12 +133,13 @@ impl Connection {
             }
         }
         self.stage = Stage::Connecting;
-        if self.settings.may_change || client.can_lose_messages(&self.settings.policy) {
+        if self.guard.settings().may_change || client.can_lose_messages(&self.guard) {
             self.broker_acks = Some(Box::new(BrokerAcks::default()));
         }
         self.from_client.has_aliases = true;
         self.from_broker.has_aliases = connect.topic_alias_maximum > 0;
-        self.passed = packet.len() as u64;
+        self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));
+        self.guard.admitted(Side::Client, packet.len(), meter);
         Ok(packet.len())
     }
 }

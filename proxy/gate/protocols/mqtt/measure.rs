@@ -9,8 +9,8 @@ use super::Halt;
 use super::aliases::{Aliases, ReceiverAlias};
 use super::connection::Connection;
 use super::publish::PublishHead;
-use super::verdict::Excess;
 use crate::contract::{Direction, Side};
+use crate::guard::Excess;
 use crate::policy::{ByteSize, Limit, OnOversize};
 
 /// A PUBLISH with its sizes.
@@ -67,7 +67,7 @@ impl Connection {
             Side::Client => &self.from_client,
             Side::Broker => &self.from_broker,
         };
-        let is_long = publish.properties_len as u64 > self.settings.max_control_size.0;
+        let is_long = publish.properties_len > self.guard.ceiling();
         let alias = match publish.topic_alias(header, packet) {
             _ if is_long || publish.properties_len == 0 => None,
             Parsed::Value(alias) => alias.filter(|_| stream.has_aliases),
@@ -90,7 +90,7 @@ impl Connection {
         } else {
             packet_len(whole)
         };
-        let counts = self.settings.mqtt.message_size;
+        let counts = self.guard.settings().mqtt.message_size;
         // Properties can be as long as a packet. Without this, a limit for payloads could be evaded with
         // them.
         let beyond = publish.head_len(header).saturating_sub(LONGEST_HEAD);
@@ -118,27 +118,27 @@ impl Connection {
         })
     }
 
-    /// Judges a PUBLISH; `None` if it may pass.
+    /// Judges a PUBLISH, and chooses what is done about an excess; `None` if it may pass.
     pub(super) fn excess(
         &self,
         from: Side,
         head: PublishHead<'_>,
         measured: &Measured<'_>,
-    ) -> Option<Excess> {
+    ) -> Option<(Excess, OnOversize)> {
         let client = self.client.as_ref()?;
+        let limits = self.guard.limits()?;
         let direction = match from {
             Side::Client => Direction::ToBroker,
             Side::Broker => Direction::ToClient,
         };
         let is_judged_by_topic = || {
-            client.limits.heeds_addresses(direction)
-                && !client.limits.allow_anywhere(direction, measured.judged)
+            limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, measured.judged)
         };
         // The topic is needed, but not known.
         let missing = match measured.topic {
-            Topic::Unread if !client.limits.allow_anywhere(direction, u64::MAX) => Some((
+            Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => Some((
                 head.publish.properties_len,
-                Limit::new(self.settings.max_control_size, "--max-control-size"),
+                Limit::new(self.guard.settings().max_control_size, "--max-control-size"),
             )),
             Topic::Forgotten(len) if measured.is_alias_unknown || is_judged_by_topic() => Some((
                 len,
@@ -150,22 +150,22 @@ impl Connection {
             _ => None,
         };
         if let Some((size, limit)) = missing {
-            let verdict = client.limits.weigh(&limit, u64::MAX);
-            return Excess::of(verdict, size as u64, OnOversize::Reject);
+            let verdict = limits.weigh(&limit, u64::MAX);
+            return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
-        let verdict = client
-            .limits
-            .judge(direction, measured.topic.text(), measured.judged);
-        let on_oversize = self.settings.policy.on_oversize();
-        Excess::of(verdict, measured.size, on_oversize).or_else(|| {
-            // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
-            // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
-            let verdict = match from {
-                Side::Client => return None,
-                Side::Broker => client.own_verdict(measured.len),
-            };
-            Excess::of(verdict, measured.len as u64, OnOversize::Reject)
-        })
+        let verdict = limits.judge(direction, measured.topic.text(), measured.judged);
+        let on_oversize = self.guard.settings().policy.on_oversize();
+        Excess::of(verdict, measured.size)
+            .zip(Some(on_oversize))
+            .or_else(|| {
+                // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
+                // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
+                let verdict = match from {
+                    Side::Client => return None,
+                    Side::Broker => client.own_verdict(limits, measured.len),
+                };
+                Excess::of(verdict, measured.len as u64).zip(Some(OnOversize::Reject))
+            })
     }
 }
 

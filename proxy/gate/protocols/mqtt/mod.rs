@@ -20,6 +20,7 @@ mod outstanding;
 mod packet_ids;
 mod packets;
 mod peer;
+mod pings;
 mod publish;
 mod refuse;
 #[cfg(test)]

@@ -22,7 +22,6 @@ impl Connection {
             return self.side(from).read_properties(input);
         }
         let version = match (self.stage, from, self.version()) {
-            (Stage::Unread, ..) => return unread(input),
             // A client may send nothing after its DISCONNECT (MQTT 5.0 §3.14.4).
             (Stage::Disconnected, Side::Client, _) => {
                 return match input.len() {
@@ -31,7 +30,7 @@ impl Connection {
                 };
             }
             (Stage::AwaitingConnect, Side::Client, _) => return self.connect(input, meter),
-            (_, _, Some(version)) => version,
+            (stage, _, Some(version)) if stage != Stage::AwaitingConnect => version,
             _ if input.is_empty() => return Err(Halt::NeedMore(1)),
             // The broker may not send anything before the CONNECT.
             _ => return Err(Halt::Wait),
@@ -42,21 +41,9 @@ impl Connection {
                 return Ok(run);
             }
         }
-        let is_connecting = from == Side::Client && self.stage == Stage::Connecting;
         let len = self.packet(from, version, input, meter)?;
-        if is_connecting {
-            self.passed += len as u64;
-        }
+        self.guard.admitted(from, len, meter);
         Ok(len)
-    }
-
-    /// Makes a packet wait if the broker has to accept the client first.
-    #[inline]
-    pub(super) fn admit(&self, from: Side, len: usize) -> Result<(), Halt> {
-        let must_wait = from == Side::Client
-            && self.stage == Stage::Connecting
-            && self.passed + len as u64 > self.settings.max_control_size.0;
-        if must_wait { Err(Halt::Wait) } else { Ok(()) }
     }
 
     /// Reads the first packet of `packet`. Returns its length if it is forwarded.
@@ -107,14 +94,6 @@ impl Connection {
         stream.refused.remove(id);
         let answer = Box::new(Answer::Pubcomp { id });
         Err(withhold(header.packet_len(), Some(answer)))
-    }
-}
-
-/// Forwards bytes unread.
-fn unread(input: &[u8]) -> Result<usize, Halt> {
-    match input.len() {
-        0 => Err(Halt::NeedMore(1)),
-        len => Ok(len),
     }
 }
 

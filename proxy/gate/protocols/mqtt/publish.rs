@@ -8,14 +8,15 @@ use std::num::NonZeroU16;
 use parsers::mqtt::{FixedHeader, Publish, QoS, Version, publish_head};
 
 use super::aliases::ReceiverAlias;
-use super::connection::{Connection, Stage};
+use super::connection::Connection;
 use super::ending::PACKET_TOO_LARGE;
 use super::long_properties::LongProperties;
 use super::measure::Measured;
 use super::refuse::{Answer, SendClose};
-use super::verdict::{Excess, Note, action, message_size, note};
+use super::verdict::{action, message_size};
 use super::{Halt, withhold};
 use crate::contract::{Direction, Ending, Meter, Reason, Side};
+use crate::guard::Excess;
 use crate::policy::{OnOversize, Verdict};
 
 /// A PUBLISH with a known topic.
@@ -40,21 +41,25 @@ impl Connection {
             Side::Client => (Direction::ToBroker, &self.from_client),
             Side::Broker => (Direction::ToClient, &self.from_broker),
         };
-        let client = self.client.as_ref().expect("a client has sent a CONNECT");
+        let limits = self.guard.limits().expect("a client has sent a CONNECT");
         let PublishHead {
             header, publish, ..
         } = head;
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let is_unlimited =
-            || !self.settings.may_change && client.limits.allow_anywhere(direction, u64::MAX);
+            || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
         if may_have_alias && !(stream.aliases.is_empty() && is_unlimited()) {
             return self.publish_with_properties(from, head, meter);
         }
-        let size = message_size(self.settings.mqtt.message_size, header, publish);
-        let fits = from == Side::Client || client.takes(header.packet_len());
-        match client.limits.judge(direction, publish.topic, size) {
+        let size = message_size(self.guard.settings().mqtt.message_size, header, publish);
+        let fits = from == Side::Client
+            || self
+                .client
+                .as_ref()
+                .is_some_and(|it| it.takes(header.packet_len()));
+        match limits.judge(direction, publish.topic, size) {
             Verdict::Allowed if fits => {
-                self.admit(from, header.packet_len())?;
+                self.guard.admit(from, header.packet_len())?;
                 meter.allowed(direction, size, || publish.topic);
                 self.passes(from, publish);
                 Ok(header.packet_len())
@@ -80,21 +85,21 @@ impl Connection {
         };
         let measured = self.measure(from, head)?;
         let excess = self.excess(from, head, &measured);
-        let is_denied = excess.as_ref().is_some_and(Excess::is_denied);
+        let is_denied = excess
+            .as_ref()
+            .is_some_and(|(excess, _)| excess.is_denied());
         if !is_denied {
-            self.admit(from, measured.len)?;
+            self.guard.admit(from, measured.len)?;
         }
         match &excess {
             None => meter.allowed(direction, measured.size, || measured.topic.text()),
-            Some(excess) => {
+            Some((excess, on_oversize)) => {
                 let is_v5 = self.version() == Some(Version::V5);
-                let what = Note {
-                    direction,
-                    action: action(excess.on_oversize, publish.qos, is_v5),
-                    topic: measured.topic.text(),
-                    message_size: measured.size,
-                };
-                note(meter, what, excess);
+                let action = action(*on_oversize, publish.qos, is_v5);
+                meter.refused(
+                    measured.size,
+                    excess.report(from, action, Some(measured.topic.text())),
+                );
             }
         }
         let Measured {
@@ -104,12 +109,12 @@ impl Connection {
             ..
         } = measured;
         if let Some(excess) = excess.filter(|_| is_denied) {
-            return Err(self.refuse(from, head, alias, &excess, may_hide_alias));
+            return Err(self.refuse(from, head, alias, excess, may_hide_alias));
         }
         self.passes(from, publish);
         let alias_is_set = !publish.topic.is_empty();
         match alias {
-            Some(alias) if is_alias_unknown => return Err(self.repair(from, head, alias)),
+            Some(alias) if is_alias_unknown => return Err(self.repair(from, head, alias, meter)),
             Some(alias) if alias_is_set => {
                 let aliases = &mut self.side(from).aliases;
                 aliases.set(alias, publish.topic, ReceiverAlias::Known);
@@ -144,14 +149,13 @@ impl Connection {
         from: Side,
         head: PublishHead<'_>,
         alias: Option<NonZeroU16>,
-        excess: &Excess,
+        (oversize, on_oversize): (Excess, OnOversize),
         may_hide_alias: bool,
     ) -> Halt {
         let PublishHead {
             header, publish, ..
         } = head;
-        let oversize = excess.oversize.clone();
-        if excess.on_oversize != OnOversize::Reject {
+        if on_oversize != OnOversize::Reject {
             let packet = self.close_packet(PACKET_TOO_LARGE, oversize.text());
             self.end(
                 Ending::by(from, Reason::Oversize),
@@ -206,7 +210,13 @@ impl Connection {
 
     /// Inserts the topic into a PUBLISH whose alias the receiver does not know.
     #[cold]
-    fn repair(&mut self, from: Side, head: PublishHead<'_>, alias: NonZeroU16) -> Halt {
+    fn repair(
+        &mut self,
+        from: Side,
+        head: PublishHead<'_>,
+        alias: NonZeroU16,
+        meter: &mut Meter,
+    ) -> Halt {
         let PublishHead {
             header,
             publish,
@@ -231,9 +241,7 @@ impl Connection {
         }
         stream.aliases.receiver_knows(alias);
         let len = octets.len() + publish.payload_len;
-        if from == Side::Client && self.stage == Stage::Connecting {
-            self.passed += len as u64;
-        }
+        self.guard.admitted(from, len, meter);
         Halt::replace(publish.head_len(header), octets, publish.payload_len)
     }
 }

@@ -9,14 +9,14 @@ use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement, connack, disco
 
 use super::client::{Client, ReasonStrings};
 use super::packet_ids::PacketIds;
-use super::verdict::Oversize;
 use crate::contract::Ending;
+use crate::guard::Excess;
 
 /// An answer that sizegate sends for a packet that it dropped.
 #[derive(Debug)]
 pub(super) enum Answer {
     /// PUBACK for a refused PUBLISH.
-    Puback { id: u16, oversize: Oversize },
+    Puback { id: u16, oversize: Excess },
     /// PUBREC for a refused PUBLISH.
     ///
     /// In a resumed session, the broker may have received a repeated PUBLISH (DUP) before. Then the
@@ -24,7 +24,7 @@ pub(super) enum Answer {
     Pubrec {
         id: u16,
         dup: bool,
-        oversize: Oversize,
+        oversize: Excess,
     },
     /// PUBCOMP for the PUBREL of a refused PUBLISH.
     Pubcomp { id: u16 },
@@ -134,6 +134,8 @@ pub(super) enum SendClose {
 pub(super) enum ClosePacket {
     /// None: the connection just ends.
     None,
+    /// A CONNACK with return code 5 (MQTT 3.1.1 §3.2.2.3).
+    NotAuthorized,
     /// A CONNACK or a DISCONNECT with a reason code (MQTT 5.0).
     WithReason { code: u8, text: String },
 }
@@ -141,8 +143,10 @@ pub(super) enum ClosePacket {
 impl PendingClose {
     /// Appends the last packet to `out`, unless the client accepts no packet of that size.
     pub(super) fn write(&self, client: Option<&Client>, connack_state: Connack, out: &mut Vec<u8>) {
-        let ClosePacket::WithReason { code, text } = &self.packet else {
-            return;
+        let (code, text) = match &self.packet {
+            ClosePacket::None => return,
+            ClosePacket::NotAuthorized => return out.extend_from_slice(&[0x20, 2, 0, 5]),
+            ClosePacket::WithReason { code, text } => (code, text),
         };
         let say = |out: &mut Vec<u8>, text: Option<&str>| match connack_state {
             Connack::Awaited => connack(out, *code, text),

@@ -1,10 +1,9 @@
-//! The verdict on a PUBLISH, or on the Will of a CONNECT.
+//! The size of a PUBLISH, and the action if it is refused.
 
 use parsers::mqtt::{FixedHeader, Publish, QoS};
 
 use super::MessageSize;
-use crate::contract::{Direction, Meter, Refusal, Report, VerdictKind};
-use crate::policy::{Action, Limit, OnOversize, Verdict};
+use crate::policy::{Action, OnOversize};
 
 /// The size of a PUBLISH in bytes, as configured.
 #[inline]
@@ -31,90 +30,6 @@ impl MessageSize {
         };
         size as u64
     }
-}
-
-/// A message that is refused for its size.
-#[derive(Clone, Debug)]
-pub(super) struct Oversize {
-    /// Its size in bytes.
-    pub(super) size: u64,
-    /// The limit that it exceeds.
-    pub(super) limit: Limit,
-}
-
-impl Oversize {
-    /// The reason as text, with size, limit and rule.
-    pub(super) fn text(&self) -> String {
-        format!(
-            "Message size exceeded: {} bytes, limit {}, set by {}",
-            self.size, self.limit.size, self.limit.rule
-        )
-    }
-}
-
-/// A message over its limit, with the verdict.
-#[derive(Clone, Debug)]
-pub(super) struct Excess {
-    /// Denied, or would-deny in a dry run.
-    pub(super) verdict: VerdictKind,
-    pub(super) oversize: Oversize,
-    /// What is done about it.
-    pub(super) on_oversize: OnOversize,
-}
-
-impl Excess {
-    /// The excess of a message of `size` bytes; `None` if the message is allowed.
-    pub(super) fn of(verdict: Verdict<'_>, size: u64, on_oversize: OnOversize) -> Option<Self> {
-        let (verdict, limit) = match verdict {
-            Verdict::Allowed => return None,
-            Verdict::WouldDeny(limit) => (VerdictKind::WouldDeny, limit.clone()),
-            Verdict::Denied(limit) => (VerdictKind::Denied, limit.clone()),
-        };
-        Some(Self {
-            verdict,
-            oversize: Oversize { size, limit },
-            on_oversize,
-        })
-    }
-
-    pub(super) fn is_denied(&self) -> bool {
-        self.verdict == VerdictKind::Denied
-    }
-}
-
-/// The details of a message over its limit.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Note<'a> {
-    pub(super) direction: Direction,
-    pub(super) action: Action,
-    pub(super) topic: &'a [u8],
-    /// Its size, as configured.
-    pub(super) message_size: u64,
-}
-
-/// Records a message over its limit.
-#[cold]
-pub(super) fn note(meter: &mut Meter, what: Note<'_>, excess: &Excess) {
-    let Note {
-        direction,
-        action,
-        topic,
-        message_size,
-    } = what;
-    let Excess {
-        verdict, oversize, ..
-    } = excess;
-    let verdict = *verdict;
-    meter.message(direction, verdict, message_size);
-    meter.reports.push(Report::Refused(Refusal {
-        direction,
-        verdict,
-        action,
-        address: Some(String::from_utf8_lossy(topic).into_owned()),
-        size: oversize.size,
-        limit: oversize.limit.size.0,
-        rule: oversize.limit.rule.clone(),
-    }));
 }
 
 /// The action on a refused PUBLISH, as its sender sees it.

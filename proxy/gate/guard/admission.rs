@@ -1,0 +1,166 @@
+//! The progress of the handshake, and `--max-control-size`.
+//!
+//! The ceiling applies to each frame that is not a message, and to all bytes that a client sends before
+//! the broker accepts it.
+
+use super::{Breach, Guard, Reading};
+use crate::contract::{Meter, Phase, Report, Side, VerdictKind};
+use crate::walk::Halt;
+
+/// The handshake of a connection.
+#[derive(Debug, Default)]
+pub(super) struct Admission {
+    state: AdmissionState,
+    /// Bytes of the client that were forwarded during the handshake.
+    passed: u64,
+}
+
+/// ```text
+///               login             the broker accepts
+/// Unidentified -------> Claimed ----------------------> Accepted
+///       |                  |                               ^
+///       +------------------+---> Ended --------------------+
+///         a close, or unreadable bytes
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum AdmissionState {
+    #[default]
+    Unidentified,
+    Claimed,
+    Ended,
+    Accepted,
+}
+
+impl Admission {
+    /// Records that the client has sent a name.
+    pub(super) fn claim(&mut self) {
+        self.state = self.state.max(AdmissionState::Claimed);
+    }
+
+    pub(super) fn is_accepted(&self) -> bool {
+        self.state == AdmissionState::Accepted
+    }
+}
+
+impl Guard {
+    /// Records that the broker has accepted the client.
+    pub(crate) fn accept(&mut self) {
+        self.admission.state = AdmissionState::Accepted;
+    }
+
+    /// Records that no answer of the broker is awaited any more.
+    pub(crate) fn end_handshake(&mut self) {
+        self.admission.state = self.admission.state.max(AdmissionState::Ended);
+    }
+
+    /// The progress of the handshake.
+    #[inline]
+    pub(crate) fn phase(&self) -> Phase {
+        match self.admission.state {
+            AdmissionState::Unidentified => Phase::Unidentified,
+            AdmissionState::Claimed => Phase::Claimed,
+            AdmissionState::Ended | AdmissionState::Accepted => Phase::Accepted,
+        }
+    }
+
+    /// Whether the bytes of a side count towards the ceiling of the handshake.
+    #[inline]
+    fn is_unaccepted(&self, from: Side) -> bool {
+        self.admission.state < AdmissionState::Ended && from == Side::Client
+    }
+
+    /// Checks whether a frame may be forwarded before the broker has accepted the client.
+    #[inline]
+    pub(crate) fn admit<T, F>(&self, from: Side, len: usize) -> Result<(), Halt<T, F>> {
+        if !self.is_unaccepted(from) {
+            return Ok(());
+        }
+        let total = self.admission.passed + len as u64;
+        if self.exceeds_ceiling(total) && self.limits.is_some() {
+            return Err(Halt::Wait);
+        }
+        // The broker waits for the rest of the client's names, so waiting for the broker would never end.
+        Ok(self.check_control(from, total)?)
+    }
+
+    /// Counts a forwarded frame.
+    #[inline]
+    pub(crate) fn admitted(&mut self, from: Side, len: usize, meter: &mut Meter) {
+        if self.is_unaccepted(from) {
+            let before = self.admission.passed;
+            self.admission.passed += len as u64;
+            // The total is reported once. A frame that is too long by itself has its own report.
+            if !self.exceeds_ceiling(before.max(len as u64)) {
+                self.observe_control(from, self.admission.passed, meter);
+            }
+        }
+    }
+
+    /// Makes all further frames of an identified client wait for the broker's answer.
+    pub(crate) fn admit_no_more(&mut self) {
+        self.admission.passed = self.settings.max_control_size.0;
+    }
+
+    /// `--max-control-size`: the most bytes of a frame that a protocol may wait for.
+    #[inline]
+    pub(crate) fn ceiling(&self) -> usize {
+        usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX)
+    }
+
+    /// Whether this many bytes are more than [`Guard::ceiling`].
+    #[inline]
+    pub(crate) fn exceeds_ceiling(&self, size: u64) -> bool {
+        size > self.settings.max_control_size.0
+    }
+
+    /// Checks and observes the length of a frame that is not a message.
+    #[inline]
+    pub(crate) fn control(&self, from: Side, len: usize, meter: &mut Meter) -> Result<(), Breach> {
+        if self.exceeds_ceiling(len as u64) {
+            self.check_control(from, len as u64)?;
+            self.observe_control(from, len as u64, meter);
+        }
+        Ok(())
+    }
+
+    /// Refuses control data over the ceiling, unless the ceiling is only observed.
+    pub(crate) fn check_control(&self, from: Side, size: u64) -> Result<(), Breach> {
+        if !self.exceeds_ceiling(size) {
+            return Ok(());
+        }
+        self.check_unreadable(from)?;
+        let may_hide_login = self.checks_login() && !self.admission.is_accepted();
+        let is_observed = self.settings.policy.only_observes()
+            && self.reading != Reading::Rewriting
+            && !may_hide_login;
+        if is_observed {
+            Ok(())
+        } else {
+            Err(Breach::ControlSize(size))
+        }
+    }
+
+    /// Reports forwarded control data if it is over the ceiling. Call this once the frame cannot be read
+    /// again.
+    pub(crate) fn observe_control(&self, from: Side, size: u64, meter: &mut Meter) {
+        if self.exceeds_ceiling(size) {
+            self.report_control(from, VerdictKind::WouldDeny, size, meter);
+        }
+    }
+
+    #[cold]
+    pub(super) fn report_control(
+        &self,
+        side: Side,
+        verdict: VerdictKind,
+        size: u64,
+        meter: &mut Meter,
+    ) {
+        meter.reports.push(Report::ControlOversize {
+            side,
+            verdict,
+            size,
+            limit: self.settings.max_control_size.0,
+        });
+    }
+}

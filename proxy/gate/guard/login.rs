@@ -1,0 +1,200 @@
+//! The login of a client, and `--local-user`.
+//!
+//! A broker sees all clients of sizegate as local, so sizegate refuses local users to remote clients. A
+//! login of such a client is forwarded only if every name that a broker could read in it is known and
+//! allowed. Passwords are never kept.
+
+use parsers::amqp10::{Mechanism, authorization_identity, identity};
+use parsers::amqp091::Table;
+
+use super::{Breach, Guard};
+use crate::contract::{LoginOutcome, LoginRefusal, Side};
+
+/// The names in a login.
+#[derive(Debug)]
+pub(crate) struct Login {
+    kind: LoginKind,
+    /// The user for rules and for the log.
+    user: Option<String>,
+    /// Other names that a broker could take as the user.
+    aliases: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LoginKind {
+    /// One message with a name.
+    Named,
+    /// A message with a name, followed by responses to challenges.
+    Challenged,
+    /// The broker chooses the user.
+    Anonymous,
+    /// The broker finds the user in the certificate of its own peer, which is sizegate.
+    External,
+    /// The mechanism is unknown, or its message is malformed.
+    Unreadable,
+}
+
+/// What is known about the login of a connection.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) enum LoginState {
+    #[default]
+    Awaited,
+    Forwarded {
+        kind: LoginKind,
+        is_guest: bool,
+    },
+    Refused(LoginRefusal),
+}
+
+impl Login {
+    /// A login without a name.
+    pub(crate) fn anonymous() -> Self {
+        Self {
+            kind: LoginKind::Anonymous,
+            user: None,
+            aliases: Vec::new(),
+        }
+    }
+
+    /// A login with a name, which a broker may also read as `alias`.
+    pub(crate) fn named(user: &str, alias: Option<&str>) -> Self {
+        Self {
+            kind: LoginKind::Named,
+            user: Some(user.into()),
+            aliases: alias.into_iter().map(Into::into).collect(),
+        }
+    }
+
+    /// Reads the first message of a SASL mechanism. RabbitMQ offers the same mechanisms in all versions of
+    /// AMQP.
+    pub(crate) fn sasl(mechanism: &str, message: &[u8]) -> Self {
+        let text = |name: &[u8]| String::from_utf8_lossy(name).into_owned();
+        let mechanism = Mechanism::named(mechanism);
+        let mut user = identity(mechanism, message).map(Into::into);
+        let mut aliases = Vec::from_iter(authorization_identity(mechanism, message));
+        let kind = match mechanism {
+            Mechanism::Plain => LoginKind::Named,
+            Mechanism::Scram(_) => LoginKind::Challenged,
+            Mechanism::Anonymous => LoginKind::Anonymous,
+            Mechanism::External => LoginKind::External,
+            Mechanism::Other("RABBIT-CR-DEMO") => {
+                user = Some(text(message));
+                LoginKind::Challenged
+            }
+            Mechanism::Other("AMQPLAIN") => {
+                // RabbitMQ takes the first field with this name. Other brokers may take the last one.
+                let table = Table(message);
+                let names: Vec<_> = table.texts(b"LOGIN").collect();
+                aliases.extend(names.iter().copied().flatten().map(text));
+                user = aliases.first().cloned();
+                if table.is_readable() && !names.contains(&None) {
+                    LoginKind::Named
+                } else {
+                    LoginKind::Unreadable
+                }
+            }
+            Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Unreadable,
+        };
+        Self {
+            kind,
+            user: user.filter(|user| !user.is_empty()),
+            aliases,
+        }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.user.iter().chain(&self.aliases).map(String::as_str)
+    }
+}
+
+impl Guard {
+    /// Records the user of a login, and checks whether the login may be forwarded.
+    pub(crate) fn log_in(&mut self, login: &Login) -> Result<(), Breach> {
+        // With EXTERNAL, a name only counts without a certificate (RFC 4422 appendix A).
+        let is_certified = login.kind == LoginKind::External && self.names.user.is_some();
+        if let Some(user) = login.user.as_deref().filter(|_| !is_certified) {
+            self.names.user = Some(user.into());
+        }
+        let policy = &self.settings.policy;
+        if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) {
+            self.refuse_remote(LoginRefusal::Unreadable)?;
+        } else if login.names().any(|name| policy.is_local_user(name)) {
+            self.refuse_remote(LoginRefusal::LocalUser)?;
+        } else if login.user.is_none() || login.names().any(str::is_empty) {
+            self.refuse_remote(LoginRefusal::NoUser)?;
+        }
+        self.login = LoginState::Forwarded {
+            kind: login.kind,
+            is_guest: login.names().any(|name| name == GUEST),
+        };
+        self.admission.claim();
+        Ok(())
+    }
+
+    /// Checks a response to a challenge. A broker could read an unexpected one as another login.
+    pub(crate) fn check_response(&self) -> Result<(), Breach> {
+        match self.login {
+            LoginState::Forwarded {
+                kind: LoginKind::Challenged,
+                ..
+            } => Ok(()),
+            _ => self.refuse_remote(LoginRefusal::Unreadable),
+        }
+    }
+
+    /// Checks a frame with which a client could skip its login.
+    pub(crate) fn check_logged_in(&self) -> Result<(), Breach> {
+        match self.login {
+            LoginState::Awaited => self.refuse_remote(LoginRefusal::NoUser),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks bytes that cannot be read and may contain the login.
+    pub(crate) fn check_unreadable(&self, from: Side) -> Result<(), Breach> {
+        match (from, self.login) {
+            (Side::Client, LoginState::Awaited) => self.refuse_remote(LoginRefusal::Unreadable),
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses the client if `--local-user` applies to it.
+    pub(crate) fn refuse_remote(&self, why: LoginRefusal) -> Result<(), Breach> {
+        if self.checks_login() {
+            return Err(Breach::Login(why));
+        }
+        Ok(())
+    }
+
+    /// Records that the broker is RabbitMQ, which by default accepts an anonymous client as `guest`.
+    pub(crate) fn broker_is_rabbitmq(&mut self) {
+        if let LoginState::Awaited
+        | LoginState::Forwarded {
+            kind: LoginKind::Anonymous,
+            ..
+        } = self.login
+        {
+            self.login = LoginState::Forwarded {
+                kind: LoginKind::Anonymous,
+                is_guest: true,
+            };
+        }
+    }
+
+    /// The outcome of the login, once the broker has accepted it or sizegate has refused it.
+    pub(crate) fn login_outcome(&self) -> Option<LoginOutcome> {
+        match self.login {
+            LoginState::Refused(why) => Some(LoginOutcome::Refused(why)),
+            _ if !self.admission.is_accepted() => None,
+            LoginState::Forwarded { is_guest: true, .. } => Some(LoginOutcome::AcceptedAsGuest),
+            _ => Some(LoginOutcome::Accepted),
+        }
+    }
+
+    pub(super) fn checks_login(&self) -> bool {
+        self.settings.policy.checks_login(self.names.peer)
+    }
+}
+
+/// RabbitMQ's default user. Its password is public, so RabbitMQ accepts it only from loopback addresses.
+const GUEST: &str = "guest";

@@ -1,0 +1,229 @@
+//! The rules that all protocols share, and their state for one connection.
+//!
+//! A protocol reads frames and passes what it finds to its [`Guard`]. The guard knows the client and its
+//! limits, and decides whether a rule is enforced or only observed. A broken rule is a [`Breach`], which
+//! the walker records and the protocol puts into its own words.
+//!
+//! | event | place |
+//! | --- | --- |
+//! | the client logs in | [`Guard::log_in`] |
+//! | the client is identified | [`Guard::identify`] |
+//! | the client is accepted | [`Guard::accept`] |
+//! | a message is judged | [`Meter::message`]; over its limit, through [`Meter::refused`] |
+
+mod admission;
+mod excess;
+mod keep_alive;
+mod login;
+mod names;
+
+use std::sync::Arc;
+
+use self::admission::Admission;
+pub(crate) use self::excess::{Excess, cut, size_exceeded};
+pub(crate) use self::keep_alive::KeepAlive;
+pub(crate) use self::login::Login;
+use self::login::LoginState;
+use self::names::Names;
+use crate::contract::{
+    Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, VerdictKind,
+};
+use crate::policy::{AddressSyntax, Mode};
+use crate::protocols::{Advertise, Opening, Settings};
+
+/// The shared part of the gate of one connection.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    settings: Arc<Settings>,
+    grammar: Grammar,
+    names: Names,
+    login: LoginState,
+    admission: Admission,
+    /// The limits of the client, once it is identified.
+    limits: Option<Limits>,
+    /// Whether messages from a side can be refused under these limits.
+    refuses: PerSide<bool>,
+    reading: Reading,
+}
+
+/// The properties of a protocol that the shared rules depend on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Grammar {
+    pub(crate) addresses: AddressSyntax,
+    /// Whether a broker may accept another login after the first one.
+    pub(crate) repeats_login: bool,
+}
+
+/// What the gate does with frames within the limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reading {
+    /// It reads and forwards them.
+    Frames,
+    /// It also changes them, so it can never stop reading.
+    Rewriting,
+    /// It has lost track of them and forwards all bytes.
+    Unread,
+}
+
+/// A shared rule that ends the connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Breach {
+    /// This many bytes of control data exceed `--max-control-size`.
+    ControlSize(u64),
+    /// `--local-user` forbids the login.
+    Login(LoginRefusal),
+    /// The connection is forwarded unread, and new settings may refuse its messages.
+    Unread,
+}
+
+impl Guard {
+    pub(crate) fn new(opening: &Opening<'_>, grammar: Grammar) -> Self {
+        Self {
+            settings: Arc::clone(opening.settings),
+            grammar,
+            names: Names::new(opening),
+            login: LoginState::default(),
+            admission: Admission::default(),
+            limits: None,
+            refuses: PerSide::default(),
+            reading: Reading::Frames,
+        }
+    }
+
+    /// The settings in force.
+    #[inline]
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Applies new settings.
+    pub(crate) fn replace_settings(&mut self, settings: Arc<Settings>) -> Result<(), Breach> {
+        self.settings = settings;
+        if self.limits.is_some() {
+            self.identify();
+        }
+        if self.is_unread() && !self.may_stop_reading() {
+            return Err(Breach::Unread);
+        }
+        Ok(())
+    }
+
+    /// The names of the client so far.
+    pub(crate) fn identity(&self) -> Identity<'_> {
+        self.names.identity()
+    }
+
+    /// The names of the client, to be completed before [`Guard::identify`].
+    pub(crate) fn names_mut(&mut self) -> &mut Names {
+        &mut self.names
+    }
+
+    /// Finds the limits of the client by its names. Called again if the names or the rules change.
+    pub(crate) fn identify(&mut self) {
+        let policy = &self.settings.policy;
+        self.limits = Some(self.names.limits(policy, self.grammar.addresses));
+        self.refuses = PerSide {
+            client: self.enforces() && self.has_limit(Side::Client),
+            broker: self.enforces() && self.has_limit(Side::Broker),
+        };
+        self.admission.claim();
+    }
+
+    /// The limits of the client, once it is identified.
+    #[inline]
+    pub(crate) fn limits(&self) -> Option<&Limits> {
+        self.limits.as_ref()
+    }
+
+    /// The same, if they are advertised to the client.
+    pub(crate) fn advertised_limits(&self) -> Option<&Limits> {
+        let advertises = self.settings.advertise == Advertise::Largest && self.enforces();
+        self.limits().filter(|_| advertises)
+    }
+
+    /// Whether a message from a side can be over its limit.
+    pub(crate) fn has_limit(&self, from: Side) -> bool {
+        self.limits()
+            .is_some_and(|limits| !limits.allow_anywhere(from.direction(), u64::MAX))
+    }
+
+    /// Whether a message from a side can be refused.
+    #[inline]
+    pub(crate) fn refuses(&self, from: Side) -> bool {
+        *self.refuses.of(from)
+    }
+
+    /// The same, now or with later settings.
+    pub(crate) fn may_refuse(&self, from: Side) -> bool {
+        self.refuses(from) || self.settings.may_change
+    }
+
+    /// The verdict on a message over its limit.
+    #[inline]
+    pub(crate) fn verdict_on_excess(&self) -> VerdictKind {
+        if self.enforces() {
+            VerdictKind::Denied
+        } else {
+            VerdictKind::WouldDeny
+        }
+    }
+
+    /// Requests to change messages within their limits. Returns whether that is allowed.
+    pub(crate) fn begin_rewriting(&mut self) -> bool {
+        if self.enforces() {
+            self.reading = Reading::Rewriting;
+        }
+        self.enforces()
+    }
+
+    /// Whether no rule could be evaded with bytes that the gate does not understand.
+    pub(crate) fn only_observes(&self) -> bool {
+        // A broker may send its open before the client has sent its names.
+        let is_known =
+            self.admission.is_accepted() && self.limits.is_some() && self.check_logged_in().is_ok();
+        if is_known && !self.grammar.repeats_login {
+            !self.refuses.client && !self.refuses.broker
+        } else {
+            self.settings.policy.only_observes() && !self.checks_login()
+        }
+    }
+
+    /// Whether all bytes are forwarded unread.
+    #[inline]
+    pub(crate) fn is_unread(&self) -> bool {
+        self.reading == Reading::Unread
+    }
+
+    /// Forwards all bytes unread from now on, if that is allowed. Returns whether it is.
+    pub(crate) fn stop_reading(&mut self) -> bool {
+        if self.may_stop_reading() {
+            self.reading = Reading::Unread;
+            self.end_handshake();
+        }
+        self.is_unread()
+    }
+
+    /// Records a breach by a side, and returns how the connection ends.
+    pub(crate) fn record(&mut self, from: Side, breach: Breach, meter: &mut Meter) -> Ending {
+        match breach {
+            Breach::ControlSize(size) => {
+                self.report_control(from, VerdictKind::Denied, size, meter);
+                Ending::by(from, Reason::Oversize)
+            }
+            Breach::Login(why) => {
+                self.login = LoginState::Refused(why);
+                Ending::ours(Reason::Closed)
+            }
+            Breach::Unread => Ending::ours(Reason::Malformed),
+        }
+    }
+
+    fn may_stop_reading(&self) -> bool {
+        self.only_observes() && self.reading != Reading::Rewriting
+    }
+
+    #[inline]
+    fn enforces(&self) -> bool {
+        self.settings.policy.mode() == Mode::Enforce
+    }
+}

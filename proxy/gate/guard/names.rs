@@ -1,0 +1,68 @@
+//! The names of a client, from TLS and from its handshake. Later names replace earlier ones.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::policy::{AddressSyntax, Identity, Limits, Policy};
+use crate::protocols::Opening;
+
+/// The names of a client. Invalid UTF-8 is replaced, because no rule can contain it.
+#[derive(Debug)]
+pub(crate) struct Names {
+    pub(super) peer: IpAddr,
+    vhost: Option<Box<str>>,
+    /// The user of its login, or else the subject of its certificate.
+    pub(super) user: Option<Box<str>>,
+    client: Option<Box<str>>,
+    /// Another virtual host and user by which the broker may know the client.
+    known_as: Option<Box<[Box<str>; 2]>>,
+}
+
+impl Names {
+    pub(super) fn new(opening: &Opening<'_>) -> Self {
+        Self {
+            peer: opening.peer,
+            vhost: None,
+            user: opening.subject.map(Into::into),
+            client: None,
+            known_as: None,
+        }
+    }
+
+    /// Sets the virtual host.
+    pub(crate) fn set_vhost(&mut self, vhost: impl AsRef<[u8]>) {
+        self.vhost = Some(String::from_utf8_lossy(vhost.as_ref()).into());
+    }
+
+    /// Sets the client id, container-id or connection name.
+    pub(crate) fn set_client(&mut self, client: impl AsRef<[u8]>) {
+        self.client = Some(String::from_utf8_lossy(client.as_ref()).into());
+    }
+
+    /// Adds other names by which the broker may know the client. The smaller limit applies.
+    pub(crate) fn set_known_as(&mut self, vhost: &str, user: &str) {
+        self.known_as = Some(Box::new([vhost.into(), user.into()]));
+    }
+
+    pub(super) fn identity(&self) -> Identity<'_> {
+        Identity {
+            peer: Some(self.peer),
+            vhost: self.vhost.as_deref(),
+            user: self.user.as_deref(),
+            client: self.client.as_deref(),
+        }
+    }
+
+    /// The limits for these names.
+    pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
+        let limits = policy.identify(&self.identity(), syntax);
+        match self.known_as.as_deref() {
+            Some([vhost, user]) => limits.or_known_as(&Identity {
+                vhost: Some(vhost),
+                user: Some(user),
+                ..self.identity()
+            }),
+            None => limits,
+        }
+    }
+}

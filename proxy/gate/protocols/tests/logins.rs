@@ -1,0 +1,183 @@
+//! `--local-user`.
+
+use super::words::{
+    ALL, AMQP, AMQP10_HEADER, SASL_HEADER, accepted, greeted, login, malformed, packet, response,
+    sasl,
+};
+use crate::contract::LoginRefusal::{self, LocalUser, NoUser, Unreadable};
+use crate::contract::Side::{Broker, Client};
+use crate::contract::{Ending, LoginOutcome, Reason};
+use crate::policy::Mode;
+use crate::protocols::mqtt::VhostSource;
+use crate::protocols::testing::{Terms, TestGate};
+
+const LOCAL: Terms = Terms::DEFAULT.local_users(&["admin", "guest"]);
+const MODES: [Terms; 3] = [LOCAL, LOCAL.limits([0, 0]), LOCAL.mode(Mode::DryRun)];
+
+/// Checks that no byte of the input reaches the broker. Returns the answer.
+#[track_caller]
+fn refuses(mut gate: TestGate, input: &[u8], why: LoginRefusal) -> String {
+    input.chunks(3).for_each(|piece| gate.drops(Client, piece));
+    let outcome = gate.gate.login_outcome();
+    assert_eq!(
+        outcome,
+        Some(LoginOutcome::Refused(why)),
+        "{}",
+        input.escape_ascii()
+    );
+    gate.has_ended(Ending::ours(Reason::Closed));
+    gate.sent_to(Client).escape_ascii().to_string()
+}
+
+#[test]
+fn a_local_missing_or_unreadable_user_is_not_authorized_in_any_mode() {
+    let answers = [
+        r" \x02\x00\x05",
+        r"\x00\n\x002\x01\x93",
+        r"\x00SD\xc0\x03\x01P\x01",
+    ];
+    for (protocol, expected) in ALL.into_iter().zip(answers) {
+        for terms in MODES {
+            for (user, why) in [
+                ("guest", LocalUser),
+                ("admin", LocalUser),
+                ("", NoUser),
+                (&"a".repeat(2_000), Unreadable),
+            ] {
+                let answer = refuses(greeted(terms, protocol), &login(protocol, user), why);
+                assert!(answer.contains(expected), "{protocol}: {answer}");
+            }
+            refuses(greeted(terms, protocol), malformed(protocol), Unreadable);
+        }
+    }
+}
+
+#[test]
+fn other_users_and_loopback_clients_are_accepted() {
+    for protocol in ALL {
+        let outcome = |terms, user| accepted(terms, protocol, user).gate.login_outcome();
+        assert_eq!(outcome(LOCAL, "guest2"), Some(LoginOutcome::Accepted));
+        for peer in ["127.0.0.2", "::1", "::ffff:127.0.0.1"] {
+            assert_eq!(
+                outcome(LOCAL.peer(peer), "guest"),
+                Some(LoginOutcome::AcceptedAsGuest)
+            );
+        }
+    }
+}
+
+#[test]
+fn every_name_in_a_sasl_message_is_checked() {
+    for protocol in AMQP {
+        for (mechanism, message, why) in [
+            ("PLAIN", "alice\0guest\0p", LocalUser),
+            ("PLAIN", "guest\0alice\0p", LocalUser),
+            ("PLAIN", "", NoUser),
+            (
+                "AMQPLAIN",
+                "\x05LOGINx\0\0\0\x05guest\x05LOGINS\0\0\0\x01a",
+                LocalUser,
+            ),
+            (
+                "AMQPLAIN",
+                "\x05LOGINS\0\0\0\x01a\x05LOGINS\0\0\0\x05guest",
+                LocalUser,
+            ),
+            (
+                "AMQPLAIN",
+                "\x05LOGINs\x01g\x05LOGINS\0\0\0\x01a",
+                Unreadable,
+            ),
+            ("AMQPLAIN", "\x05LOGINS\0\0\0\x01a\x01k?", Unreadable),
+            ("RABBIT-CR-DEMO", "guest", LocalUser),
+            ("SCRAM-SHA-1", "n,a=guest,n=alice,r=1", LocalUser),
+            ("ANONYMOUS", "alice", NoUser),
+            ("EXTERNAL", "alice", Unreadable),
+            ("GSSAPI", "", Unreadable),
+            ("plain", "\0alice\0p", Unreadable),
+        ] {
+            for terms in MODES {
+                refuses(
+                    greeted(terms, protocol),
+                    &sasl(protocol, mechanism, message.as_bytes()),
+                    why,
+                );
+            }
+        }
+        greeted(LOCAL, protocol)
+            .forwards(Client, sasl(protocol, "AMQPLAIN", b"\x05LOGINS\0\0\0\x01a"));
+    }
+}
+
+#[test]
+fn only_a_mechanism_with_challenges_may_send_a_response() {
+    for protocol in AMQP {
+        let mut gate = greeted(LOCAL, protocol);
+        gate.forwards(Client, sasl(protocol, "RABBIT-CR-DEMO", b"alice"));
+        gate.forwards(Client, response(protocol));
+        let mut gate = greeted(LOCAL, protocol);
+        gate.forwards(Client, login(protocol, "alice"));
+        refuses(gate, &response(protocol), Unreadable);
+    }
+}
+
+#[test]
+fn an_allowed_login_does_not_hide_a_second_one() {
+    for terms in MODES {
+        for protocol in ALL {
+            for between in [b"", malformed(protocol)] {
+                let mut gate = greeted(terms, protocol);
+                gate.forwards(Client, login(protocol, "alice"));
+                gate.drops(Client, [between, &login(protocol, "guest")].concat());
+            }
+        }
+        accepted(terms, "mqtt", "alice").drops(Client, login("mqtt", "guest"));
+    }
+}
+
+#[test]
+fn an_mqtt_user_is_checked_without_its_vhost_and_no_certificate_replaces_it() {
+    for vhost in [VhostSource::Nowhere, VhostSource::UserName] {
+        let gate = || LOCAL.vhost(vhost).subject(Some("CN=alice")).open("mqtt");
+        refuses(gate(), &login("mqtt", "a:b:guest"), LocalUser);
+        gate().forwards(Client, login("mqtt", "guest:alice"));
+        let answer = refuses(
+            gate(),
+            &packet(0x10, b"\0\x04MQTT\x05\x02\0\0\0\0\0"),
+            NoUser,
+        );
+        assert!(answer.contains(r"\x00\x87"), "{answer}");
+        refuses(
+            gate(),
+            &packet(0x10, b"\0\x04MQTT\x06\x02\0\0\0\0"),
+            Unreadable,
+        );
+    }
+}
+
+#[test]
+fn an_amqp10_client_cannot_skip_sasl() {
+    let answer = refuses(LOCAL.open("amqp10"), AMQP10_HEADER, NoUser);
+    assert!(answer.contains("amqp:unauthorized-access"), "{answer}");
+    let mut gate = LOCAL.open("amqp10");
+    gate.forwards(Client, SASL_HEADER);
+    let answer = refuses(gate, AMQP10_HEADER, NoUser);
+    assert!(
+        answer.starts_with(r"AMQP\x03") && answer.contains("PLAIN"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn a_guest_that_leaves_before_its_connack_is_noticed() {
+    let mut gate = Terms::DEFAULT.open("mqtt");
+    gate.forwards(
+        Client,
+        [login("mqtt", "/:guest"), packet(0xE0, b"")].concat(),
+    );
+    gate.forwards(Broker, b"\x20\x02\0\0");
+    assert_eq!(
+        gate.gate.login_outcome(),
+        Some(LoginOutcome::AcceptedAsGuest)
+    );
+}

@@ -1,0 +1,214 @@
+//! The interface between the walker and a protocol: the calls, and the decisions that they return.
+
+use crate::contract::{Ending, Meter, Report, Side, Step};
+use crate::guard::{Breach, Guard, KeepAlive};
+
+/// The part of a protocol that the walker calls.
+pub(crate) trait FrameHandler {
+    /// The action after a [`Decision`] has been carried out.
+    type FollowUp;
+    /// Why a frame is not allowed.
+    type Fault;
+
+    /// The walker's state for one side.
+    fn stream(&self, side: Side) -> &Stream<Self::FollowUp>;
+    /// The walker's state for one side, mutable.
+    fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp>;
+
+    /// The shared part of the gate.
+    fn guard(&self) -> &Guard;
+    /// The shared part of the gate, mutable.
+    fn guard_mut(&mut self) -> &mut Guard;
+
+    /// Updates the state that depends on the limits, after they have changed.
+    fn apply_limits(&mut self) {}
+
+    /// Ends the connection because of a shared rule, in the words of the protocol.
+    fn close_for(&mut self, breach: Breach, ending: Ending);
+
+    /// Called when the frame boundaries are lost. No frame may be written from then on.
+    fn stop_writing(&mut self);
+
+    /// Writes a frame without a meaning to a side, if the state of the connection allows one.
+    fn write_sign_of_life(&mut self, to: Side);
+
+    /// Forwards everything unread from now on, if the guard allows it. Returns whether it does.
+    fn forward_unread(&mut self) -> bool {
+        let is_unread = self.guard_mut().stop_reading();
+        if is_unread {
+            self.stop_writing();
+        }
+        is_unread
+    }
+
+    /// Reports bytes that cannot be read, and then tries [`FrameHandler::forward_unread`].
+    fn tolerate(&mut self, side: Side, what: String, meter: &mut Meter) -> bool {
+        meter.reports.push(Report::Malformed { side, what });
+        self.forward_unread()
+    }
+
+    /// Looks at the first frame of `input`, which may be empty. Returns its length if it is forwarded
+    /// unchanged.
+    fn frame(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt<Self::FollowUp, Self::Fault>>;
+
+    /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
+    fn malformed(&mut self, from: Side, fault: Self::Fault, meter: &mut Meter);
+
+    /// The next step of a stream once the connection is ending.
+    fn last_step(&mut self, from: Side, input: &[u8]) -> Option<Step>;
+
+    /// Whether the protocol has a step between two frames that needs no input, such as the last step.
+    fn has_own_step(&self, from: Side) -> bool;
+
+    /// Whether sizegate has frames to send to a side.
+    fn has_frames_for(&self, to: Side) -> bool {
+        !self.stream(to).to_send.is_empty()
+    }
+
+    /// Writes the frames for a side into its `to_send`, if that is still to be done.
+    fn write_frames(&mut self, _to: Side) {}
+
+    /// Whether sizegate may send its own frames to a side now.
+    fn may_send(&self, _to: Side) -> bool {
+        true
+    }
+
+    /// Whether the frames of a side have to wait although they are complete.
+    fn must_wait(&self, _from: Side) -> bool {
+        false
+    }
+
+    /// Called when all received frames of a side have been read.
+    fn has_read_all(&mut self, _from: Side) {}
+
+    /// Whether the action after a decision may run now.
+    fn may_continue(&self, _from: Side, _then: &Self::FollowUp) -> bool {
+        true
+    }
+
+    /// Runs the action after a decision.
+    fn proceed(&mut self, from: Side, then: Self::FollowUp) -> Option<Decision<Self::FollowUp>>;
+}
+
+/// The walker's state for one side.
+#[derive(Debug)]
+pub(crate) struct Stream<T> {
+    /// The decision on the next bytes from this side.
+    pub(crate) decision: Option<Box<Decision<T>>>,
+    /// Frames to send to this side at the next frame boundary.
+    pub(crate) to_send: Vec<u8>,
+    /// Bytes of `to_send` that the other side sent. The rest is sizegate's own.
+    pub(crate) released: usize,
+    /// Decides when this side is sent a sign of life.
+    pub(crate) keep_alive: KeepAlive,
+    /// Bytes from this side that are dropped as they arrive; 0 without a `decision`.
+    pub(super) dropping: u64,
+}
+
+impl<T> Default for Stream<T> {
+    fn default() -> Self {
+        Self {
+            decision: None,
+            to_send: Vec::new(),
+            released: 0,
+            keep_alive: KeepAlive::default(),
+            dropping: 0,
+        }
+    }
+}
+
+impl<T> Stream<T> {
+    /// Forgets the decision on a frame whose rest will not arrive.
+    pub(crate) fn abandon_frame(&mut self) {
+        self.decision = None;
+        self.dropping = 0;
+    }
+}
+
+/// The decision on the next bytes of a stream. It is carried out in the order of the fields.
+#[derive(Debug)]
+pub(crate) struct Decision<T> {
+    /// Bytes to drop.
+    pub(crate) drop: u64,
+    /// Bytes to send in their place.
+    pub(crate) inject: Vec<u8>,
+    /// Bytes to forward after them.
+    pub(crate) forward: u64,
+    /// The action that follows.
+    pub(crate) then: Option<T>,
+}
+
+impl<T> Default for Decision<T> {
+    fn default() -> Self {
+        Self {
+            drop: 0,
+            inject: Vec::new(),
+            forward: 0,
+            then: None,
+        }
+    }
+}
+
+impl<T> Decision<T> {
+    /// Whether the decision only drops bytes.
+    pub(super) fn only_drops(&self) -> bool {
+        self.inject.is_empty() && self.forward == 0 && self.then.is_none()
+    }
+
+    /// Whether only the action that follows is left.
+    pub(crate) fn is_done(&self) -> bool {
+        self.drop == 0 && self.inject.is_empty() && self.forward == 0
+    }
+}
+
+/// Why a run of frames ends before the next one.
+#[derive(Debug)]
+pub(crate) enum Halt<T, F> {
+    /// This many bytes of the next frame are needed.
+    NeedMore(usize),
+    /// The frame has to wait for the other side, or for frames that are sent first. It is then read
+    /// again.
+    Wait,
+    /// The decision on the frame.
+    Decided(Box<Decision<T>>),
+    /// The frame is not allowed. If frames before it are forwarded first, it is read again.
+    Malformed(F),
+    /// The frame breaks a shared rule. If frames before it are forwarded first, it is read again.
+    Breach(Breach),
+    /// The frame ends the connection, now or later.
+    Over,
+}
+
+impl<T, F> From<Breach> for Halt<T, F> {
+    fn from(breach: Breach) -> Self {
+        Self::Breach(breach)
+    }
+}
+
+impl<T, F> Halt<T, F> {
+    /// Drops the next bytes.
+    pub(crate) fn drop(len: usize) -> Self {
+        Self::replace(len, Vec::new(), 0)
+    }
+
+    /// Carries out this decision on the next bytes.
+    pub(crate) fn decided(decision: Decision<T>) -> Self {
+        Self::Decided(Box::new(decision))
+    }
+
+    /// Drops the next `len` bytes, sends `inject` in their place, and forwards `forward` bytes after
+    /// them.
+    pub(crate) fn replace(len: usize, inject: Vec<u8>, forward: usize) -> Self {
+        Self::decided(Decision {
+            drop: len as u64,
+            inject,
+            forward: forward as u64,
+            then: None,
+        })
+    }
+}

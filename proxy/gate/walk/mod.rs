@@ -1,0 +1,277 @@
+//! Walks over the frames of a connection, for every protocol.
+//!
+//! The protocol looks at one frame at a time and decides what happens to it. The walker joins unchanged
+//! frames into one run, carries out the decisions on all others, and sends sizegate's own frames between
+//! them.
+//!
+//! ```text
+//! received:   | passes | passes | refused |          | passes |
+//! steps:      Forward(both)       Withhold   Inject    Forward
+//!                                            sizegate's answer to a frame from the other side
+//! ```
+
+mod handler;
+
+use std::sync::Arc;
+use std::time::Instant;
+
+pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream};
+use crate::contract::{Meter, Side, Step};
+use crate::guard::Breach;
+use crate::protocols::Settings;
+
+/// The next step in the stream of a side.
+pub(crate) fn step<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    input: &[u8],
+    meter: &mut Meter,
+    inject: &mut Vec<u8>,
+) -> Step {
+    if !input.is_empty()
+        && let Some(settings) = protocol.guard().settings().replacement()
+    {
+        refresh(protocol, from, settings, meter);
+    }
+    for _ in 0..MOST_TURNS {
+        let step = carry_out(protocol, from, input, meter, inject)
+            .or_else(|| send_frames(protocol, from.other(), meter, inject))
+            .or_else(|| protocol.last_step(from, input))
+            .or_else(|| walk(protocol, from, input, meter));
+        if let Some(step) = step {
+            if matches!(step, Step::Forward(_) | Step::Inject) {
+                protocol.stream_mut(from.other()).keep_alive.sent();
+            }
+            return step;
+        }
+    }
+    panic!("the protocol made too many decisions without a step");
+}
+
+/// Applies new settings.
+#[cold]
+fn refresh<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    settings: Arc<Settings>,
+    meter: &mut Meter,
+) {
+    match protocol.guard_mut().replace_settings(settings) {
+        Ok(()) => protocol.apply_limits(),
+        Err(breach) => close_for(protocol, from, breach, meter),
+    }
+}
+
+/// Records a breach and ends the connection.
+#[cold]
+fn close_for<P: FrameHandler>(protocol: &mut P, from: Side, breach: Breach, meter: &mut Meter) {
+    let ending = protocol.guard_mut().record(from, breach, meter);
+    protocol.close_for(breach, ending);
+}
+
+/// Whether the stream of a side has a step that needs no new input.
+pub(crate) fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
+    let stream = protocol.stream(from);
+    let is_decided = stream.decision.is_some() && !is_blocked(protocol, from);
+    let is_ready = (is_decided || protocol.has_own_step(from)) && stream.dropping == 0;
+    let to = from.other();
+    is_ready || protocol.has_frames_for(to) && protocol.may_send(to)
+}
+
+/// Whether only an action is left of the decision, and that has to wait.
+pub(crate) fn is_blocked<P: FrameHandler>(protocol: &P, from: Side) -> bool {
+    match &protocol.stream(from).decision {
+        Some(decision) if decision.is_done() => {
+            let then = decision.then.as_ref();
+            then.is_some_and(|then| !protocol.may_continue(from, then))
+        }
+        _ => false,
+    }
+}
+
+/// When a side needs a sign of life.
+pub(crate) fn next_tick<P: FrameHandler>(protocol: &mut P, now: Instant) -> Option<Instant> {
+    let client = protocol.stream_mut(Side::Client).keep_alive.next_tick(now);
+    let broker = protocol.stream_mut(Side::Broker).keep_alive.next_tick(now);
+    client.into_iter().chain(broker).min()
+}
+
+/// Writes the signs of life that are due.
+pub(crate) fn tick<P: FrameHandler>(protocol: &mut P, now: Instant) {
+    for to in [Side::Client, Side::Broker] {
+        if protocol.stream_mut(to).keep_alive.take_due(now) && !protocol.guard().is_unread() {
+            protocol.write_sign_of_life(to);
+        }
+    }
+}
+
+/// Carries out the decision on the next bytes.
+fn carry_out<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    input: &[u8],
+    meter: &mut Meter,
+    inject: &mut Vec<u8>,
+) -> Option<Step> {
+    while let Stream {
+        decision: Some(decision),
+        dropping,
+        ..
+    } = protocol.stream_mut(from)
+    {
+        if decision.drop > 0 && (!decision.inject.is_empty() || decision.forward > 0) {
+            return Some(Step::Withhold(std::mem::take(&mut decision.drop)));
+        }
+        *dropping += std::mem::take(&mut decision.drop);
+        if *dropping > 0 {
+            return Some(drop_arrived(protocol, from, input, meter, inject));
+        }
+        if !decision.inject.is_empty() {
+            std::mem::swap(inject, &mut decision.inject);
+            meter.released(from.direction(), inject.len() as u64);
+            return Some(Step::Inject);
+        }
+        if decision.forward > 0 {
+            return Some(Step::Forward(std::mem::take(&mut decision.forward)));
+        }
+        if is_blocked(protocol, from) {
+            return None;
+        }
+        let decision = protocol.stream_mut(from).decision.take();
+        let then = decision.and_then(|decision| decision.then);
+        let next = then.and_then(|then| protocol.proceed(from, then));
+        protocol.stream_mut(from).decision = next.map(Box::new);
+    }
+    None
+}
+
+/// Drops only the bytes that have arrived, so that the other side can be sent frames during a slow one.
+#[cold]
+fn drop_arrived<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    input: &[u8],
+    meter: &mut Meter,
+    inject: &mut Vec<u8>,
+) -> Step {
+    let (to, left) = (from.other(), protocol.stream(from).dropping);
+    let arrived = left.min(input.len() as u64);
+    if arrived < left
+        && let Some(step) = send_frames(protocol, to, meter, inject)
+    {
+        return step;
+    }
+    if arrived == 0 {
+        return Step::More(1);
+    }
+    protocol.stream_mut(from).dropping -= arrived;
+    protocol.stream_mut(to).keep_alive.dropped();
+    Step::Withhold(arrived)
+}
+
+/// Sends sizegate's own frames to a side.
+#[inline(always)]
+fn send_frames<P: FrameHandler>(
+    protocol: &mut P,
+    to: Side,
+    meter: &mut Meter,
+    inject: &mut Vec<u8>,
+) -> Option<Step> {
+    if !protocol.has_frames_for(to) || !protocol.may_send(to) {
+        return None;
+    }
+    protocol.write_frames(to);
+    let stream = protocol.stream_mut(to);
+    if stream.to_send.is_empty() {
+        return None;
+    }
+    std::mem::swap(inject, &mut stream.to_send);
+    let released = std::mem::take(&mut stream.released);
+    meter.released(to.other().direction(), released as u64);
+    Some(Step::Inject)
+}
+
+/// Reads frames of a side while they are forwarded unchanged. `None` if another step comes first.
+fn walk<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    input: &[u8],
+    meter: &mut Meter,
+) -> Option<Step> {
+    let stream = protocol.stream(from);
+    if stream.decision.is_some() || stream.to_send.len() > MAX_TO_SEND || protocol.must_wait(from) {
+        return Some(Step::Wait);
+    }
+    if protocol.guard().is_unread() {
+        return Some(match input.len() {
+            0 => Step::More(1),
+            len => Step::Forward(len as u64),
+        });
+    }
+    // Either a run of forwarded frames, or dropped frames with at most one other frame after them.
+    let (mut run, mut dropped) = (0, 0);
+    let halt = loop {
+        let rest = input.get(run + dropped..).unwrap_or_default();
+        if rest.is_empty() && run + dropped > 0 {
+            break Halt::NeedMore(1);
+        }
+        match protocol.frame(from, rest, meter) {
+            Ok(len) if dropped > 0 => break Halt::replace(0, Vec::new(), len),
+            Ok(len) => run += len,
+            Err(Halt::Decided(decision)) if run == 0 && decision.only_drops() => {
+                dropped += usize::try_from(decision.drop).unwrap_or(usize::MAX);
+            }
+            Err(halt) => break halt,
+        }
+        // Frames that were written because of this frame are sent directly after it.
+        if protocol.has_frames_for(from.other()) {
+            break Halt::NeedMore(1);
+        }
+    };
+    if dropped > 0 {
+        let next = match halt {
+            Halt::Decided(next) => *next,
+            _ => Decision::default(),
+        };
+        let drop = next.drop + dropped as u64;
+        let decision = Decision { drop, ..next };
+        protocol.stream_mut(from).decision = Some(Box::new(decision));
+        return None;
+    }
+    let step = match halt {
+        Halt::NeedMore(len) => Some(Step::More(len)),
+        Halt::Wait => Some(Step::Wait),
+        Halt::Decided(decision) => {
+            protocol.stream_mut(from).decision = Some(decision);
+            None
+        }
+        Halt::Malformed(_) | Halt::Breach(_) if run > 0 => None,
+        Halt::Malformed(fault) => {
+            match protocol.guard().check_unreadable(from) {
+                Ok(()) => protocol.malformed(from, fault, meter),
+                Err(breach) => close_for(protocol, from, breach, meter),
+            }
+            None
+        }
+        Halt::Breach(breach) => {
+            close_for(protocol, from, breach, meter);
+            None
+        }
+        Halt::Over => None,
+    };
+    if step.is_some() {
+        protocol.has_read_all(from);
+    }
+    if run > 0 {
+        return Some(Step::Forward(run as u64));
+    }
+    let to = from.other();
+    let sends = protocol.has_frames_for(to) && protocol.may_send(to);
+    step.filter(|_| !sends)
+}
+
+/// Bytes that may wait to be sent to a side. Above this, no more input is read from the side, so a peer
+/// that never reads its answers costs no more memory.
+pub(crate) const MAX_TO_SEND: usize = 64 * 1024;
+/// The maximum number of decisions before a step. No protocol needs nearly as many.
+const MOST_TURNS: usize = 64;
