@@ -102,6 +102,11 @@ pub struct Args {
     #[argh(option, arg_name = "ORIGIN", from_str_fn(values::origin))]
     pub websocket_origin: Vec<String>,
 
+    /// connections: a user that may only log in from a loopback address, such as RabbitMQ's guest. All other
+    /// clients must then log in with a readable user name. Repeatable
+    #[argh(option, arg_name = "NAME", from_str_fn(values::user))]
+    pub local_user: Vec<String>,
+
     /// limits: the largest message that a client may send, inclusive; 0 is no limit [default: 0]
     #[argh(
         option,

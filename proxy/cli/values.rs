@@ -324,6 +324,14 @@ pub(super) fn listen(value: &str) -> Result<ListenAddress, String> {
     })
 }
 
+/// A user name. An empty one, as from an unset variable, would protect nobody.
+pub(super) fn user(text: &str) -> Result<String, String> {
+    match text {
+        "" => Err("expected a user name, such as guest".to_owned()),
+        name => Ok(name.to_owned()),
+    }
+}
+
 /// An origin as browsers send it: without the default port (RFC 6454 §6.1).
 pub(super) fn origin(value: &str) -> Result<String, String> {
     let value = value.to_ascii_lowercase();

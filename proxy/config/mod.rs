@@ -139,7 +139,7 @@ fn settings(args: &Args, policy: Policy) -> Settings {
             message_size: args.mqtt_size,
             vhost: args.mqtt_vhost,
         },
-        ..Settings::new(policy)
+        ..Settings::new(policy.with_local_users(args.local_user.clone()))
     }
 }
 

@@ -10,7 +10,7 @@ use gate::protocols::Settings;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums};
+use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, RemoteGuestReport, Sums};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,6 +39,16 @@ pub struct LiveReport {
     pub sent: DirectionReport,
     /// The messages that clients receive.
     pub received: DirectionReport,
+}
+
+/// A [`LiveReport`] with the facts that are not part of the library's interface.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FullReport {
+    #[serde(flatten)]
+    pub(super) report: LiveReport,
+    /// The remote clients that a loopback broker accepted as `guest`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) remote_guest: Option<RemoteGuestReport>,
 }
 
 /// A value for the last hour and one for the last day.
@@ -189,9 +199,17 @@ pub struct LiveFacts {
 impl LiveFacts {
     /// The facts as JSON. They are collected on another thread, because that takes several milliseconds.
     pub async fn into_json(self) -> String {
-        let json = spawn_blocking(move || serde_json::to_string(&self.report()));
+        let json = spawn_blocking(move || serde_json::to_string(&self.full_report()));
         let json = json.await.expect("the runtime still runs");
         json.expect("all keys are strings")
+    }
+
+    /// All facts of this moment.
+    pub(super) fn full_report(&self) -> FullReport {
+        FullReport {
+            report: self.report(),
+            remote_guest: self.metrics.traffic().remote_guests().report(),
+        }
     }
 
     /// The facts of this moment.

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
 use gate::protocols::{PROTOCOLS, Settings};
 
-use super::report::{LiveFacts, LiveReport};
+use super::report::LiveFacts;
 use super::view::View;
 use crate::telemetry::Metrics;
 
@@ -37,7 +37,7 @@ async fn only_the_same_user_gets_an_answer() {
 
 #[test]
 fn a_terminal_gets_no_control_characters_and_no_more_than_fits() {
-    let report: LiveReport = facts("\x1b[2J127.0.0.1:1883").report();
+    let report = facts("\x1b[2J127.0.0.1:1883").full_report();
     let mut view = View::default();
     view.fit(80, 24);
     let lines = view.draw(&report);

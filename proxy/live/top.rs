@@ -7,7 +7,7 @@ use argh::FromArgs;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
-use super::report::LiveReport;
+use super::report::FullReport;
 use super::socket;
 use super::view::{Span, View};
 use crate::cli::EarlyExit;
@@ -99,7 +99,7 @@ fn key() -> io::Result<Option<u8>> {
     })
 }
 
-fn report(listen: &str) -> Result<LiveReport, EarlyExit> {
+fn report(listen: &str) -> Result<FullReport, EarlyExit> {
     serde_json::from_str(&ask(listen)?)
         .map_err(|error| EarlyExit::failed(format!("{listen} runs another version: {error}")))
 }

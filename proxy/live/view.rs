@@ -2,7 +2,9 @@
 
 use std::cmp::Reverse;
 
-use super::report::{ClientName, ClientReport, Count, Latest, LiveReport, MessageReport};
+use super::report::{
+    ClientName, ClientReport, Count, FullReport, Latest, LiveReport, MessageReport,
+};
 
 /// What is shown, and how much of it.
 #[derive(Clone, Copy, Debug)]
@@ -104,9 +106,10 @@ impl View {
     }
 
     /// The facts, a line each.
-    pub(super) fn draw(&self, report: &LiveReport) -> Vec<String> {
+    pub(super) fn draw(&self, full: &FullReport) -> Vec<String> {
+        let report = &full.report;
         let mut lines = vec![headline(report)];
-        lines.extend(self.problems(report));
+        lines.extend(self.problems(full));
         lines.extend(self.clients(report));
         lines.extend(self.largest(report));
         lines.extend(self.other_limits(report));
@@ -116,14 +119,28 @@ impl View {
         lines
     }
 
-    fn problems(&self, report: &LiveReport) -> Vec<String> {
+    fn problems(&self, full: &FullReport) -> Vec<String> {
+        let FullReport {
+            report,
+            remote_guest,
+        } = full;
         let [short, _] = self.rows;
-        let title = match (report.broker_reachable, report.refused.is_empty()) {
-            (true, true) => "PROBLEMS: none",
-            (true, false) if report.dry_run => "PROBLEMS: messages would be refused",
-            (true, false) => "PROBLEMS: messages refused",
-            (false, true) => "PROBLEMS: broker unreachable",
-            (false, false) => "PROBLEMS: broker unreachable, messages refused",
+        let short = short - usize::from(remote_guest.is_some());
+        let refused = if report.dry_run {
+            "messages would be refused"
+        } else {
+            "messages refused"
+        };
+        let problems = [
+            (!report.broker_reachable).then_some("broker unreachable"),
+            remote_guest.map(|_| "remote guest accepted"),
+            (!report.refused.is_empty()).then_some(refused),
+        ];
+        let problems: Vec<_> = problems.into_iter().flatten().collect();
+        let title = if problems.is_empty() {
+            "PROBLEMS: none".to_owned()
+        } else {
+            format!("PROBLEMS: {}", problems.join(", "))
         };
         let rows = report.refused.iter().take(short).map(|message| {
             let MessageReport {
@@ -149,7 +166,12 @@ impl View {
         let headings = [
             "AGO", "COUNT", "SIZE", "LIMIT", "CLIENT", "FROM", "ADDRESS", "RULE", "",
         ];
-        table(title.to_owned(), headings, 4, rows)
+        let mut lines = table(title, headings, 4, rows);
+        lines.extend(remote_guest.map(|guest| {
+            let (peer, ago) = (guest.peer, age(guest.age_seconds));
+            format!("{peer} logged in as guest {ago} ago: add --local-user guest")
+        }));
+        lines
     }
 
     fn clients(&self, report: &LiveReport) -> Vec<String> {

@@ -129,6 +129,7 @@ where
 
     /// Sets the broker connection.
     pub(super) fn attach(&mut self, broker: B) {
+        self.record.set_broker(&broker);
         self.broker = Some(broker);
     }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use gate::contract::LoginOutcome;
 use gate::{
     Direction, Ending, Gate, Identity, Limits, Meter, OwnChanges, Reason, Refusal, Report, Side,
     VerdictKind,
@@ -14,6 +15,7 @@ use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Metrics,
     ProtocolMetrics,
 };
+use crate::transport::Duplex;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]
@@ -32,6 +34,10 @@ pub(super) struct ConnectionRecord {
     own: Option<Box<OwnChanges>>,
     /// What is known about the traffic of the client.
     traffic: ConnectionTraffic,
+    /// Whether the client is remote, but its broker sees a loopback address.
+    seems_local: bool,
+    /// Whether the outcome of the login has been handled.
+    has_login_outcome: bool,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
 }
@@ -85,6 +91,8 @@ impl ConnectionRecord {
             carried: [0; 2],
             own: None,
             traffic: ConnectionTraffic::default(),
+            seems_local: false,
+            has_login_outcome: false,
             is_closed: false,
         })
     }
@@ -105,6 +113,11 @@ impl ConnectionRecord {
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
     pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Gate) {
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
+        if !self.has_login_outcome
+            && let Some(outcome) = gate.login_outcome()
+        {
+            self.take_login(outcome, gate);
+        }
         self.protocol.add_turn(meter);
         self.metrics.traffic().add(&mut self.traffic, meter, || {
             self.details.fields(gate.identity(), gate.limits())
@@ -134,6 +147,31 @@ impl ConnectionRecord {
     /// Replaces the socket's address with the client's real address from the PROXY header.
     pub(super) fn set_peer(&mut self, peer: SocketAddr) {
         self.details.peer = peer;
+    }
+
+    /// Records how the broker sees the client.
+    pub(super) fn set_broker(&mut self, broker: &impl Duplex) {
+        let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
+        self.seems_local = !is_loopback(self.details.peer)
+            && broker
+                .carrier()
+                .is_some_and(|socket| socket.local_addr().is_ok_and(is_loopback));
+    }
+
+    #[cold]
+    fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Gate) {
+        self.has_login_outcome = true;
+        let fields = self.details.fields(gate.identity(), gate.limits());
+        match outcome {
+            LoginOutcome::Refused(why) => telemetry::login_refused(&fields, why),
+            LoginOutcome::AcceptedAsGuest if self.seems_local => {
+                let guests = self.metrics.traffic().remote_guests();
+                if guests.add(fields.peer.ip(), Instant::now()) {
+                    telemetry::remote_guest(&fields);
+                }
+            }
+            LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
+        }
     }
 
     #[cold]

@@ -14,7 +14,9 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::detect::{Detection, detect, may_be_amqp, may_carry_messages};
+use super::detect::{
+    Detection, detect, may_be_amqp, may_carry_messages, may_stay_unread, policy_address,
+};
 use super::forwarder::Forwarder;
 use super::handshake::{Handshake, HandshakeMemory};
 use super::pump::{Pump, PumpSettings};
@@ -58,7 +60,7 @@ pub(super) async fn start_client(
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,
-        peer: origin.peer.ip(),
+        peer: policy_address(&settings.policy, &origin),
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
@@ -141,7 +143,8 @@ where
         tokio::select! {
             biased;
             greeted = detect_protocol(shared, &mut client, &mut forwarder, opening) => greeted,
-            () = await_greeting(shared, &mut dial, &mut dialled, &mut to_client) => {
+            () = await_greeting(shared, &mut dial, &mut dialled, &mut to_client),
+                if may_stay_unread(opening) => {
                 Ok((None, Box::new(Opaque::default()) as Box<dyn Gate>))
             }
         }
@@ -285,10 +288,14 @@ async fn detect_protocol<C: Duplex>(
                 return Err(Ending::by(Side::Client, Reason::ProxyProtocol));
             }
             (Detection::Unknown, OnUnknown::Close)
-                if is_http_check(forwarder.undecided()) && policy.mode() != Mode::DryRun =>
+                if is_http_check(forwarder.undecided())
+                    && (policy.mode() != Mode::DryRun || !may_stay_unread(opening)) =>
             {
                 answer_http_check(client).await;
                 return Err(Ending::by(Side::Client, Reason::Closed));
+            }
+            (Detection::Unknown, _) if !may_stay_unread(opening) => {
+                return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
             }
             (Detection::Unknown, OnUnknown::Forward)
                 if !may_carry_messages(forwarder.undecided()) =>

@@ -9,6 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use gate::contract::LoginRefusal;
 use gate::policy::Identity;
 use gate::{Ending, Side, VerdictKind};
 use tracing::{error, info, warn};
@@ -144,6 +145,32 @@ pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
         error = &*bounded(error),
         what = in_json(&*bounded(error)),
         "malformed data received"
+    );
+}
+
+/// Logs a login that `--local-user` forbids.
+pub(crate) fn login_refused(fields: &ConnectionFields<'_>, why: LoginRefusal) {
+    let [.., claimed_name] = names(fields);
+    warn!(
+        connection = fields.connection,
+        peer = %fields.peer,
+        protocol = fields.protocol,
+        claimed_name = claimed_name.as_deref(),
+        rule = "--local-user",
+        error = why.to_string(),
+        "login refused"
+    );
+}
+
+/// Logs a remote client that a loopback broker accepted as `guest`.
+pub(crate) fn remote_guest(fields: &ConnectionFields<'_>) {
+    warn!(
+        connection = fields.connection,
+        peer = %fields.peer,
+        protocol = fields.protocol,
+        user = "guest",
+        hint = "the broker sees all clients as local; add --local-user guest",
+        "remote guest accepted"
     );
 }
 

@@ -135,6 +135,8 @@ impl<T> Stream<T> {
 pub(crate) struct Decision<T> {
     /// Bytes to drop.
     pub(crate) drop: u64,
+    /// Whether the protocol has kept these bytes and may send them later.
+    pub(crate) is_kept: bool,
     /// Bytes to send in their place.
     pub(crate) inject: Vec<u8>,
     /// Bytes to forward after them.
@@ -147,6 +149,7 @@ impl<T> Default for Decision<T> {
     fn default() -> Self {
         Self {
             drop: 0,
+            is_kept: false,
             inject: Vec::new(),
             forward: 0,
             then: None,
@@ -157,7 +160,12 @@ impl<T> Default for Decision<T> {
 impl<T> Decision<T> {
     /// Whether the decision only drops bytes.
     pub(super) fn only_drops(&self) -> bool {
-        self.inject.is_empty() && self.forward == 0 && self.then.is_none()
+        !self.replaces() && self.then.is_none()
+    }
+
+    /// Whether the other side is sent something in place of the dropped bytes.
+    pub(super) fn replaces(&self) -> bool {
+        !self.inject.is_empty() || self.forward > 0 || self.is_kept
     }
 
     /// Whether only the action that follows is left.
@@ -208,7 +216,7 @@ impl<T, F> Halt<T, F> {
             drop: len as u64,
             inject,
             forward: forward as u64,
-            then: None,
+            ..Decision::default()
         })
     }
 }

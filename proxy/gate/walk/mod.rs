@@ -119,7 +119,7 @@ fn carry_out<P: FrameHandler>(
         ..
     } = protocol.stream_mut(from)
     {
-        if decision.drop > 0 && (!decision.inject.is_empty() || decision.forward > 0) {
+        if decision.drop > 0 && decision.replaces() {
             return Some(Step::Withhold(std::mem::take(&mut decision.drop)));
         }
         *dropping += std::mem::take(&mut decision.drop);
@@ -234,7 +234,11 @@ fn walk<P: FrameHandler>(
             _ => Decision::default(),
         };
         let drop = next.drop + dropped as u64;
-        let decision = Decision { drop, ..next };
+        let decision = Decision {
+            drop,
+            is_kept: false,
+            ..next
+        };
         protocol.stream_mut(from).decision = Some(Box::new(decision));
         return None;
     }

@@ -5,6 +5,7 @@
 //! the last hour and the last day.
 
 mod clients;
+mod guests;
 mod history;
 mod latest;
 #[cfg(test)]
@@ -18,10 +19,12 @@ use gate::{LargeMessage, Limits, Meter, Refusal};
 use tokio::time::Instant;
 
 pub use clients::ClientSums;
+pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
 
 use clients::{KnownCounters, ListedClients};
+use guests::RemoteGuests;
 use history::{History, Period};
 use latest::NotedMessages;
 
@@ -31,6 +34,7 @@ use super::report::ConnectionFields;
 #[derive(Debug)]
 pub struct Traffic {
     clients: ListedClients,
+    remote_guests: RemoteGuests,
     noted: Mutex<NotedMessages>,
     /// The size that a message must exceed to be among the largest.
     large: AtomicU64,
@@ -58,6 +62,7 @@ impl Traffic {
     pub fn new(now: Instant) -> Self {
         Self {
             clients: ListedClients::default(),
+            remote_guests: RemoteGuests::default(),
             noted: Mutex::default(),
             large: AtomicU64::new(0),
             started: now,
@@ -144,6 +149,11 @@ impl Traffic {
             let smallest = self.noted().forget(now);
             self.large.store(smallest, Relaxed);
         }
+    }
+
+    /// The remote clients that a loopback broker accepted as `guest`.
+    pub(crate) fn remote_guests(&self) -> &RemoteGuests {
+        &self.remote_guests
     }
 
     /// The time since the start.

@@ -18,7 +18,7 @@ use super::incoming::{Ahead, ContentMethod, IncomingContent, look_ahead};
 use crate::contract::{Direction, Meter, Side};
 use crate::guard::Excess;
 use crate::policy::Verdict;
-use crate::walk;
+use crate::walk::{self, Decision};
 
 impl Connection {
     /// Reads a complete message in its most common form. Returns whether it is forwarded; if not, it is
@@ -143,7 +143,11 @@ impl Connection {
         if passes {
             Ok(len)
         } else {
-            Err(Halt::drop(len))
+            Err(Halt::decided(Decision {
+                drop: len as u64,
+                is_kept: true,
+                ..Decision::default()
+            }))
         }
     }
 

@@ -320,6 +320,7 @@ impl Connection {
         });
         Err(Halt::decided(Decision {
             drop: front.taken as u64,
+            is_kept: false,
             inject: front.octets,
             forward: front.rest as u64,
             then,

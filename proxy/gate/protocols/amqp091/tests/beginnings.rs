@@ -35,8 +35,8 @@ fn the_user_is_that_of_the_mechanism_or_else_of_the_certificate() {
         ("EXTERNAL", b"alice", subject, subject),
         ("EXTERNAL", b"alice", None, Some("alice")),
         ("EXTERNAL", b"", None, None),
-        ("RABBIT-CR-DEMO", b"alice", None, None),
-        ("RABBIT-CR-DEMO", b"alice", subject, subject),
+        ("RABBIT-CR-DEMO", b"alice", None, Some("alice")),
+        ("UNKNOWN", b"alice", subject, subject),
     ] {
         let terms = Terms::DEFAULT.subject(subject);
         let mut gate = new(terms);

@@ -144,7 +144,7 @@ fn a_side_gets_heartbeats_while_only_dropped_frames_arrive_for_it() {
             "half of the interval"
         );
         gate.tick();
-        gate.sends_nothing();
+        gate.sends(from.other(), heartbeat());
         drop_more(&mut gate);
         gate.tick();
         gate.sends(from.other(), heartbeat());

@@ -140,8 +140,7 @@ fn empty_frames_keep_the_broker_connected_while_a_message_is_dropped() {
         let after = raw.gate.next_tick().expect("a tick");
         assert!(2 * after.as_secs() < 60, "{after:?}");
         raw.gate.tick();
-        // The broker has received a frame since every second tick.
-        let expected = written(encode::empty_frame).repeat(nth % 2);
+        let expected = written(encode::empty_frame);
         assert_eq!(raw.received(Side::Broker), expected);
     }
     assert_eq!(raw.gate.next_tick(), None);
