@@ -134,10 +134,11 @@ spec:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
           terminationMessagePolicy: FallbackToLogsOnError
+          # sizegate checks the broker's port. A TCP probe of the clients' port would pass without a broker.
           readinessProbe:
-            exec:
-              # With allow_anonymous false, add -u and -P.
-              command: [mosquitto_sub, -p, "1884", -t, $SYS/broker/uptime, -C, "1", -W, "3"]
+            httpGet:
+              path: /brokerz
+              port: 9090
             periodSeconds: 10
             timeoutSeconds: 5
           resources:
