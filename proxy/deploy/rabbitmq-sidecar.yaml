@@ -87,6 +87,7 @@ spec:
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
             - --send-proxy-protocol=v2
+            - --local-user=guest
             - --max-message-size=1Mi
             - --limit=user:loader=64Mi
             - --admin=[::]:9090
