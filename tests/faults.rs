@@ -91,6 +91,7 @@ fn clients_of_a_killed_broker_are_disconnected_at_once() {
     let mut client = Peer::connect(sidecar.listen());
     client.send(Connect::new(Version::V5, "during").encode());
     client.expect_eof("the end of the stream");
+    drop(client);
     sidecar.metric_becomes("sizegate_upstream_up", &[], 0.0);
     assert_eq!(
         sidecar.get("/readyz").0,

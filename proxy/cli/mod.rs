@@ -292,7 +292,7 @@ pub struct Args {
     )]
     pub reload_interval: Duration,
 
-    /// operation: the address for /livez, /readyz and /metrics [default: 127.0.0.1:9090]
+    /// operation: the address for /livez, /readyz, /brokerz and /metrics [default: 127.0.0.1:9090]
     #[argh(
         option,
         arg_name = "ADDR:PORT|off",

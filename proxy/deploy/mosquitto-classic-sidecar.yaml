@@ -101,7 +101,8 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              memory: 128Mi
+              # Enough for 1,000 clients that stop reading at the same time; see docs/memory.md.
+              memory: 320Mi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

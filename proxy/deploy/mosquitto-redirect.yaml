@@ -140,7 +140,8 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              memory: 128Mi
+              # Enough for 1,000 clients that stop reading at the same time; see docs/memory.md.
+              memory: 320Mi
           securityContext:
             runAsNonRoot: true
             # The user id in the iptables rules. No other container of the pod may use it.

@@ -129,7 +129,8 @@ spec:
               memory: 32Mi
             limits:
               # No CPU limit, because it would delay the messages of all clients.
-              memory: 128Mi
+              # Enough for 1,000 clients that stop reading at the same time; see docs/memory.md.
+              memory: 320Mi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -125,7 +125,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              memory: 256Mi
+              # Enough for 1,000 clients that stop reading at the same time; see docs/memory.md.
+              memory: 320Mi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -126,7 +126,9 @@ impl Allowance {
     }
 
     fn flow(&mut self, sockets: Sockets<'_>) -> &mut Flow {
-        let flow = self.flow.get_or_insert_with(|| Box::new(Flow::new()));
+        let flow = self
+            .flow
+            .get_or_insert_with(|| Box::new(Flow::new(sockets.source)));
         if let Some(sink) = sockets.sink.filter(|_| flow.send.is_none()) {
             let kind = match limit_unsent(sink, 2 * flow.batch()) && is_local(sink) {
                 true => BufferKind::LocalSend,
@@ -139,10 +141,14 @@ impl Allowance {
 }
 
 impl Flow {
-    fn new() -> Self {
+    fn new(source: &TcpStream) -> Self {
+        let kind = match is_local(source) {
+            true => BufferKind::LocalReceive,
+            false => BufferKind::Receive,
+        };
         Self {
             batches: Loan::default(),
-            receive: SocketBuffer::new(BufferKind::Receive),
+            receive: SocketBuffer::new(kind),
             send: None,
             sample: 0,
             since: Instant::now(),
@@ -196,7 +202,7 @@ impl Flow {
             limit_unsent(sink, 2 * self.batch());
         }
         for (buffer, socket) in self.buffers(sockets) {
-            buffer.enlarge(socket, BUFFERED * batch, pace);
+            buffer.enlarge(socket, batch, pace);
         }
     }
 
@@ -230,7 +236,5 @@ const QUICK: Duration = Duration::from_millis(100);
 pub(crate) const QUIET: Duration = Duration::from_secs(1);
 /// A receiver that takes this much without a pause is reading: its own buffers are smaller.
 const FAST_STREAK: usize = 4 << 20;
-/// The size of a socket buffer that sizegate sets, in batches.
-const BUFFERED: usize = 8;
 /// The kernel does not enlarge a buffer after fewer bytes than this.
 const MIN_GROWING: u32 = 12 << 10;

@@ -6,11 +6,12 @@
 //! broken socket.
 
 use std::io;
+use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionread;
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -28,6 +29,8 @@ pub(super) struct SocketBuffer {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BufferKind {
     Receive,
+    /// From a peer on this host, which needs no large window.
+    LocalReceive,
     Send,
     /// Towards a peer on this host. The buffer is large from the start, but holds more than the unsent bytes
     /// only if the host is so short of memory that it drops segments.
@@ -60,16 +63,22 @@ impl SocketBuffer {
         }
         let size = self.size(socket);
         if size > self.covered() {
-            self.loan.raise(size - BASE, pace);
+            self.loan.raise(size.min(self.useful_size()) - BASE, pace);
         }
         // A sender on this host fills new room at once, so the next growth is not waited for.
-        if size > self.covered() || BUDGET.is_spent(pace) && is_local(socket) {
+        let is_local = matches!(self.kind, BufferKind::LocalReceive);
+        if size > self.covered() || is_local && BUDGET.is_spent(pace) {
             self.fix(socket, self.covered());
         }
     }
 
-    /// Enlarges a buffer that the kernel no longer adapts, as far as the budget allows.
-    pub(super) fn enlarge(&mut self, socket: &TcpStream, wanted: usize, pace: Pace) {
+    /// Enlarges a buffer that the kernel no longer adapts for batches of this size, as far as the budget allows.
+    pub(super) fn enlarge(&mut self, socket: &TcpStream, batch: usize, pace: Pace) {
+        let wanted = match self.kind {
+            BufferKind::Receive | BufferKind::Send => 8 * batch,
+            BufferKind::LocalReceive => MAX_LOCAL.min(4 * batch),
+            BufferKind::LocalSend => 2 * batch,
+        };
         let before = self.covered();
         if self.is_fixed && wanted > before {
             self.loan.raise(wanted - BASE, pace);
@@ -85,8 +94,8 @@ impl SocketBuffer {
         let is_unread = || ioctl_fionread(socket).is_ok_and(|bytes| bytes > 0);
         match self.kind {
             _ if !self.has_loan() => {}
-            BufferKind::Receive if is_unread() => {}
-            BufferKind::Receive => {
+            BufferKind::Receive | BufferKind::LocalReceive if is_unread() => {}
+            BufferKind::Receive | BufferKind::LocalReceive => {
                 self.fix(socket, BASE);
                 self.loan.lower(0);
             }
@@ -101,13 +110,23 @@ impl SocketBuffer {
         }
     }
 
+    /// The size beyond which the kernel's growth is not worth a loan.
+    fn useful_size(&self) -> usize {
+        match self.kind {
+            BufferKind::LocalReceive if *ALLOWS_MAX_LOCAL => MAX_LOCAL,
+            _ => usize::MAX,
+        }
+    }
+
     fn covered(&self) -> usize {
         BASE + self.loan.bytes()
     }
 
     fn size(&self, socket: &TcpStream) -> usize {
         let size = match self.kind {
-            BufferKind::Receive => SockRef::from(socket).recv_buffer_size(),
+            BufferKind::Receive | BufferKind::LocalReceive => {
+                SockRef::from(socket).recv_buffer_size()
+            }
             BufferKind::Send | BufferKind::LocalSend => SockRef::from(socket).send_buffer_size(),
         };
         size.unwrap_or(0)
@@ -117,7 +136,9 @@ impl SocketBuffer {
         // Linux doubles the value (socket(7)).
         let value = size / if cfg!(target_os = "linux") { 2 } else { 1 };
         let _ = match self.kind {
-            BufferKind::Receive => SockRef::from(socket).set_recv_buffer_size(value),
+            BufferKind::Receive | BufferKind::LocalReceive => {
+                SockRef::from(socket).set_recv_buffer_size(value)
+            }
             BufferKind::Send | BufferKind::LocalSend => {
                 SockRef::from(socket).set_send_buffer_size(value)
             }
@@ -166,6 +187,17 @@ pub(super) fn poll_room(cx: &mut Context<'_>, socket: &TcpStream) -> Poll<()> {
     Poll::Ready(())
 }
 
+/// Whether a receive buffer can be set to [`MAX_LOCAL`]. If not, setting it would make it much smaller.
+static ALLOWS_MAX_LOCAL: LazyLock<bool> = LazyLock::new(|| {
+    let size = Socket::new(Domain::IPV4, Type::STREAM, None).and_then(|socket| {
+        socket.set_recv_buffer_size(MAX_LOCAL)?;
+        socket.recv_buffer_size()
+    });
+    size.is_ok_and(|size| size >= MAX_LOCAL)
+});
+
+/// The largest useful receive buffer for a peer on this host: two of the largest batches.
+const MAX_LOCAL: usize = 2 << 20;
 /// The size of a buffer without a loan: Linux's default for receiving. A smaller buffer may not hold one
 /// loopback segment, and the sender then waits for a timer before each one.
 const BASE: usize = 128 << 10;

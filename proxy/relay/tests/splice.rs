@@ -187,26 +187,16 @@ async fn a_stream_that_ends_within_a_payload_delivers_the_sent_part() {
 #[cfg(all(target_os = "linux", not(portable)))]
 #[tokio::test]
 async fn a_pipe_with_unread_bytes_is_closed() {
-    let RelaySockets {
-        client,
-        mut broker,
-        relay,
-    } = RelaySockets::connected().await;
-    // More than all buffers hold, so that bytes remain in the relay's pipe.
-    let bytes = publish(64 << 20);
-    let fill = async {
-        for piece in bytes.chunks(100_000) {
-            tokio::select! {
-                biased;
-                written = broker.write_all(piece) => written.unwrap(),
-                () = async { while lent() == 0 { yield_now().await; } } => return,
-            }
+    let (mut sender, source) = pair().await;
+    let (mut receiver, sink) = pair().await;
+    for (byte, is_emptied) in [(b"a", false), (b"b", true)] {
+        sender.write_all(byte).await.unwrap();
+        let mut pipe = SplicePipe::borrow().unwrap();
+        poll_fn(|cx| pipe.poll_fill(cx, &source, 1)).await.unwrap();
+        if is_emptied {
+            poll_fn(|cx| pipe.poll_empty(cx, &sink)).await.unwrap();
         }
-    };
-    fill.await;
-    assert_eq!(lent(), 1, "the pipe holds what the client does not read");
-    drop(client);
-    drop(broker);
-    relay.await.unwrap();
+    }
+    hears(&mut receiver, b"b").await;
     assert_eq!(lent(), 0);
 }
