@@ -21,6 +21,7 @@ use crate::guard::Breach;
 use crate::protocols::Settings;
 
 /// The next step in the stream of a side.
+#[inline(never)]
 pub(crate) fn step<P: FrameHandler>(
     protocol: &mut P,
     from: Side,
@@ -70,6 +71,7 @@ fn close_for<P: FrameHandler>(protocol: &mut P, from: Side, breach: Breach, mete
 }
 
 /// Whether the stream of a side has a step that needs no new input.
+#[inline]
 pub(crate) fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
     let stream = protocol.stream(from);
     let is_decided = stream.decision.is_some() && !is_blocked(protocol, from);

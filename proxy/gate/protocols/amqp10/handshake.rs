@@ -81,7 +81,7 @@ impl Connection {
         if len > self.guard.ceiling() && self.forward_unread() {
             return Err(Halt::Over);
         }
-        let body = match performative(header, input, len)? {
+        let body = match performative(header, input, self.guard.ceiling())? {
             Parsed::Value(body) => body,
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };

@@ -309,6 +309,10 @@ impl FrameHandler for Connection {
 
 impl Gate for Connection {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        // Each turn of the relay ends with this question.
+        if input.is_empty() && !walk::is_pending(self, from) && !self.must_wait(from) {
+            return Step::More(1);
+        }
         walk::step(self, from, input, meter, inject)
     }
 
