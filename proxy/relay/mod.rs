@@ -6,6 +6,7 @@
 //! the broker.
 
 mod buffers;
+mod closing;
 mod detect;
 mod forwarder;
 mod handshake;
@@ -13,6 +14,7 @@ mod pipes;
 mod pump;
 mod record;
 mod start;
+mod timers;
 
 #[cfg(test)]
 mod tests;

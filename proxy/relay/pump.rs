@@ -1,9 +1,7 @@
 //! Moves the bytes of one connection in both directions until the connection ends.
 //!
 //! One task polls both forwarders, because a step in one direction can allow the gate to send something
-//! in the other. When a side or the gate has ended the connection, the remaining output is sent, and
-//! further input is discarded for a limited time. Then the sockets are closed. A socket closed with
-//! unread input would send a reset, which can destroy the last output.
+//! in the other. [`Closing`] decides when and why the connection ends.
 
 use std::future::poll_fn;
 use std::io;
@@ -14,12 +12,14 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use gate::{Ending, Gate, Meter, Phase, Reason, Side};
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::time::Instant;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
+use super::closing::{Closing, sink_shutdown};
 use super::forwarder::{Forwarder, ForwarderHalt, SinkShutdown};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
+use super::timers::{Timer, Timers};
 use crate::lifecycle::{Lifecycle, ShutdownStage};
 use crate::memory::QUIET;
 use crate::transport::Duplex;
@@ -34,24 +34,10 @@ pub(super) struct Pump<C, B> {
     to_client: Forwarder,
     /// The metrics and log lines of this connection.
     record: Box<ConnectionRecord>,
-    /// The time that peers have for closing the connection after it was ended.
-    linger: Duration,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
-    /// Closes the sockets at the latest possible time; none before the connection was ended.
-    linger_timer: Option<Pin<Box<Sleep>>>,
-    /// Whether the connection is ending, so that `--linger` bounds the remaining time.
-    is_ending: bool,
-    /// Ends the connection during a drain; none before the drain and after it has fired.
-    drain_timer: Option<Pin<Box<Sleep>>>,
-    /// Fires when the gate needs a call without new input.
-    tick: Option<Pin<Box<Sleep>>>,
-    /// Fires when borrowed memory may be returned; none without a loan.
-    repay_timer: Option<Pin<Box<Sleep>>>,
-    /// How the connection ended; the first reason is kept.
-    ending: Option<Ending>,
-    /// The ending that the relay requested, used if no other ending was recorded.
-    requested_ending: Option<Ending>,
+    closing: Closing,
+    timers: Timers,
     /// The shutdown stage of the program.
     lifecycle: Arc<Lifecycle>,
     /// The shutdown stage that this connection has handled.
@@ -111,15 +97,9 @@ where
             to_broker,
             to_client,
             record,
-            linger: settings.linger,
             handshake: Some(Box::new(settings.handshake)),
-            linger_timer: None,
-            is_ending: false,
-            drain_timer: None,
-            tick: None,
-            repay_timer: None,
-            ending: None,
-            requested_ending: None,
+            closing: Closing::new(settings.linger),
+            timers: Timers::default(),
             next_stage: Box::pin(settings.lifecycle.draining.clone().cancelled_owned()),
             lifecycle: settings.lifecycle,
             stage: ShutdownStage::Running,
@@ -149,8 +129,8 @@ where
     /// message.
     pub(super) fn end_without_broker(&mut self, ending: Ending) {
         self.broker = None;
-        self.to_broker.end_if_open(ending);
-        self.to_client.end_if_open(ending);
+        self.to_broker.end(ending);
+        self.to_client.end(ending);
     }
 
     /// Runs until a broker connection is needed or the connection has ended.
@@ -160,15 +140,11 @@ where
 
     /// Records the end of the connection.
     pub(super) fn close(self, outcome: PumpOutcome) {
-        let is_whole = self.to_broker.ending().is_some() && self.to_client.ending().is_some();
+        let is_whole = self.to_broker.has_ended() && self.to_client.has_ended();
         if outcome == PumpOutcome::Cut && self.stage >= ShutdownStage::Draining && !is_whole {
             self.lifecycle.record_cut();
         }
-        let ending = self
-            .ending
-            .or(self.gate.ending())
-            .or(self.requested_ending)
-            .unwrap_or(Ending::by(Side::Client, Reason::Closed));
+        let ending = self.closing.ending(&*self.gate);
         self.record.close(ending, Some(&*self.gate));
     }
 
@@ -177,33 +153,17 @@ where
         let event = self.poll_forwarders(cx, &mut meter);
         let carried = [self.to_broker.take_carried(), self.to_client.take_carried()];
         self.record.take(&mut meter, carried, &*self.gate);
-        self.settle_memory(cx);
         if let Poll::Ready(PumpEvent::Over(_)) = event {
             self.shut_sinks(cx);
         }
         event
     }
 
-    /// Accounts for the memory of a turn, and from time to time returns what is no longer needed.
-    fn settle_memory(&mut self, cx: &mut Context<'_>) {
+    /// Accounts for the memory of a turn.
+    fn settle_memory(&mut self) {
         let (client, broker) = (Some(&self.client), self.broker.as_ref());
         self.to_broker.end_turn(client, broker);
         self.to_client.end_turn(broker, client);
-        while self.to_broker.has_loan() || self.to_client.has_loan() {
-            let start = || Box::pin(sleep_until(Instant::now() + QUIET));
-            if self
-                .repay_timer
-                .get_or_insert_with(start)
-                .as_mut()
-                .poll(cx)
-                .is_pending()
-            {
-                return;
-            }
-            self.repay_timer = None;
-            self.to_broker.repay(client, broker);
-            self.to_client.repay(broker, client);
-        }
     }
 
     /// Sends a TLS close_notify to both sides if their sockets take it at once.
@@ -221,14 +181,14 @@ where
             return Poll::Ready(PumpEvent::Over(PumpOutcome::Cut));
         }
         loop {
-            let sink_shutdown = self.sink_shutdown();
+            let shutdown = sink_shutdown(self.both());
             let to_broker = self.to_broker.poll(
                 cx,
                 Some(&mut self.client),
                 self.broker.as_mut(),
                 &mut *self.gate,
                 meter,
-                sink_shutdown,
+                shutdown,
             );
             let to_client = self.to_client.poll(
                 cx,
@@ -236,26 +196,25 @@ where
                 Some(&mut self.client),
                 &mut *self.gate,
                 meter,
-                sink_shutdown,
+                shutdown,
             );
             if let Some(fault) = self.tls_refusal() {
                 return Poll::Ready(PumpEvent::TlsRefused(fault));
             }
-            self.record_endings();
-            // Otherwise the client would continue to send messages, which are dropped. If it is within a frame,
-            // it has to complete the frame, because the broker can be sent a close only after that.
-            let is_between_frames =
-                self.to_broker.can_take_step() && self.to_client.can_take_step();
-            if is_between_frames && self.gate.is_done_with_client() {
+            self.log_tls_faults();
+            let both = [&mut self.to_broker, &mut self.to_client];
+            self.closing.advance(&*self.gate, both, &mut self.timers);
+            if self.closing.dismisses_client(&*self.gate, self.both()) {
                 let client = Some(&mut self.client);
                 let _ = self.to_client.poll_shut(cx, client, SinkShutdown::Now);
             }
             if to_broker == ForwarderHalt::NeedsSink {
                 self.flush(cx);
+                self.settle_memory();
                 return Poll::Ready(PumpEvent::NeedsBroker);
             }
             // Without a broker there is no input for the client.
-            let nothing_comes = self.broker.is_none() && self.to_client.ending().is_none();
+            let nothing_comes = self.broker.is_none() && !self.to_client.has_ended();
             if to_broker == ForwarderHalt::Finished
                 && (to_client == ForwarderHalt::Finished || nothing_comes)
             {
@@ -265,13 +224,16 @@ where
                 return Poll::Ready(PumpEvent::Over(PumpOutcome::Cut));
             }
             let can_continue = self.to_broker.release_handshake_memory(&*self.gate)
-                || self.sink_shutdown() != sink_shutdown
+                || sink_shutdown(self.both()) != shutdown
                 || self.to_broker.can_take_step() && self.gate.pending(Side::Client)
                 || self.to_client.can_take_step() && self.gate.pending(Side::Broker)
                 || to_broker == ForwarderHalt::Waiting && self.to_client.made_progress()
                 || to_client == ForwarderHalt::Waiting && self.to_broker.made_progress();
             if !can_continue && !self.flush(cx) {
-                return self.poll_time(cx).map(PumpEvent::Over);
+                self.settle_memory();
+                return self
+                    .poll_time(cx)
+                    .map(|()| PumpEvent::Over(PumpOutcome::Cut));
             }
         }
     }
@@ -285,7 +247,7 @@ where
     /// The error with which the broker ended TLS before it sent any data. Such a broker counts as
     /// unreachable.
     fn tls_refusal(&mut self) -> Option<io::Error> {
-        if self.to_client.has_received() || self.to_broker.ending().is_some() {
+        if self.to_client.has_received() || self.to_broker.has_ended() {
             return None;
         }
         let fault = self.to_client.take_fault()?;
@@ -300,13 +262,14 @@ where
             let stage = self.lifecycle.stage();
             if stage >= ShutdownStage::Draining && self.stage < ShutdownStage::Draining {
                 if self.gate.phase() == Phase::Unidentified {
-                    self.ending.get_or_insert(Ending::ours(Reason::Drain));
+                    self.closing.record(Ending::ours(Reason::Drain));
                     return Poll::Ready(());
                 }
-                self.drain_timer = Some(Box::pin(sleep_until(self.lifecycle.next_end())));
+                self.timers
+                    .set(Timer::HangUp, Some(self.lifecycle.next_end()));
             }
             if stage == ShutdownStage::Cut {
-                self.ending.get_or_insert(Ending::ours(Reason::Drain));
+                self.closing.record(Ending::ours(Reason::Drain));
             }
             self.stage = stage;
             let token = if stage < ShutdownStage::Draining {
@@ -318,121 +281,56 @@ where
             self.next_stage_is_polled =
                 self.next_stage.as_mut().poll(cx).is_pending() || stage == ShutdownStage::Cut;
         }
-        if let Some(drain_timer) = &mut self.drain_timer
-            && drain_timer.as_mut().poll(cx).is_ready()
-        {
-            self.drain_timer = None;
-            self.gate.hang_up();
-            self.requested_ending
-                .get_or_insert(Ending::ours(Reason::Drain));
-            self.set_linger_deadline(self.lifecycle.last_end().max(Instant::now()) + self.linger);
-        }
         Poll::Pending
     }
 
-    /// Sets the deadline for closing the sockets, unless an earlier one is set.
-    fn set_linger_deadline(&mut self, deadline: Instant) {
-        match &mut self.linger_timer {
-            Some(linger_timer) if linger_timer.deadline() <= deadline => {}
-            Some(linger_timer) => linger_timer.as_mut().reset(deadline),
-            None => self.linger_timer = Some(Box::pin(sleep_until(deadline))),
+    fn both(&self) -> [&Forwarder; 2] {
+        [&self.to_broker, &self.to_client]
+    }
+
+    fn log_tls_faults(&mut self) {
+        if let Some(fault) = self.to_broker.take_fault() {
+            self.record.tls_failed(Side::Client, &fault, &*self.gate);
+        }
+        if let Some(fault) = self.to_client.take_fault() {
+            self.record.tls_failed(Side::Broker, &fault, &*self.gate);
         }
     }
 
-    /// Both sinks are shut together, once both forwarders have sent all output.
-    fn sink_shutdown(&self) -> SinkShutdown {
-        if self.to_broker.ending().is_some() && self.to_client.ending().is_some() {
-            SinkShutdown::Now
-        } else {
-            SinkShutdown::Later
-        }
-    }
-
-    /// Records how the connection ended, and starts the linger time.
-    fn record_endings(&mut self) {
-        // A side may leave because the gate has closed the connection.
-        let decided = self.gate.ending();
-        if let Some(ending) = decided.filter(|it| *it != Ending::by(Side::Client, Reason::Closed)) {
-            self.ending.get_or_insert(ending);
-        }
-        for (side, forwarder) in [
-            (Side::Client, &mut self.to_broker),
-            (Side::Broker, &mut self.to_client),
-        ] {
-            if let Some(ending) = forwarder.ending() {
-                self.ending.get_or_insert(ending);
-            }
-            if let Some(fault) = forwarder.take_fault() {
-                self.record.tls_failed(side, &fault, &*self.gate);
-            }
-        }
-        // A side whose connection broke can receive nothing, so the other direction ends as well.
-        if let Some(ending) = self.to_broker.source_reset() {
-            self.to_client.end_if_open(ending);
-        }
-        if let Some(ending) = self.to_client.source_reset() {
-            self.to_broker.end_if_open(ending);
-        }
-        // The broker has closed its connection and cannot answer any more.
-        if self.to_client.is_finished() {
-            self.to_broker.stop_closing();
-        }
-        if let Some(ending) = self.to_broker.source_ending() {
-            self.ending.get_or_insert(ending);
-        }
-        // A client that ended only its own stream may still receive data. A broker that did so has
-        // left.
-        let is_over = self.to_broker.was_cut_short()
-            || self.to_broker.source_ending().is_some()
-            || self.to_client.discards_output()
-            || self.to_client.ending().is_some()
-            || self.requested_ending.is_some()
-            || self.gate.ending().is_some();
-        // During a drain, a frame in flight may take longer than `--linger`.
-        let is_in_flight = self.to_broker.has_pending_data() || self.to_client.has_pending_data();
-        let is_over = is_over && !(self.requested_ending.is_some() && is_in_flight);
-        if is_over && !self.is_ending {
-            self.is_ending = true;
-            self.set_linger_deadline(Instant::now() + self.linger);
-        }
-    }
-
-    /// Ends the connection if one of its timers has fired.
-    fn poll_time(&mut self, cx: &mut Context<'_>) -> Poll<PumpOutcome> {
+    /// Sets the timers for the next sleep, and handles one that has fired; ready if that cuts the connection.
+    fn poll_time(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.handshake.take_if(|_| self.gate.is_accepted());
         if let Some(handshake) = &mut self.handshake {
-            handshake.update(&*self.gate, self.to_client.has_received(), self.is_ending);
+            let has_spoken = self.to_client.has_received();
+            handshake.update(&*self.gate, has_spoken, self.closing.is_lingering());
             if let Poll::Ready(ending) = handshake.poll(cx) {
-                self.ending.get_or_insert(ending);
-                return Poll::Ready(PumpOutcome::Cut);
+                self.closing.record(ending);
+                return Poll::Ready(());
             }
         }
-        if self.poll_tick(cx).is_ready() {
-            cx.waker().wake_by_ref();
+        let now = Instant::now();
+        let tick = self.gate.next_tick(now.into_std());
+        self.timers.set(Timer::Gate, tick.map(Instant::from_std));
+        if self.to_broker.has_loan() || self.to_client.has_loan() {
+            self.timers.set_at_latest(Timer::Repay, now + QUIET);
         }
-        match &mut self.linger_timer {
-            Some(linger_timer) => linger_timer.as_mut().poll(cx).map(|()| PumpOutcome::Cut),
-            None => Poll::Pending,
+        match ready!(self.timers.poll(cx)) {
+            Timer::Cut => return Poll::Ready(()),
+            Timer::Gate => self.gate.tick(now.into_std()),
+            Timer::HangUp => {
+                let last_end = self.lifecycle.last_end();
+                self.closing
+                    .hang_up(&mut *self.gate, &mut self.timers, last_end);
+            }
+            Timer::Repay => {
+                let (client, broker) = (Some(&self.client), self.broker.as_ref());
+                self.to_broker.repay(client, broker);
+                self.to_client.repay(broker, client);
+            }
         }
-    }
-}
-
-impl<C, B> Pump<C, B> {
-    /// Calls the gate when its timer has fired; ready if it was called.
-    fn poll_tick(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let now = Instant::now().into_std();
-        let Some(due) = self.gate.next_tick(now).map(Instant::from_std) else {
-            self.tick = None;
-            return Poll::Pending;
-        };
-        let tick = self.tick.get_or_insert_with(|| Box::pin(sleep_until(due)));
-        if tick.deadline() != due {
-            tick.as_mut().reset(due);
-        }
-        ready!(tick.as_mut().poll(cx));
-        self.tick = None;
-        self.gate.tick(Instant::now().into_std());
-        Poll::Ready(())
+        // The timer may have caused output, and the next timer is not being waited for yet.
+        cx.waker().wake_by_ref();
+        Poll::Pending
     }
 }
 

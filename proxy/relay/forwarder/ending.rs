@@ -2,55 +2,64 @@
 
 use gate::{Ending, Gate, Reason, Side};
 
+use self::ForwarderState::{Draining, Finished, Open, Settling};
 use super::sink::SinkState;
 use super::splice::SpliceState;
-use super::{Forwarder, ForwarderState, RunningStep};
+use super::{Forwarder, RunningStep};
+
+/// The state of a forwarder, with the reason for leaving `Open`.
+///
+/// ```text
+/// Open --the client leaves, the gate has last words--> Settling
+/// Open, Settling --the gate ends it, or the sink fails--> Draining
+/// Open, Draining --the source ends--> Finished <--the broker leaves-- Settling
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ForwarderState {
+    /// The gate decides on the bytes.
+    Open,
+    /// The client's stream has ended, and the gate still closes the connection with the broker.
+    Settling(Ending),
+    /// Nothing is forwarded; further input is discarded.
+    Draining(Ending),
+    /// The source has ended.
+    Finished(Ending),
+}
 
 impl Forwarder {
-    /// How the forwarder ended; `None` while it is open.
-    pub(in crate::relay) fn ending(&self) -> Option<Ending> {
-        self.ending
-    }
-
-    /// Whether the forwarder ended for another reason than the end of its source's stream.
-    pub(in crate::relay) fn was_cut_short(&self) -> bool {
-        self.ending
-            .is_some_and(|ending| ending != Ending::by(self.from, Reason::Closed))
-    }
-
-    /// The ending, if the source's connection broke.
-    pub(in crate::relay) fn source_reset(&self) -> Option<Ending> {
-        let broken = [Reason::Reset, Reason::Tls].map(|reason| Ending::by(self.from, reason));
-        self.ending.filter(|ending| broken.contains(ending))
-    }
-
-    /// Ends the forwarder because its sink's connection broke, unless it has ended already.
-    pub(in crate::relay) fn end_if_open(&mut self, ending: Ending) {
-        if self.ending.is_none() {
-            self.end(ending);
+    /// Why the forwarder has ended, or is about to.
+    pub(in crate::relay) fn cause(&self) -> Option<Ending> {
+        match self.state {
+            Open => None,
+            Settling(ending) | Draining(ending) | Finished(ending) => Some(ending),
         }
     }
 
-    /// How the source ended, while the gate still closes the connection with the broker.
-    pub(in crate::relay) fn source_ending(&self) -> Option<Ending> {
-        self.source_ending
+    /// Whether the forwarder has sent all its output.
+    pub(in crate::relay) fn has_ended(&self) -> bool {
+        matches!(self.state, Draining(_) | Finished(_))
     }
 
-    /// Ends the forwarder if the source has ended and the broker can no longer be reached.
-    pub(in crate::relay) fn stop_closing(&mut self) {
-        if let (Some(source_ending), None) = (self.source_ending, self.ending) {
-            self.finish(source_ending);
+    /// Whether the source still sends, and its bytes still reach the sink.
+    pub(in crate::relay) fn is_healthy(&self) -> bool {
+        self.state == Open && self.sink != SinkState::Discarding
+    }
+
+    /// Whether the forwarder has ended only because its source closed its stream.
+    pub(in crate::relay) fn is_half_closed(&self) -> bool {
+        self.has_ended() && self.cause() == Some(Ending::by(self.from, Reason::Closed))
+    }
+
+    /// Ends the forwarder if the other direction shows that its sink is gone.
+    pub(in crate::relay) fn follow(&mut self, other: &Self) {
+        let broken = [Reason::Reset, Reason::Tls].map(|reason| Ending::by(other.from, reason));
+        match (self.state, other.state) {
+            (Settling(ending), Finished(_)) => self.finish(ending),
+            (_, Draining(ending) | Finished(ending)) if broken.contains(&ending) => {
+                self.end(ending);
+            }
+            _ => {}
         }
-    }
-
-    /// Whether the sink has failed while the gate still closes the connection with the broker.
-    pub(in crate::relay) fn discards_output(&self) -> bool {
-        self.sink == SinkState::Discarding
-    }
-
-    /// Whether the source has ended.
-    pub(in crate::relay) fn is_finished(&self) -> bool {
-        self.state == ForwarderState::Finished
     }
 
     /// Handles the end of the source; returns whether the gate still has steps to take.
@@ -58,37 +67,36 @@ impl Forwarder {
     /// RabbitMQ drops unprocessed messages if a client's stream ends without a close. So the gate may
     /// close the connection with the broker after the client's stream has ended.
     pub(super) fn handle_source_end(&mut self, reason: Reason, gate: &mut dyn Gate) -> bool {
-        let source_ending = Ending::by(self.from, reason);
+        let ending = Ending::by(self.from, reason);
         // Nothing can follow a frame that was sent in part.
         let is_cut = matches!(self.run, RunningStep::Forward(_));
-        let settles = self.state == ForwarderState::Open
-            && self.from == Side::Client
-            && !is_cut
-            && gate.client_left();
+        let settles =
+            !self.has_ended() && self.from == Side::Client && !is_cut && gate.client_left();
         if settles {
-            self.source_ending = Some(source_ending);
+            self.state = Settling(ending);
             self.run = RunningStep::Idle;
             self.buffer = None;
         } else {
-            self.finish(source_ending);
+            self.finish(ending);
         }
         settles
     }
 
-    /// Stops forwarding.
-    pub(super) fn end(&mut self, ending: Ending) {
-        self.ending.get_or_insert(ending);
-        self.state = ForwarderState::Draining;
-        self.run = RunningStep::Idle;
-        self.inject = Vec::new();
-        self.injected = 0;
-        self.splicing = SpliceState::default();
+    /// Stops forwarding, unless that has happened already.
+    pub(in crate::relay) fn end(&mut self, ending: Ending) {
+        if !self.has_ended() {
+            self.state = Draining(ending);
+            self.run = RunningStep::Idle;
+            self.inject = Vec::new();
+            self.injected = 0;
+            self.splicing = SpliceState::default();
+        }
         self.discard();
     }
 
     /// Stops forwarding because the source has ended. Undecided bytes are discarded.
     pub(super) fn finish(&mut self, ending: Ending) {
         self.end(ending);
-        self.state = ForwarderState::Finished;
+        self.state = Finished(self.cause().unwrap_or(ending));
     }
 }

@@ -13,9 +13,10 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::task::{Context, Poll, ready};
 
-use gate::{Ending, Gate, Meter, Reason, Report, Side, Step};
+use gate::{Gate, Meter, Reason, Report, Side, Step};
 
 use self::budget::charge_time_slice;
+use self::ending::ForwarderState;
 pub(super) use self::sink::SinkShutdown;
 use self::sink::SinkState;
 use self::splice::{PEEK_LEN, SpliceResult, SpliceState};
@@ -56,10 +57,6 @@ pub(super) struct Forwarder {
     has_received: bool,
     /// The TLS error of the source.
     fault: Option<io::Error>,
-    /// How the source ended, while the gate still closes the connection with the broker.
-    source_ending: Option<Ending>,
-    /// How the forwarder ended.
-    ending: Option<Ending>,
     /// Whether the gate took a step during the last [`Forwarder::poll`].
     made_progress: bool,
 }
@@ -84,17 +81,6 @@ enum StepStart {
     Short,
     /// The gate waits for progress in the other direction.
     Waits,
-}
-
-/// The state of a forwarder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ForwarderState {
-    /// The gate decides on the bytes.
-    Open,
-    /// Nothing is forwarded; further input is discarded.
-    Draining,
-    /// The source has ended.
-    Finished,
 }
 
 /// Why a forwarder stopped for now.
@@ -131,8 +117,6 @@ impl Forwarder {
             discarded: 0,
             has_received: false,
             fault: None,
-            source_ending: None,
-            ending: None,
             made_progress: false,
         }
     }
@@ -149,9 +133,7 @@ impl Forwarder {
 
     /// Whether the gate can be asked for a step now.
     pub(super) fn can_take_step(&self) -> bool {
-        self.state == ForwarderState::Open
-            && self.run == RunningStep::Idle
-            && self.inject.is_empty()
+        !self.has_ended() && self.run == RunningStep::Idle && self.inject.is_empty()
     }
 
     /// Whether the gate took a step during the last [`Forwarder::poll`].
@@ -233,8 +215,9 @@ impl Forwarder {
     {
         // Whether the gate may have output that it has not returned yet.
         self.made_progress = false;
-        let mut ask =
-            !self.undecided().is_empty() || self.source_ending.is_some() || gate.pending(self.from);
+        let mut ask = !self.undecided().is_empty()
+            || self.state != ForwarderState::Open
+            || gate.pending(self.from);
         loop {
             if let Some(halt) = self.poll_carry_out(cx, sink.as_deref_mut()) {
                 return halt;
@@ -243,7 +226,7 @@ impl Forwarder {
                 self.handle_sink_failure(gate);
             }
             match (self.state, self.run) {
-                (ForwarderState::Open, RunningStep::Idle) if ask => {
+                (ForwarderState::Open | ForwarderState::Settling(_), RunningStep::Idle) if ask => {
                     let input = self.buffer.as_ref().map_or(&[][..], ReceiveBuffer::bytes);
                     let step = gate.step(self.from, input, meter, &mut self.inject);
                     debug_assert!(
@@ -257,7 +240,7 @@ impl Forwarder {
                     }
                     continue;
                 }
-                (ForwarderState::Open, RunningStep::Idle) if self.source_ending.is_some() => {
+                (ForwarderState::Settling(_), RunningStep::Idle) => {
                     return ForwarderHalt::Waiting;
                 }
                 (ForwarderState::Open, RunningStep::Idle) => {
@@ -270,7 +253,7 @@ impl Forwarder {
                         continue;
                     }
                 }
-                (ForwarderState::Open, _) => {
+                (ForwarderState::Open | ForwarderState::Settling(_), _) => {
                     if let Some(source) = source.as_deref() {
                         match self.poll_splice(cx, source, sink.as_deref()) {
                             SpliceResult::Nothing => {}
@@ -279,7 +262,7 @@ impl Forwarder {
                         }
                     }
                 }
-                (ForwarderState::Draining, _) => {
+                (ForwarderState::Draining(_), _) => {
                     self.discard();
                     if self
                         .poll_shut(cx, sink.as_deref_mut(), sink_shutdown)
@@ -288,11 +271,11 @@ impl Forwarder {
                         return ForwarderHalt::Blocked;
                     }
                 }
-                (ForwarderState::Finished, _) => {
-                    let sink_shutdown = if self.was_cut_short() {
-                        sink_shutdown
-                    } else {
+                (ForwarderState::Finished(_), _) => {
+                    let sink_shutdown = if self.is_half_closed() {
                         SinkShutdown::Now
+                    } else {
+                        sink_shutdown
                     };
                     return match self.poll_shut(cx, sink, sink_shutdown) {
                         Poll::Ready(()) => ForwarderHalt::Finished,
@@ -302,8 +285,8 @@ impl Forwarder {
             }
             let Some(source) = source.as_deref_mut() else {
                 // Without a broker there is no further input.
-                if self.state == ForwarderState::Draining {
-                    self.state = ForwarderState::Finished;
+                if let ForwarderState::Draining(ending) = self.state {
+                    self.finish(ending);
                     continue;
                 }
                 return ForwarderHalt::Idle;

@@ -106,7 +106,7 @@ impl Forwarder {
         self.sink = SinkState::Shut;
         if self.state == ForwarderState::Open && self.from == Side::Broker && gate.client_left() {
             self.sink = SinkState::Discarding;
-        } else if self.state != ForwarderState::Finished {
+        } else {
             self.end(Ending::by(self.from.other(), Reason::Reset));
         }
     }

@@ -1,0 +1,112 @@
+//! The timers of a connection, in one table behind one sleep.
+//!
+//! Most connections have no timer running, and then the table takes no memory. The timer of the handshake
+//! is not here, because it starts before the protocol is known.
+
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, ready};
+
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+/// A timer, by what happens when it fires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Timer {
+    /// It is this connection's turn to end during a shutdown.
+    HangUp,
+    /// The gate needs a call without new input.
+    Gate,
+    /// Borrowed memory may be returned.
+    Repay,
+    /// The sockets are closed, whatever the peers do.
+    Cut,
+}
+
+/// The running timers.
+#[derive(Debug, Default)]
+pub(super) struct Timers(Option<Box<TimerTable>>);
+
+#[derive(Debug)]
+struct TimerTable {
+    /// The deadlines, in the order of [`ALL`].
+    deadlines: [Option<Instant>; ALL.len()],
+    /// Ends at the earliest deadline.
+    sleep: Pin<Box<Sleep>>,
+}
+
+impl Timers {
+    /// The deadline of a timer; none if it is not running.
+    #[inline]
+    pub(super) fn get(&self, timer: Timer) -> Option<Instant> {
+        *self.0.as_ref()?.deadlines.get(timer as usize)?
+    }
+
+    /// Starts, moves or stops a timer.
+    #[inline]
+    pub(super) fn set(&mut self, timer: Timer, deadline: Option<Instant>) {
+        if let (None, Some(deadline)) = (&self.0, deadline) {
+            self.0 = Some(Box::new(TimerTable {
+                deadlines: Default::default(),
+                sleep: Box::pin(sleep_until(deadline)),
+            }));
+        }
+        let table = self.0.as_mut();
+        if let Some(entry) = table.and_then(|table| table.deadlines.get_mut(timer as usize)) {
+            *entry = deadline;
+        }
+    }
+
+    /// Starts a timer, unless it already runs with an earlier deadline.
+    pub(super) fn set_at_latest(&mut self, timer: Timer, deadline: Instant) {
+        let earliest = self.get(timer).map_or(deadline, |set| set.min(deadline));
+        self.set(timer, Some(earliest));
+    }
+
+    /// The next timer that has fired, which is then stopped.
+    #[inline]
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Timer> {
+        let Some(table) = &mut self.0 else {
+            return Poll::Pending;
+        };
+        let running = table.deadlines.iter().zip(ALL);
+        let running = running.filter_map(|(deadline, timer)| Some(((*deadline)?, timer)));
+        let Some((deadline, timer)) = running.min_by_key(|(deadline, _)| *deadline) else {
+            self.0 = None;
+            return Poll::Pending;
+        };
+        if table.sleep.deadline() != deadline {
+            table.sleep.as_mut().reset(deadline);
+        }
+        // A peer that always has more input uses up each time slice. Its timers must still fire.
+        ready!(pin!(unconstrained(&mut table.sleep)).poll(cx));
+        self.set(timer, None);
+        Poll::Ready(timer)
+    }
+}
+
+const ALL: [Timer; 4] = [Timer::HangUp, Timer::Gate, Timer::Repay, Timer::Cut];
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn timers_fire_once_each_in_the_order_of_their_deadlines() {
+        let (mut timers, start) = (Timers::default(), Instant::now());
+        let at = |seconds| start + Duration::from_secs(seconds);
+        timers.set(Timer::Gate, Some(at(3)));
+        timers.set(Timer::Repay, Some(at(1)));
+        timers.set(Timer::Repay, None);
+        timers.set_at_latest(Timer::Cut, at(2));
+        timers.set_at_latest(Timer::Cut, at(9));
+        for expected in [(Timer::Cut, at(2)), (Timer::Gate, at(3))] {
+            let timer = poll_fn(|cx| timers.poll(cx)).await;
+            assert_eq!((timer, Instant::now()), expected);
+        }
+        let last = poll_fn(|cx| Poll::Ready(timers.poll(cx))).await;
+        assert!(last.is_pending() && timers.0.is_none());
+    }
+}
