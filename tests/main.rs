@@ -24,6 +24,7 @@ mod faults;
 mod limits;
 mod limits_file;
 mod live;
+mod local_user;
 mod log;
 mod memory;
 mod network;
