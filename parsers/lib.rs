@@ -2,7 +2,8 @@
 //!
 //! Every parser in this crate is a pure function of its input: no I/O, no clock, no state. It
 //! returns a value, [`Parsed::NeedMore`], or an error with the offset of the malformed field.
-//! Payloads are not parsed: the caller knows their length and counts them.
+//! Payloads are not parsed: the caller knows their length and counts them. Only WebSocket keeps a
+//! position between calls, because its payloads must be unmasked.
 
 pub mod amqp091;
 pub mod amqp10;
@@ -10,6 +11,8 @@ pub mod mqtt;
 pub mod proxy_protocol;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod websocket;
 
 // The shared laws import this crate by its name.
 #[cfg(test)]

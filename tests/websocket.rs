@@ -3,7 +3,10 @@
 use serde_json::json;
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{Conversation, Mosquitto, Peer, RabbitMq, Release, Running, Sidecar, field};
+use crate::support::{
+    AsClient, Certificates, Conversation, From, Mosquitto, PROTOCOLS, Peer, RabbitMq, Release,
+    Running, Sidecar, amqp10, amqp091, field, greeting, message,
+};
 
 const WEBSOCKET: [&str; 2] = ["--listen", "ws://127.0.0.1:0"];
 
@@ -13,6 +16,30 @@ fn handshake(headers: &str) -> String {
         "GET /mqtt HTTP/1.1\r\nHost: here\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
          Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n{headers}\r\n"
     )
+}
+
+/// A short frame of a client. A mask of zeros leaves the payload unchanged.
+fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
+    [&[first, 0x80 | payload.len() as u8, 0, 0, 0, 0], payload].concat()
+}
+
+/// These bytes in binary frames.
+fn binary(bytes: &[u8]) -> Vec<u8> {
+    bytes.chunks(125).flat_map(|it| frame(0x82, it)).collect()
+}
+
+/// Reads binary frames until they have carried these bytes.
+fn expect_binary(client: &mut Peer, expected: &[u8]) {
+    let mut payload = Vec::new();
+    while payload.len() < expected.len() {
+        client.expect([0x82], "a binary frame");
+        let len = match client.read(1)[0] {
+            126 => u16::from_be_bytes(client.read(2).try_into().unwrap()),
+            len => len.into(),
+        };
+        payload.extend(client.read(len.into()));
+    }
+    assert_eq!(payload, expected);
 }
 
 /// Reads an HTTP response.
@@ -180,11 +207,6 @@ fn a_client_with_the_wrong_scheme_is_logged_with_a_hint() {
 fn a_frame_that_is_not_allowed_is_logged() {
     let conversation = Conversation::start(&WEBSOCKET);
     let sidecar = &conversation.sidecar;
-    // With a mask of zeros, the payload is unchanged.
-    let frame = |first, payload: &[u8]| {
-        let head = [first, 0x80 | payload.len() as u8, 0, 0, 0, 0];
-        [&head[..], payload].concat()
-    };
     let mut client = Peer::connect(sidecar.listen());
     client.send(handshake(""));
     response(&mut client);
@@ -193,4 +215,76 @@ fn a_frame_that_is_not_allowed_is_logged() {
     client.send(frame(0x81, b"text"));
     let line = sidecar.nth_line("malformed data received", 1);
     assert!(field(&line, "error").contains("text frame"), "{line}");
+}
+
+/// Runs a test with a new client for each scheme, protocol and last frame. Then the client must get a
+/// Close and nothing else, and the broker's connection, which the test returns, must end without a timer.
+fn with_each_last_frame(test: impl Fn(&Conversation, &mut Peer, &str, Vec<u8>) -> Peer) {
+    let certificates = Certificates::new();
+    let tls = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
+    let flags = [
+        "--listen=wss://127.0.0.1:0",
+        "--max-message-size=1000",
+        "--linger=600s",
+    ];
+    let conversation = Conversation::start(&[&WEBSOCKET[..], &flags, &tls].concat());
+    for (listener, protocol) in (0..2).flat_map(|at| PROTOCOLS.map(|it| (at, it))) {
+        for (last, code) in [
+            (frame(0x88, &1001_u16.to_be_bytes()), 1001_u16),
+            (frame(0x88, &1005_u16.to_be_bytes()), 1002),
+            (frame(0x81, b"text"), 1003),
+        ] {
+            let mut client = Peer::connect(conversation.sidecar.listeners[listener]);
+            if listener == 1 {
+                let config = AsClient::of(&certificates).config();
+                client = client.secure(config, "localhost").unwrap();
+            }
+            let mut broker = test(&conversation, &mut client, protocol, last);
+            client.expect([[0x88, 2], code.to_be_bytes()].concat(), "Close");
+            client.expect_eof("the end after the Close");
+            broker.expect_eof(protocol);
+        }
+    }
+}
+
+#[test]
+fn a_message_in_one_write_with_the_last_frame_arrives_and_the_connection_ends() {
+    with_each_last_frame(|conversation, client, protocol, last| {
+        client.send(handshake(""));
+        response(client);
+        let mut broker = None;
+        for (from, bytes) in greeting(protocol) {
+            if from == From::Client {
+                client.send(binary(&bytes));
+                let broker = broker.get_or_insert_with(|| conversation.broker.accept());
+                broker.expect(bytes, "the greeting");
+            } else {
+                broker.as_mut().unwrap().send(&bytes);
+                expect_binary(client, &bytes);
+            }
+        }
+        let (mut broker, message) = (broker.unwrap(), message(protocol, 0, 200));
+        client.send([binary(&message), last].concat());
+        broker.expect(message, "the last message");
+        // An AMQP broker is sent a close in the client's name.
+        match protocol {
+            "amqp10" => drop(amqp10::Frame::read_until(&mut broker, 0x18)),
+            "amqp091" => drop(amqp091::Frame::expect(&mut broker, (10, 50))),
+            _ => return broker,
+        }
+        broker.end();
+        broker
+    });
+}
+
+#[test]
+fn frames_in_one_write_with_the_handshake_are_read() {
+    with_each_last_frame(|conversation, client, protocol, last| {
+        let (_, first) = &greeting(protocol)[0];
+        client.send([handshake("").into(), binary(first), last].concat());
+        assert!(response(client).starts_with("HTTP/1.1 101 "));
+        let mut broker = conversation.broker.accept();
+        broker.expect(first, "the first packet");
+        broker
+    });
 }

@@ -20,7 +20,8 @@ pub(super) async fn accept_websocket(
     mut client: SocketStream,
     origins: &[String],
 ) -> Result<SocketStream, Rejection> {
-    let answer = match read_request(&mut client).await? {
+    let mut bytes = Vec::with_capacity(1024);
+    let answer = match read_request(&mut client, &mut bytes).await? {
         Ok(request) => answer(&request, origins),
         Err(refusal) => Err(refusal),
     };
@@ -30,7 +31,8 @@ pub(super) async fn accept_websocket(
             write_response(&mut text, &response).map_err(io::Error::other)?;
             client.write_all(&text).await?;
             client.flush().await?;
-            Ok(SocketStream::WebSocket(Box::new(WebSocket::new(client))))
+            let stream = WebSocket::with_early_bytes(client, bytes);
+            Ok(SocketStream::WebSocket(Box::new(stream)))
         }
         Err(refusal) => {
             client.write_all(refusal.response().as_bytes()).await?;
@@ -80,33 +82,35 @@ impl HandshakeRefusal {
     }
 }
 
-/// Reads the request, but no more than [`MOST_REQUEST`] bytes.
+/// Reads the request, but no more than [`MOST_REQUEST`] bytes. Input after the request remains in `bytes`.
 async fn read_request(
     client: &mut SocketStream,
+    bytes: &mut Vec<u8>,
 ) -> Result<Result<Request, HandshakeRefusal>, Rejection> {
-    let mut bytes = Vec::with_capacity(1024);
     loop {
-        if client.read_buf(&mut bytes).await? == 0 {
+        if client.read_buf(bytes).await? == 0 {
             return Err(Rejection::Left);
         }
         if !bytes.first().is_some_and(u8::is_ascii_uppercase) || bytes.starts_with(b"AMQP") {
-            let looks_like = looks_like(&bytes);
+            let looks_like = looks_like(bytes);
             return Err(Rejection::NotWebSocket { looks_like });
         }
-        if is_http_check(&bytes) {
+        if is_http_check(bytes) {
             answer_http_check(client).await;
             return Err(Rejection::Left);
         }
-        if is_plain_request(&bytes) {
+        if is_plain_request(bytes) {
             let response = HandshakeRefusal::NoUpgrade.response();
             client.write_all(response.as_bytes()).await?;
             client.shutdown().await?;
             return Err(Rejection::Left);
         }
-        match Request::try_parse(&bytes) {
+        match Request::try_parse(bytes) {
             Ok(None) if bytes.len() < MOST_REQUEST => {}
-            // A client may send frames only after the response.
-            Ok(Some((len, request))) if len == bytes.len() => return Ok(Ok(request)),
+            Ok(Some((len, request))) => {
+                *bytes = bytes.split_off(len);
+                return Ok(Ok(request));
+            }
             Err(Error::Protocol(ProtocolError::WrongHttpMethod)) => {
                 return Ok(Err(HandshakeRefusal::NoUpgrade));
             }

@@ -85,6 +85,7 @@ impl Duplex for SocketStream {
             // The next read returns the error, if there is one.
             Self::Plain(socket) => socket.poll_read_ready(cx).map(|_| ()),
             Self::Tls(_) => Poll::Ready(()),
+            Self::WebSocket(stream) if stream.has_input() => Poll::Ready(()),
             Self::WebSocket(stream) => stream.inner().poll_readable(cx),
         }
     }

@@ -10,14 +10,15 @@ mod grammar;
 mod script;
 
 pub use gate::{amqp10_gate, amqp091_gate, mqtt_gate};
-pub use grammar::{amqp10, amqp091, mqtt, proxy_protocol};
+pub use grammar::{amqp10, amqp091, mqtt, proxy_protocol, websocket};
 
 /// All functions, with the names of their fuzz targets.
-pub const ENTRIES: [Entry; 7] = [
+pub const ENTRIES: [Entry; 8] = [
     ("mqtt", mqtt),
     ("amqp10", amqp10),
     ("amqp091", amqp091),
     ("proxy_protocol", proxy_protocol),
+    ("websocket", websocket),
     ("mqtt_gate", mqtt_gate),
     ("amqp10_gate", amqp10_gate),
     ("amqp091_gate", amqp091_gate),

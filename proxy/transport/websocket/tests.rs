@@ -1,32 +1,10 @@
-use std::io::ErrorKind;
-
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
 use super::*;
 
-/// A masked frame of a client.
+/// A short frame of a client. A mask of zeros leaves the payload unchanged.
 fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
-    let mask = [1, 2, 3, 4];
-    let mut frame = vec![first];
-    match payload.len() {
-        len @ ..126 => frame.push(0x80 | len as u8),
-        len @ ..65_536 => {
-            frame.push(0x80 | 126);
-            frame.extend((len as u16).to_be_bytes());
-        }
-        len => {
-            frame.push(0x80 | 127);
-            frame.extend((len as u64).to_be_bytes());
-        }
-    }
-    frame.extend(mask);
-    frame.extend(
-        payload
-            .iter()
-            .zip(mask.iter().cycle())
-            .map(|(byte, key)| byte ^ key),
-    );
-    frame
+    [&[first, 0x80 | payload.len() as u8, 0, 0, 0, 0], payload].concat()
 }
 
 fn pair() -> (DuplexStream, WebSocket<DuplexStream>) {
@@ -36,40 +14,30 @@ fn pair() -> (DuplexStream, WebSocket<DuplexStream>) {
 
 #[tokio::test]
 async fn payloads_are_one_stream_however_they_are_framed_and_cut() {
-    let payload: Vec<u8> = (0..70_000).map(|at: u32| at as u8).collect();
     let frames = [
-        frame(0x82, &payload[..10]),
-        frame(0x02, &payload[10..200]),
-        frame(0x89, b"ping"),
+        frame(0x82, b"one, "),
+        frame(0x02, b"two, "),
+        frame(0x89, &[7; 125]).repeat(5),
         frame(0x00, &[]),
-        frame(0x80, &payload[200..1_000]),
-        frame(0x82, &payload[1_000..]),
+        frame(0x80, b"three"),
         frame(0x88, &[0x03, 0xE9]),
-        b"nothing more is read".to_vec(),
     ]
     .concat();
+    let pongs = [&[0x8A, 125][..], &[7; 125]].concat().repeat(5);
     for cut in [1, 3, 100, frames.len()] {
-        let (mut client, mut server) = pair();
-        let mut received = Vec::new();
-        for piece in frames.chunks(cut) {
-            client.write_all(piece).await.unwrap();
-            if cut > 3 {
-                continue;
-            }
-            // Read what has arrived, without waiting for more.
-            let mut room = [0; 16];
-            if let Ok(Ok(len)) =
-                tokio::time::timeout(std::time::Duration::ZERO, server.read(&mut room)).await
-            {
-                received.extend_from_slice(&room[..len]);
-            }
+        for early in [0, 1, 9, frames.len()] {
+            // The pipe holds one piece, so no read returns more.
+            let (mut client, pipe) = duplex(cut);
+            let (early, later) = frames.split_at(early);
+            let socket = tokio::io::join(pipe, Vec::new());
+            let mut server = WebSocket::with_early_bytes(socket, early.into());
+            let mut received = Vec::with_capacity(frames.len());
+            let sending = async move { client.write_all(later).await };
+            tokio::try_join!(sending, server.read_to_end(&mut received)).unwrap();
+            assert_eq!(received, b"one, two, three", "cut {cut}");
+            let replies = [&pongs[..], b"\x88\x02\x03\xE9"].concat();
+            assert_eq!(server.inner().writer(), &replies, "cut {cut}");
         }
-        server.read_to_end(&mut received).await.unwrap();
-        assert!(received == payload, "{} bytes, cut {cut}", received.len());
-        server.shutdown().await.unwrap();
-        let mut replies = Vec::new();
-        client.read_to_end(&mut replies).await.unwrap();
-        assert_eq!(replies, b"\x8A\x04ping\x88\x02\x03\xE9");
     }
 }
 
@@ -95,41 +63,31 @@ async fn each_write_is_a_binary_frame_even_if_the_socket_takes_it_in_parts() {
 }
 
 #[tokio::test]
-async fn a_frame_that_is_not_allowed_closes_the_connection_with_its_code() {
-    let unmasked = vec![0x82, 1, b'a'];
-    for (frames, code) in [
-        (frame(0x81, b"text"), 1003_u16),
-        (unmasked, 1002),
-        // Reserved bits, an unknown opcode, a continuation of nothing, and a ping in parts.
-        (frame(0xC2, b"a"), 1002),
-        (frame(0x83, b"a"), 1002),
-        (frame(0x80, b"a"), 1002),
-        (frame(0x09, b"a"), 1002),
-        (frame(0x89, &[0; 126]), 1002),
-        ([frame(0x02, b""), frame(0x82, b"")].concat(), 1002),
-    ] {
+async fn the_last_frame_takes_effect_after_the_payload_and_nothing_follows_the_close() {
+    for (last, expected) in [(0x88, Ok(0)), (0x81, Err(true))] {
         let (mut client, mut server) = pair();
-        client.write_all(&frames).await.unwrap();
-        let error = server.read_to_end(&mut Vec::new()).await.unwrap_err();
-        assert_eq!(error.kind(), ErrorKind::InvalidData, "{frames:?}");
-        assert!(is_websocket_fault(&error), "{frames:?}");
-        assert_eq!(server.read(&mut [0]).await.unwrap(), 0, "{frames:?}");
-        drop(server);
+        let frames = [frame(0x82, b"a"), frame(last, b"\x03\xEB")];
+        client.write_all(&frames.concat()).await.unwrap();
+        assert_eq!(server.read(&mut [0; 64]).await.unwrap(), 1);
+        assert!(server.has_input());
+        server.write_all(b"b").await.unwrap();
+        let end = server.read(&mut [0]).await;
+        assert_eq!(end.map_err(|it| is_websocket_fault(&it)), expected);
+        assert_eq!(server.read(&mut [0]).await.unwrap(), 0);
+        assert_eq!(server.flush().await.is_ok(), expected.is_ok());
+        let error = server.write(b"late").await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::BrokenPipe);
         let mut replies = Vec::new();
         client.read_to_end(&mut replies).await.unwrap();
-        assert_eq!(
-            replies,
-            [&[0x88, 2][..], &code.to_be_bytes()].concat(),
-            "{frames:?}"
-        );
+        assert_eq!(replies, b"\x82\x01b\x88\x02\x03\xEB");
     }
 }
 
 #[tokio::test]
-async fn an_announced_length_costs_no_memory() {
+async fn a_payload_is_read_before_its_frame_is_complete() {
     let (mut client, mut server) = pair();
     let mut head = vec![0x82, 0x80 | 127];
-    head.extend((256_u64 << 20).to_be_bytes());
+    head.extend((1_u64 << 62).to_be_bytes());
     head.extend([0; 4]);
     client
         .write_all(&[&head[..], b"begin"].concat())
@@ -137,6 +95,5 @@ async fn an_announced_length_costs_no_memory() {
         .unwrap();
     let mut room = [0; 64];
     assert_eq!(server.read(&mut room).await.unwrap(), 5);
-    assert_eq!(server.control.capacity() + server.replies.capacity(), 0);
     assert!(size_of_val(&server) < 256);
 }

@@ -9,6 +9,7 @@ mod amqp091;
 pub mod amqp10;
 mod mqtt;
 mod proxy_protocol;
+mod websocket;
 
 use std::fmt::Debug;
 
@@ -18,6 +19,7 @@ pub use amqp10::amqp10;
 pub use amqp091::amqp091;
 pub use mqtt::mqtt;
 pub use proxy_protocol::proxy_protocol;
+pub use websocket::websocket;
 
 /// Checks that for each beginning of the input, the parser returns the same result or asks for more
 /// bytes, but never for more than `most` in total.
