@@ -48,7 +48,7 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
 fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
     for page in [
         include_str!("../README.md"),
-        include_str!("../proxy/deploy/README.md"),
+        include_str!("../docs/kubernetes.md"),
     ] {
         let (_, snippet) = page.split_once("```yaml").unwrap();
         let (snippet, _) = snippet.split_once("```").unwrap();

@@ -1,6 +1,6 @@
 //! Measures what sizegate costs, beside other proxies.
 //!
-//! `sizegate-bench [TEXT]` prints the table of README.md, or the rows that contain the text.
+//! `sizegate-bench [TEXT]` prints the table of docs/performance.md, or the rows that contain the text.
 //! `sizegate-bench start` measures the start of the program.
 
 #![allow(
