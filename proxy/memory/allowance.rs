@@ -17,7 +17,8 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::budget::{BUDGET, Loan, Pace};
-use super::socket::{BufferKind, SocketBuffer, has_room, is_local, limit_unsent, poll_room};
+use super::options::limit_unsent;
+use super::socket::{BufferKind, SocketBuffer, has_room, is_local, poll_room};
 
 /// The memory of one direction.
 #[derive(Debug, Default)]
@@ -135,6 +136,7 @@ impl Allowance {
                 false => BufferKind::Send,
             };
             flow.send = Some(SocketBuffer::new(kind));
+            flow.cover_growth(sockets);
         }
         flow
     }

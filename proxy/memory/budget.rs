@@ -45,9 +45,9 @@ impl Budget {
         self.used() > self.size() / 2
     }
 
-    /// Whether too little is left to cover the kernel's next step in enlarging a buffer.
-    pub(super) fn is_spent(&self, pace: Pace) -> bool {
-        self.used() + MIN_LEFT > self.available(pace)
+    /// Whether next to nothing is left for slow connections.
+    pub(super) fn is_spent(&self) -> bool {
+        self.used() + MIN_LEFT > self.available(Pace::Slow)
     }
 
     /// The last quarter is only for fast connections, so that many stalled ones do not slow these down.

@@ -7,6 +7,7 @@
 mod allowance;
 mod budget;
 mod container;
+mod options;
 mod socket;
 
 pub(crate) use allowance::{Allowance, QUIET, Sockets};

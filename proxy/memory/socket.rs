@@ -1,21 +1,20 @@
 //! The kernel's buffers of a socket.
 //!
-//! The kernel enlarges them as speed and distance require. That is left to it while the budget covers the
-//! growth: once a size has been set, the kernel no longer adapts it, and allows at most twice
-//! `net.core.rmem_max` or `wmem_max`. Errors are ignored here, because the next read or write reports a
-//! broken socket.
+//! For a distant peer, the kernel enlarges them as speed and distance require. That is left to it while the
+//! budget covers the growth: once a size has been set, the kernel no longer adapts it. Errors are ignored
+//! here, because the next read or write reports a broken socket.
 
 use std::io;
-use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionread;
-use socket2::{Domain, SockRef, Socket, Type};
+use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::budget::{BUDGET, Loan, Pace};
+use super::options::{set_receive_size, set_send_size};
 
 /// One buffer of a socket. Its size is at most [`BASE`] plus the loan.
 #[derive(Debug)]
@@ -29,7 +28,8 @@ pub(super) struct SocketBuffer {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BufferKind {
     Receive,
-    /// From a peer on this host, which needs no large window.
+    /// From a peer on this host. The kernel would open the window to megabytes at once, and a window cannot
+    /// be taken back: segments beyond the buffer are dropped. So sizegate sets the size from the start.
     LocalReceive,
     Send,
     /// Towards a peer on this host. The buffer is large from the start, but holds more than the unsent bytes
@@ -52,23 +52,19 @@ impl SocketBuffer {
 
     /// Borrows what the kernel has added to the buffer, and takes away what the budget does not cover.
     pub(super) fn cover_growth(&mut self, socket: &TcpStream, pace: Pace) {
-        if self.is_fixed {
-            return;
-        }
-        if let BufferKind::LocalSend = self.kind {
-            if BUDGET.is_spent(Pace::Slow) {
-                self.fix(socket, BASE);
+        match self.kind {
+            _ if self.is_fixed => {}
+            BufferKind::LocalSend if !BUDGET.is_spent() => {}
+            BufferKind::LocalSend | BufferKind::LocalReceive => self.fix(socket, BASE),
+            BufferKind::Send | BufferKind::Receive => {
+                let size = self.size(socket);
+                if size > self.covered() {
+                    self.loan.raise(size - BASE, pace);
+                }
+                if size > self.covered() {
+                    self.fix(socket, self.covered());
+                }
             }
-            return;
-        }
-        let size = self.size(socket);
-        if size > self.covered() {
-            self.loan.raise(size.min(self.useful_size()) - BASE, pace);
-        }
-        // A sender on this host fills new room at once, so the next growth is not waited for.
-        let is_local = matches!(self.kind, BufferKind::LocalReceive);
-        if size > self.covered() || is_local && BUDGET.is_spent(pace) {
-            self.fix(socket, self.covered());
         }
     }
 
@@ -76,7 +72,9 @@ impl SocketBuffer {
     pub(super) fn enlarge(&mut self, socket: &TcpStream, batch: usize, pace: Pace) {
         let wanted = match self.kind {
             BufferKind::Receive | BufferKind::Send => 8 * batch,
-            BufferKind::LocalReceive => MAX_LOCAL.min(4 * batch),
+            BufferKind::LocalReceive if pace == Pace::Slow => BASE,
+            BufferKind::LocalReceive if BUDGET.is_scarce() => 2 * batch,
+            BufferKind::LocalReceive => 4 * batch,
             BufferKind::LocalSend => 2 * batch,
         };
         let before = self.covered();
@@ -110,14 +108,6 @@ impl SocketBuffer {
         }
     }
 
-    /// The size beyond which the kernel's growth is not worth a loan.
-    fn useful_size(&self) -> usize {
-        match self.kind {
-            BufferKind::LocalReceive if *ALLOWS_MAX_LOCAL => MAX_LOCAL,
-            _ => usize::MAX,
-        }
-    }
-
     fn covered(&self) -> usize {
         BASE + self.loan.bytes()
     }
@@ -133,32 +123,12 @@ impl SocketBuffer {
     }
 
     fn fix(&mut self, socket: &TcpStream, size: usize) {
-        // Linux doubles the value (socket(7)).
-        let value = size / if cfg!(target_os = "linux") { 2 } else { 1 };
         let _ = match self.kind {
-            BufferKind::Receive | BufferKind::LocalReceive => {
-                SockRef::from(socket).set_recv_buffer_size(value)
-            }
-            BufferKind::Send | BufferKind::LocalSend => {
-                SockRef::from(socket).set_send_buffer_size(value)
-            }
+            BufferKind::Receive | BufferKind::LocalReceive => set_receive_size(socket, size),
+            BufferKind::Send | BufferKind::LocalSend => set_send_size(socket, size),
         };
         self.is_fixed = true;
     }
-}
-
-/// Lets a socket accept up to `bytes` that it cannot send yet. It has room while it holds less than half of
-/// them. Returns whether the system has such a limit.
-#[cfg(all(target_os = "linux", not(portable)))]
-pub(super) fn limit_unsent(socket: &TcpStream, bytes: usize) -> bool {
-    let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-    SockRef::from(socket).set_tcp_notsent_lowat(bytes).is_ok()
-}
-
-/// On other systems only the size of the send buffer limits the unsent bytes.
-#[cfg(not(all(target_os = "linux", not(portable))))]
-pub(super) fn limit_unsent(_: &TcpStream, _: usize) -> bool {
-    false
 }
 
 /// Whether both ends of a connection are on this host, so that no bytes are in flight between them.
@@ -187,17 +157,6 @@ pub(super) fn poll_room(cx: &mut Context<'_>, socket: &TcpStream) -> Poll<()> {
     Poll::Ready(())
 }
 
-/// Whether a receive buffer can be set to [`MAX_LOCAL`]. If not, setting it would make it much smaller.
-static ALLOWS_MAX_LOCAL: LazyLock<bool> = LazyLock::new(|| {
-    let size = Socket::new(Domain::IPV4, Type::STREAM, None).and_then(|socket| {
-        socket.set_recv_buffer_size(MAX_LOCAL)?;
-        socket.recv_buffer_size()
-    });
-    size.is_ok_and(|size| size >= MAX_LOCAL)
-});
-
-/// The largest useful receive buffer for a peer on this host: two of the largest batches.
-const MAX_LOCAL: usize = 2 << 20;
 /// The size of a buffer without a loan: Linux's default for receiving. A smaller buffer may not hold one
 /// loopback segment, and the sender then waits for a timer before each one.
 const BASE: usize = 128 << 10;
