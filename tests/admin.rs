@@ -1,8 +1,10 @@
 //! The admin port: the metrics, and the health of the brokers.
 
+use std::net::TcpListener;
+
 use crate::support::mqtt::{Connect, DISCONNECT, PUBACK, PUBREC, Version, ack, sized_publish};
 use crate::support::{
-    Certificates, Conversation, FakeBroker, Mosquitto, Peer, Sidecar, as_server, expect_quiet,
+    Certificates, Conversation, FakeBroker, free_port, Peer, Sidecar, as_server, expect_quiet,
     wait_for,
 };
 
@@ -101,19 +103,21 @@ fn the_metrics_add_up_for_a_connection() {
 
 #[test]
 fn brokerz_and_the_gauge_follow_the_worst_broker() {
-    let (healthy, mut other) = (FakeBroker::start(), Mosquitto::start(""));
-    let second = format!("--upstream=localhost:{}", other.address.port());
+    let (healthy, port) = (FakeBroker::start(), free_port());
+let listen = || TcpListener::bind(("127.0.0.1", port)).unwrap();
+let other = listen();
+    let second = format!("--upstream=localhost:{port}");
     let flags = ["--listen", "127.0.0.1:0", "--listen=[::1]:0", &second];
     let sidecar = Sidecar::start(healthy.address, &flags);
     brokerz_becomes(&sidecar, 200);
-    other.kill();
+    drop(other);
     brokerz_becomes(&sidecar, 503);
     assert_eq!(sidecar.get("/readyz").0, 200);
     let mut client = Peer::connect(sidecar.listen());
     client.send(Connect::new(Version::V5, "c").encode());
     next_with_data(&healthy).read_packet();
     assert_eq!(sidecar.metrics().value("sizegate_upstream_up", &[]), 0.0);
-    other.start_again();
+    let _other = listen();
     brokerz_becomes(&sidecar, 200);
     assert_eq!(sidecar.metrics().value("sizegate_upstream_up", &[]), 1.0);
 }

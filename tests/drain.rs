@@ -2,11 +2,8 @@
 
 use std::io::Read;
 
-use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{
-    Conversation, Mosquitto, Peer, RabbitMq, Release, Sidecar, amqp10_client, amqp091_client,
-    expect_quiet, field, raise_descriptor_limit, wait_for,
-};
+use crate::support::mqtt::{Version, sized_publish};
+use crate::support::{Conversation, Peer, expect_quiet, field, wait_for};
 
 #[test]
 fn a_shutdown_accepts_no_clients_and_waits_for_a_packet_in_flight() {
@@ -43,46 +40,6 @@ fn a_hangup_signal_ends_no_connection() {
     conversation.expect_no_other_connection();
 }
 
-#[test]
-fn a_shutdown_sends_clients_no_close_and_real_brokers_answer_theirs() {
-    const CLIENTS: usize = 100;
-    raise_descriptor_limit();
-    let mosquitto = Mosquitto::start("");
-    let rabbitmq = RabbitMq::shared(Release::V3).address.to_string();
-    let listen = ["--listen", "127.0.0.1:0"].repeat(2);
-    let flags = [
-        "--upstream",
-        &rabbitmq,
-        "--drain-timeout",
-        "1s",
-        "--linger",
-        "60s",
-    ];
-    let mut sidecar = Sidecar::start(mosquitto.address, &[&listen[..], &flags].concat());
-    let [mqtt, amqp] = sidecar.listeners[..] else {
-        panic!("two listeners");
-    };
-    let mut clients = Vec::new();
-    for number in 0..CLIENTS {
-        let name = number.to_string();
-        let mut client = Peer::connect(mqtt);
-        client.send(Connect::new(Version::V5, &name).encode());
-        assert_eq!(client.read_packet()[3], 0, "CONNACK");
-        clients.extend([
-            client,
-            amqp10_client(amqp, &name),
-            amqp091_client(amqp, &name),
-        ]);
-    }
-    sidecar.signal("TERM");
-    for mut client in clients {
-        client.expect_eof("the end of the stream");
-    }
-    assert_eq!(sidecar.wait().code(), Some(0));
-    let log = sidecar.log_to_its_end();
-    let drained = log.iter().filter(|line| field(line, "reason") == "drain");
-    assert_eq!(drained.count(), 3 * CLIENTS);
-}
 
 #[test]
 fn a_shutdown_ends_the_client_s_stream_before_the_broker_answers() {

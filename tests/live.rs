@@ -18,6 +18,7 @@ fn top(sidecar: &Sidecar, flag: &str) -> String {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn top_shows_refusals_clients_large_messages_and_the_effect_of_other_limits() {
     let conversation =
         Conversation::start(&["--max-message-size", "2000", "--limit", "client:backup=1Mi"]);
@@ -81,6 +82,7 @@ fn top_shows_refusals_clients_large_messages_and_the_effect_of_other_limits() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn large_messages_of_all_protocols_have_an_address_and_a_client() {
     let conversation = Conversation::start(&[]);
     for (protocol, name, address) in [
@@ -105,6 +107,7 @@ fn large_messages_of_all_protocols_have_an_address_and_a_client() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn top_without_an_address_lists_all_running_sizegates() {
     let [one, other] = [Conversation::start(&[]), Conversation::start(&[])];
     let output = program().args(["top", "--once"]).output().unwrap();

@@ -1,6 +1,6 @@
-//! Tests of the complete program, with scripted peers over sockets, real clients and real brokers.
+//! Tests of the complete program, with scripted peers over sockets.
 //!
-//! All tests are one program, so that it is linked once and each real broker starts once.
+//! They need no root, no broker and nothing installed. Tests that need more are in `system`.
 
 #![allow(
     clippy::indexing_slicing,
@@ -9,6 +9,7 @@
     unreachable_pub,
     reason = "a test must fail on unexpected results"
 )]
+#![cfg_attr(not(target_os = "linux"), allow(unused, reason = "some tests need Linux"))]
 
 #[path = "../certs/examples/generate/mod.rs"]
 mod generate;
@@ -17,24 +18,20 @@ mod support;
 mod admin;
 mod cli;
 mod connection;
-mod deploy;
 mod docs;
 mod drain;
+#[cfg(target_os = "linux")]
 mod faults;
 mod limits;
 mod limits_file;
 mod live;
 mod local_user;
 mod log;
+#[cfg(target_os = "linux")]
 mod memory;
-mod network;
 mod presettled;
 mod proxy_protocol;
-mod real;
 mod released;
-mod restarts;
-mod soak;
-mod syscalls;
 mod tls;
 mod unread_log;
 mod websocket;

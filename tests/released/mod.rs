@@ -72,6 +72,7 @@ fn released_metrics_keep_their_types_and_labels() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn the_log_and_top_keep_their_json_keys() {
     let conversation = Conversation::start(&["--max-message-size=2000"]);
     let sidecar = &conversation.sidecar;

@@ -2,18 +2,16 @@
 //!
 //! [`Sidecar`] is the program as a process of its own. [`FakeBroker`] and [`Peer`] are its two sides.
 //! [`mqtt`], [`amqp10`] and [`amqp091`] write packets and frames without code of the product.
-//! [`Mosquitto`] and [`RabbitMq`] are real brokers. No wait is without a deadline.
+//! No wait is without a deadline.
+
+#![allow(dead_code, unused_imports, reason = "each test program uses a part")]
 
 pub mod amqp091;
 pub mod amqp10;
 mod certificates;
 mod conversation;
-mod mosquitto;
 pub mod mqtt;
-pub mod network;
 mod peer;
-mod program;
-mod rabbitmq;
 mod sidecar;
 
 use std::time::{Duration, Instant};
@@ -25,14 +23,14 @@ pub use conversation::{
     Conversation, From, LINK, PROTOCOLS, amqp10_client, amqp091_client, expect_quiet, greeting,
     message,
 };
-pub use mosquitto::Mosquitto;
 pub use peer::{FakeBroker, Peer, free_port, pass};
-pub use program::{Output, Running, python};
-pub use rabbitmq::{RabbitMq, Release};
 pub use sidecar::{Metrics, Sidecar, field, program};
 
 /// How long an event may take: far more than it needs on a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(180);
+
+/// The descriptors of pipes for large messages, of which each thread keeps 16.
+pub const PIPES: usize = 2 * 16;
 
 /// Checks again and again until there is a result, and panics after [`DEADLINE`].
 ///
@@ -42,7 +40,7 @@ pub fn wait_for<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
 }
 
 /// The same with another deadline.
-fn wait_within<T>(deadline: Duration, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
+pub fn wait_within<T>(deadline: Duration, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(result) = check() {

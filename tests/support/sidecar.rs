@@ -7,6 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Instant;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use super::{DEADLINE, wait_for};
@@ -182,9 +183,12 @@ impl Sidecar {
 
     /// Sends a signal, such as `TERM`.
     pub fn signal(&self, name: &str) {
-        let id = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-s", name, &id]).status();
-        assert!(sent.unwrap().success(), "SIG{name} was not sent");
+        let signal = match name {
+"HUP" => Signal::HUP, "INT" => Signal::INT, "TERM" => Signal::TERM, "KILL" => Signal::KILL,
+"STOP" => Signal::STOP, "CONT" => Signal::CONT,
+_ => panic!("unknown signal {name}"),
+};
+kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
     /// Waits for the exit of the process.

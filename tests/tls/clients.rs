@@ -82,6 +82,7 @@ fn a_client_without_a_trusted_certificate_is_rejected_with_an_alert() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn one_listener_requires_client_certificates_and_another_does_not() {
     let certificates = Certificates::new();
     let ca = format!("127.0.0.1:0={}", certificates.file("ca.crt"));

@@ -161,6 +161,7 @@ fn replaced_cas_apply_to_new_clients_and_new_broker_connections() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn the_metric_shows_the_first_ca_of_all_listeners_to_expire() {
     for names in [["old.crt", "ca.crt"], ["ca.crt", "old.crt"]] {
         let certificates = Certificates::new();

@@ -47,8 +47,8 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
 #[test]
 fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
     for page in [
-        include_str!("../README.md"),
-        include_str!("../docs/kubernetes.md"),
+        include_str!("../../README.md"),
+        include_str!("../../docs/kubernetes.md"),
     ] {
         let (_, snippet) = page.split_once("```yaml").unwrap();
         let (snippet, _) = snippet.split_once("```").unwrap();

@@ -36,7 +36,7 @@ pub struct RabbitMq {
 pub enum Release {
     /// Debian 12's release: AMQP 1.0 is a plugin over AMQP 0-9-1.
     V3,
-    /// Debian 13's release, in a folder of its own: AMQP 1.0 is native.
+    /// conda-forge's release: AMQP 1.0 is native.
     V4,
 }
 
@@ -54,8 +54,8 @@ impl RabbitMq {
     /// Starts a broker on free ports and waits until it accepts clients. On another host, it requires
     /// PROXY headers.
     pub fn start(release: Release, host: Option<&Host>) -> Self {
-        let root = release.root();
-        let folder = tempfile::tempdir_in(root.join("tmp")).unwrap();
+        let prefix = release.prefix();
+        let folder = tempfile::tempdir().unwrap();
         let path = folder.path();
         let ports = [(); 4].map(|()| free_port());
         let [port, mqtt, names, distribution] = ports.map(|port| port.to_string());
@@ -77,10 +77,9 @@ impl RabbitMq {
         }
         fs::write(path.join("enabled_plugins"), plugins).unwrap();
         fs::write(path.join("rabbitmq.conf"), lines).unwrap();
-        let within = Path::new("/").join(path.strip_prefix(&root).unwrap());
-        let at = |name: &str| within.join(name).to_str().unwrap().to_owned();
+        let at = |name: &str| path.join(name).to_str().unwrap().to_owned();
         let environment = vec![
-            ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin".to_owned()),
+            ("PATH", format!("{prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin")),
             ("LANG", "C.UTF-8".to_owned()),
             ("HOME", at("home")),
             ("ERL_EPMD_ADDRESS", "127.0.0.1".to_owned()),
@@ -101,7 +100,7 @@ impl RabbitMq {
         ];
         let mut broker = Self {
             release,
-            supervisor: supervise(&root, path, host, &environment),
+            supervisor: supervise(release, path, host, &environment),
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0])),
             mqtt: SocketAddr::from((Ipv4Addr::LOCALHOST, ports[1])),
             environment,
@@ -139,14 +138,8 @@ impl RabbitMq {
 
     /// The output of `rabbitmqctl` with these arguments.
     pub fn control(&self, arguments: &[&str]) -> String {
-        let program = Path::new(PROGRAMS).join("rabbitmqctl");
-        let mut command = Command::new(&program);
-        if self.release == Release::V4 {
-            command = Command::new("/usr/sbin/chroot");
-            command.arg(self.release.root()).arg(&program);
-        }
-        let variables = self.environment.iter().cloned();
-        let output = command
+                let variables = self.environment.iter().cloned();
+        let output = Command::new(self.release.program("rabbitmqctl"))
             .env_clear()
             .envs(variables)
             .arg("-q")
@@ -166,30 +159,35 @@ impl Drop for RabbitMq {
 }
 
 impl Release {
-    /// The root of the file system in which it is installed.
-    fn root(self) -> PathBuf {
-        let root = match self {
-            Self::V3 => PathBuf::from("/"),
-            Self::V4 => installed("SIZEGATE_TEST_DEBIAN13", "target/debian13").into(),
-        };
-        let program = root.join(&PROGRAMS[1..]).join("rabbitmq-server");
-        assert!(program.exists(), "RabbitMQ is missing: run tests/run");
-        root
-    }
+    /// The folder in which it is installed.
+pub fn prefix(self) -> String {
+match self {
+Self::V3 => "/usr".to_owned(),
+Self::V4 => installed("SIZEGATE_TEST_CONDA", "target/test-conda"),
+}
+}
+
+/// One of its programs. Debian's scripts in the path would change the user.
+fn program(self, name: &str) -> PathBuf {
+let folder = match self { Self::V3 => "lib/rabbitmq/bin", Self::V4 => "lib/rabbitmq/sbin" };
+let program = Path::new(&self.prefix()).join(folder).join(name);
+assert!(program.exists(), "RabbitMQ is missing: run tests/run");
+program
+}
 }
 
 /// Starts the broker of a folder under a shell that supervises it.
 fn supervise(
-    root: &Path,
+    release: Release,
     folder: &Path,
     host: Option<&Host>,
     environment: &[(&'static str, String)],
 ) -> Child {
     let log = fs::File::create(folder.join("output")).unwrap();
-    let server = Path::new(PROGRAMS).join("rabbitmq-server");
+    let server = release.program("rabbitmq-server");
     host.map_or_else(|| Command::new("/bin/sh"), |host| host.command("/bin/sh"))
         .args(["-c", SUPERVISE, "sh"])
-        .args([folder, root, &server])
+        .args([folder, &server])
         .env_clear()
         .envs(environment.iter().cloned())
         .stdin(Stdio::piped())
@@ -212,20 +210,14 @@ fn answers(address: SocketAddr) -> bool {
     exchange().is_ok() && answer == SASL_HEADER
 }
 
-/// The folder of its programs. The scripts in the path would change the user.
-const PROGRAMS: &str = "/usr/lib/rabbitmq/bin";
 
 /// Runs the name service and the broker until standard input or the broker ends. The arguments are the
-/// folder to remove, the root of the file system, and the broker's program.
+/// folder to remove and the broker's program.
 const SUPERVISE: &str = r#"
 exec 3<&0 0</dev/null
-folder=$1 root=$2
-run() {
-    exec 3<&-
-    if [ "$root" = / ]; then exec "$@"; else exec /usr/sbin/chroot "$root" "$@"; fi
-}
-run /usr/bin/epmd & names=$!
-run "$3" & broker=$!
+folder=$1
+epmd 3<&- & names=$!
+"$2" 3<&- & broker=$!
 trap 'kill -KILL $names $broker; wait; rm -rf "$folder"; exit 0' USR1
 { read -r _ <&3; kill -USR1 $$; } & reader=$!
 exec 3<&-

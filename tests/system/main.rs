@@ -1,0 +1,27 @@
+//! Tests that need real brokers, real clients, tools or root. `tests/run` installs what they need.
+//!
+//! All tests are one program, so that it is linked once and each real broker starts once.
+
+#![allow(
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    clippy::unwrap_used,
+    unreachable_pub,
+    reason = "a test must fail on unexpected results"
+)]
+
+#[path = "../../certs/examples/generate/mod.rs"]
+mod generate;
+mod support;
+
+mod deploy;
+mod drain;
+mod faults;
+mod limits;
+mod local_user;
+mod network;
+mod real;
+mod restarts;
+mod soak;
+mod syscalls;
+mod websocket;

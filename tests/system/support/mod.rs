@@ -1,0 +1,13 @@
+//! Real brokers, client programs and network namespaces, in addition to the scripted peers.
+
+mod mosquitto;
+pub mod network;
+mod program;
+mod rabbitmq;
+#[path = "../../support/mod.rs"]
+mod scripted;
+
+pub use mosquitto::Mosquitto;
+pub use program::{Output, Running, python};
+pub use rabbitmq::{RabbitMq, Release};
+pub use scripted::*;
