@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use crate::support::mqtt::{Connect, DISCONNECT, PUBACK, PUBREC, Version, ack, sized_publish};
 use crate::support::{
-    Certificates, Conversation, FakeBroker, free_port, Peer, Sidecar, as_server, expect_quiet,
+    Certificates, Conversation, FakeBroker, Peer, Sidecar, as_server, expect_quiet, free_port,
     wait_for,
 };
 
@@ -104,8 +104,8 @@ fn the_metrics_add_up_for_a_connection() {
 #[test]
 fn brokerz_and_the_gauge_follow_the_worst_broker() {
     let (healthy, port) = (FakeBroker::start(), free_port());
-let listen = || TcpListener::bind(("127.0.0.1", port)).unwrap();
-let other = listen();
+    let listen = || TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let other = listen();
     let second = format!("--upstream=localhost:{port}");
     let flags = ["--listen", "127.0.0.1:0", "--listen=[::1]:0", &second];
     let sidecar = Sidecar::start(healthy.address, &flags);

@@ -40,7 +40,6 @@ fn a_hangup_signal_ends_no_connection() {
     conversation.expect_no_other_connection();
 }
 
-
 #[test]
 fn a_shutdown_ends_the_client_s_stream_before_the_broker_answers() {
     for protocol in ["amqp10", "amqp091"] {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::support::mqtt::{Connect, Version};
 use crate::support::{
-    Conversation, DEADLINE, FakeBroker, From, PROTOCOLS, Peer, Sidecar, expect_quiet,
-    greeting, message, program, raise_descriptor_limit,
+    Conversation, DEADLINE, FakeBroker, From, PROTOCOLS, Peer, Sidecar, expect_quiet, greeting,
+    message, program, raise_descriptor_limit,
 };
 
 pub(crate) use crate::support::PIPES;
@@ -51,8 +51,6 @@ fn a_reset_at_any_time_ends_both_connections_and_leaves_nothing_behind() {
         assert!(conversation.sidecar.metrics().value(CLOSED, &labels) > 0.0);
     }
 }
-
-
 
 #[test]
 fn clients_wait_without_descriptors_while_others_and_the_operator_are_served() {
@@ -105,17 +103,17 @@ fn clients_that_connect_together_wait_for_descriptors_and_all_are_served() {
             client
         })
         .collect();
-std::thread::spawn(move || {
-for _ in 0..120 {
-let mut peer = broker.accept();
-std::thread::spawn(move || {
-peer.read_packet();
-peer.send(Version::V311.connack());
-peer.read_to_the_end()
-});
-}
-});
-// Each client that leaves makes room for another.
+    std::thread::spawn(move || {
+        for _ in 0..120 {
+            let mut peer = broker.accept();
+            std::thread::spawn(move || {
+                peer.read_packet();
+                peer.send(Version::V311.connack());
+                peer.read_to_the_end()
+            });
+        }
+    });
+    // Each client that leaves makes room for another.
     for mut client in clients {
         client.expect(Version::V311.connack(), "CONNACK");
     }
@@ -134,8 +132,6 @@ fn the_soft_limit_of_descriptors_is_raised() {
     let clients: Vec<_> = (0..SOFT).map(connect).collect();
     assert!(conversation.sidecar.descriptors() > 2 * clients.len());
 }
-
-
 
 /// A sizegate for which a shell has set this limit. Silent clients stay connected.
 fn limited(limit: &str, upstream: SocketAddr) -> Sidecar {

@@ -1,8 +1,7 @@
 //! Limits for users, groups, topics and networks.
 
+use crate::support::Conversation;
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{Conversation};
-
 
 #[test]
 fn a_limit_for_a_network_comes_before_one_for_a_claimed_user() {
@@ -42,4 +41,3 @@ fn names_that_clients_choose_add_no_metrics() {
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes("sizegate_messages_denied_total", &labels, 100.0);
 }
-

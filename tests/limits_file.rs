@@ -136,8 +136,8 @@ fn sizegate_does_not_start_with_a_faulty_file() {
     let folder = map.folder.path().display().to_string();
     let pipe = format!("{folder}/pipe");
     let script = ["-c", "command -p mkfifo \"$0\"", &pipe];
-let created = Command::new("/bin/sh").args(script).status();
-assert!(created.unwrap().success());
+    let created = Command::new("/bin/sh").args(script).status();
+    assert!(created.unwrap().success());
     for (name, text, faults) in [
         (&file, &b"\xEF\xBB\xBF--limit=user:a=1Ki"[..], &[][..]),
         (&folder, b"", &[": cannot be read: expected a regular file"]),

@@ -8,29 +8,26 @@ use crate::support::{FakeBroker, Peer, Sidecar, field, program};
 const PROXIES: &str = "--proxy-protocol-from=127.0.0.1/32";
 const REMOTE: &str = "192.0.2.7";
 
-
 fn client(sidecar: &Sidecar, from: &str) -> Peer {
     let mut client = Peer::connect(sidecar.listen());
     client.send(format!("PROXY TCP4 {from} 192.0.2.1 1000 2000\r\n"));
     client
 }
 
-
-
 #[test]
 #[cfg(target_os = "linux")]
 fn a_remote_guest_is_a_warning_and_a_problem() {
     let broker = FakeBroker::start();
-let mut connect = Connect::new(Version::V311, "c");
-connect.user = Some("guest");
-let sidecar = Sidecar::start(broker.address, &[PROXIES]);
+    let mut connect = Connect::new(Version::V311, "c");
+    connect.user = Some("guest");
+    let sidecar = Sidecar::start(broker.address, &[PROXIES]);
     for from in ["127.0.0.1", REMOTE, REMOTE] {
         let mut client = client(&sidecar, from);
-client.send(connect.encode());
-let mut broker = broker.accept();
-broker.expect(connect.encode(), "CONNECT");
-broker.send(Version::V311.connack());
-client.expect(Version::V311.connack(), "CONNACK");
+        client.send(connect.encode());
+        let mut broker = broker.accept();
+        broker.expect(connect.encode(), "CONNECT");
+        broker.send(Version::V311.connack());
+        client.expect(Version::V311.connack(), "CONNACK");
     }
     sidecar.nth_line("connection closed", 3);
     let mut warnings = sidecar.log_lines();

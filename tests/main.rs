@@ -9,7 +9,10 @@
     unreachable_pub,
     reason = "a test must fail on unexpected results"
 )]
-#![cfg_attr(not(target_os = "linux"), allow(unused, reason = "some tests need Linux"))]
+#![cfg_attr(
+    not(target_os = "linux"),
+    allow(unused, reason = "some tests need Linux")
+)]
 
 #[path = "../certs/examples/generate/mod.rs"]
 mod generate;

@@ -1,8 +1,10 @@
 //! Clients that use WebSocket.
 
-
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{AsClient, Certificates, Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, field, greeting, message};
+use crate::support::{
+    AsClient, Certificates, Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, field, greeting,
+    message,
+};
 
 const WEBSOCKET: [&str; 2] = ["--listen", "ws://127.0.0.1:0"];
 
@@ -50,7 +52,6 @@ fn response(client: &mut Peer) -> String {
     }
     text
 }
-
 
 #[test]
 fn a_refused_handshake_gets_an_http_status_and_a_helpful_text() {

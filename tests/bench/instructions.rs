@@ -46,7 +46,7 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ceilings.txt");
 const HEAD: &str = "\
 # Instructions of a gate for each message. A case that grows by more than 5 % fails (15 % with
 # another toolchain). Written by:
-#   cargo run --release -p sizegate-bench --bin instructions -- --renew
+#   cargo run --release -p sizegate-bench --example instructions -- --renew
 ";
 
 fn main() {

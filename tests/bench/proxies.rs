@@ -84,9 +84,11 @@ impl Drop for Proxy {
     }
 }
 
-/// The release build of sizegate, beside this program.
+/// The release build of sizegate, one folder above this program.
 pub(crate) fn program() -> PathBuf {
-    let path = std::env::current_exe().unwrap().with_file_name("sizegate");
+    let path = std::env::current_exe()
+        .unwrap()
+        .with_file_name("../sizegate");
     assert!(
         path.exists(),
         "{} is missing: cargo build --release",

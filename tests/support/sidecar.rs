@@ -184,11 +184,15 @@ impl Sidecar {
     /// Sends a signal, such as `TERM`.
     pub fn signal(&self, name: &str) {
         let signal = match name {
-"HUP" => Signal::HUP, "INT" => Signal::INT, "TERM" => Signal::TERM, "KILL" => Signal::KILL,
-"STOP" => Signal::STOP, "CONT" => Signal::CONT,
-_ => panic!("unknown signal {name}"),
-};
-kill_process(Pid::from_child(&self.child), signal).unwrap();
+            "HUP" => Signal::HUP,
+            "INT" => Signal::INT,
+            "TERM" => Signal::TERM,
+            "KILL" => Signal::KILL,
+            "STOP" => Signal::STOP,
+            "CONT" => Signal::CONT,
+            _ => panic!("unknown signal {name}"),
+        };
+        kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
     /// Waits for the exit of the process.

@@ -1,9 +1,12 @@
-//! A demonstration: real clients, sizegate, and a small broker each for MQTT 5.0 and AMQP 1.0.
+//! A demonstration: clients, sizegate, and a small broker each for MQTT 5.0, AMQP 1.0 and AMQP 0-9-1.
 //!
-//! `cargo run --release --example demo` shows what happens to small and to large messages, and fails if
+//! `cargo run --example demo` shows what happens to small and to large messages, and fails if
 //! anything else happens.
 
 #![allow(clippy::print_stdout, reason = "the output is the purpose")]
+
+mod amqp091;
+mod operator;
 
 use std::error::Error;
 use std::ffi::OsString;
@@ -20,7 +23,7 @@ use fe2o3_amqp::types::messaging::{Body, Message, Outcome, Rejected};
 use fe2o3_amqp::types::primitives::{Binary, Value};
 use fe2o3_amqp::{Connection, Sender, Session};
 use rumqttc::v5::mqttbytes::v5::{
-    ConnAck, ConnectReturnCode, Packet, PubAck, SubAck, SubscribeReasonCode,
+    ConnAck, ConnectReturnCode, Packet, PubAck, PubAckReason, SubAck, SubscribeReasonCode,
 };
 use rumqttc::v5::mqttbytes::{Error as PacketError, QoS};
 use rumqttc::v5::{Client, Event, MqttOptions};
@@ -57,19 +60,23 @@ async fn main() -> Done<()> {
             .map_err(|error| error.to_string())
     });
 
+    let amqp091_broker = amqp091::start_broker()?;
+    let log = operator::record_log()?;
+
     // rumqttc does not send messages over an advertised limit.
     let flags = format!(
-        "sizegate --max-message-size=64Ki --no-advertise --admin=off \
+        "sizegate --max-message-size=64Ki --no-advertise --admin=127.0.0.1:0 \
          --listen=127.0.0.1:0 --upstream={mqtt_broker} --listen=127.0.0.1:0 --upstream={amqp_broker} \
-         --listen=ws://127.0.0.1:0 --upstream={mqtt_broker}"
+         --listen=ws://127.0.0.1:0 --upstream={mqtt_broker} --listen=127.0.0.1:0 --upstream={amqp091_broker}"
     );
     println!("{flags}\n");
     let line = cli::parse(flags.split_whitespace().map(OsString::from));
     let line = line.map_err(|_| "invalid flags")?;
     let sidecar = Sidecar::start(config::Config::new(&line)?)?;
-    let [for_mqtt, for_amqp, for_browsers] = sidecar.listen[..] else {
-        return Err("sizegate has three listeners".into());
+    let [for_mqtt, for_amqp, for_browsers, for_amqp091] = sidecar.listen[..] else {
+        return Err("sizegate has four listeners".into());
     };
+    let admin = sidecar.admin.ok_or("sizegate has an admin port")?;
     thread::spawn(move || sidecar.run().map_err(|error| error.to_string()));
 
     println!("MQTT 5.0:");
@@ -77,7 +84,8 @@ async fn main() -> Done<()> {
     let received = tokio::task::spawn_blocking(move || received.join());
     let received = received.await?.map_err(|_| "the MQTT client panicked")??;
     println!(
-        "  the subscriber received {received:?}\n\nMQTT 5.0 over WebSocket, as from a browser:"
+        "  The subscriber received {} messages.\n\nMQTT 5.0 over WebSocket, as from a browser:",
+        received.len()
     );
     let browser = move || websocket(for_browsers).map_err(|error| error.to_string());
     tokio::task::spawn_blocking(browser).await??;
@@ -85,6 +93,20 @@ async fn main() -> Done<()> {
     timeout(PATIENCE, amqp(for_amqp)).await??;
     if received != [PAYLOADS[0], PAYLOADS[2]] {
         return Err("other messages were received".into());
+    }
+    println!("\nAMQP 0-9-1:");
+    amqp091::publish(for_amqp091)?;
+    operator::show(log.path(), admin, for_mqtt)
+}
+
+/// Prints the answer to a message. Only the second message may be refused.
+fn report(size: usize, refusal: Option<&str>) -> Done<()> {
+    match refusal {
+        None => println!("  A message of {size} bytes was accepted."),
+        Some(reason) => println!("  A message of {size} bytes was refused: {reason}."),
+    }
+    if refusal.is_some() != (size == PAYLOADS[1]) {
+        return Err("only the second message is too large".into());
     }
     Ok(())
 }
@@ -111,7 +133,10 @@ fn mqtt(sidecar: SocketAddr) -> Done<Vec<usize>> {
                     .properties
                     .and_then(|it| it.reason_string)
                     .unwrap_or_default();
-                println!("  {published} bytes: {:?} {text}", ack.reason);
+                report(
+                    published,
+                    (ack.reason != PubAckReason::Success).then_some(&text),
+                )?;
             }
             Event::Incoming(Packet::SubAck(_)) => {}
             _ => continue,
@@ -154,10 +179,7 @@ fn websocket(sidecar: SocketAddr) -> Done<()> {
         // Reason code and length come before the reason as text.
         let reason = puback.get(4).copied().unwrap_or_default();
         let text = String::from_utf8_lossy(puback.get(9..).unwrap_or_default());
-        println!("  {size} bytes: reason code {reason:#04x} {text}");
-        if (reason >= 0x80) != (size == PAYLOADS[1]) {
-            return Err("only the second message is too large".into());
-        }
+        report(size, (reason >= 0x80).then_some(&text))?;
     }
     Ok(())
 }
@@ -175,16 +197,14 @@ async fn amqp(sidecar: SocketAddr) -> Done<()> {
         let message = Message::builder()
             .data(Binary::from(vec![b'x'; size]))
             .build();
-        let outcome = sender.send(message).await?;
-        let is_expected = outcome.is_accepted() == (size < 65_536);
-        let text = match outcome {
-            Outcome::Rejected(Rejected { error: Some(error) }) => format!("rejected: {error:?}"),
-            _ => "accepted".to_owned(),
+        let refusal = match sender.send(message).await? {
+            Outcome::Accepted(_) => None,
+            Outcome::Rejected(Rejected { error: Some(error) }) => {
+                Some(error.description.unwrap_or_default())
+            }
+            _ => return Err("another outcome was expected".into()),
         };
-        println!("  {size} bytes: {text}");
-        if !is_expected {
-            return Err("another outcome was expected".into());
-        }
+        report(size, refusal.as_deref())?;
     }
     sender.close().await?;
     session.end().await?;
