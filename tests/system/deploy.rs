@@ -67,6 +67,46 @@ fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
 }
 
 #[test]
+fn kubernetes_and_sizegate_accept_the_sidecar_for_every_chart() {
+    let script = format!("{TESTS}/clients/snippets.py");
+    for file in fs::read_dir(format!("{FOLDER}/charts")).unwrap() {
+        let read = run(Command::new(python())
+            .arg(&script)
+            .arg(file.unwrap().path()));
+        let arguments: Vec<String> =
+            serde_json::from_str(&read.replace("$(POD_IP)", "192.0.2.1")).unwrap();
+        run(program().arg("--check").args(arguments));
+    }
+}
+
+#[test]
+fn systemd_accepts_the_unit_and_its_reload_fails_for_a_faulty_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let unit = fs::read_to_string(format!("{FOLDER}/sizegate.service"))
+        .unwrap()
+        .replace("/usr/local/bin/sizegate", env!("CARGO_BIN_EXE_sizegate"))
+        .replace("/etc/sizegate", folder.path().to_str().unwrap());
+    let file = folder.path().join("sizegate.service");
+    fs::write(&file, &unit).unwrap();
+    let output = Command::new("systemd-analyze")
+        .arg("verify")
+        .arg(file)
+        .output()
+        .unwrap();
+    // An unknown setting is only a warning.
+    let warns = String::from_utf8_lossy(&output.stderr).contains("sizegate.service");
+    assert!(output.status.success() && !warns, "{output:?}");
+
+    let value = |key| unit.lines().find_map(|it| it.strip_prefix(key)).unwrap();
+    let script = format!("export {}; {}", value("Environment="), value("ExecReload="));
+    for (limits, code) in [("--max-message-size 1Mi", 0), ("--max-message-size 5", 78)] {
+        fs::write(folder.path().join("limits"), limits).unwrap();
+        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+    }
+}
+
+#[test]
 fn every_alert_fires_for_its_cause_and_only_then() {
     let tests = format!("{TESTS}/deploy_alerts.yaml");
     let text = fs::read_to_string(&tests).unwrap();

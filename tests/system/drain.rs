@@ -1,7 +1,10 @@
 //! Shutdown in front of real brokers.
 
 use crate::support::mqtt::{Connect, Version};
-use crate::support::{Mosquitto, Peer, RabbitMq, Release, Sidecar, amqp10_client, amqp091_client, field, raise_descriptor_limit};
+use crate::support::{
+    Mosquitto, Peer, RabbitMq, Release, Sidecar, amqp10_client, amqp091_client, field,
+    raise_descriptor_limit,
+};
 
 #[test]
 fn a_shutdown_sends_clients_no_close_and_real_brokers_answer_theirs() {

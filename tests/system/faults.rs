@@ -5,7 +5,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::support::mqtt::{Connect, PINGREQ, PINGRESP, Version, sized_publish};
-use crate::support::{Conversation, FakeBroker, Mosquitto, Peer, Sidecar, expect_quiet, field, program, raise_descriptor_limit};
+use crate::support::{
+    Conversation, FakeBroker, Mosquitto, Peer, Sidecar, expect_quiet, field, program,
+    raise_descriptor_limit,
+};
 
 const CLOSED: &str = "sizegate_connections_closed_total";
 

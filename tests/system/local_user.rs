@@ -105,5 +105,3 @@ fn a_default_rabbitmq_accepts_its_guest_only_from_loopback() {
         assert_eq!(field(&line, "rule"), "--local-user");
     }
 }
-
-

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use crate::support::amqp091::{CLOSE, DECLARE_OK, Frame, declare, publish as publish_091};
 use crate::support::mqtt::{self, Connect, PUBREC, PUBREL, Version, ack, sized_publish, subscribe};
 use crate::support::{
-    Certificates, Mosquitto, Peer, RabbitMq, Release, Running, Sidecar, amqp091_client, field,
-    free_port, wait_for,
+    Certificates, Mosquitto, OtherBroker, Peer, RabbitMq, Release, Running, Sidecar,
+    amqp091_client, field, free_port, wait_for,
 };
 
 /// The sizes of the payloads; those over [`LIMIT`] are refused.
@@ -24,7 +24,12 @@ const CLOSED: &str = "essage size";
 const LIBRARIES: [(&[Broker], &str, &str, &str); 11] = [
     (&[Broker::Mosquitto], "paho_client.py", "3", ""),
     (
-        &[Broker::Mosquitto, Broker::RabbitMqMqtt],
+        &[
+            Broker::Mosquitto,
+            Broker::RabbitMqMqtt,
+            Broker::Nats,
+            Broker::ActiveMq,
+        ],
         "paho_client.py",
         "4",
         "",
@@ -35,8 +40,18 @@ const LIBRARIES: [(&[Broker], &str, &str, &str); 11] = [
         "5",
         "Quota exceeded",
     ),
-    (&[Broker::Mosquitto], "mqttjs_client.js", "3", ""),
-    (&[Broker::Mosquitto], "mqttjs_client.js", "4", ""),
+    (
+        &[Broker::Mosquitto, Broker::ActiveMq],
+        "mqttjs_client.js",
+        "3",
+        "",
+    ),
+    (
+        &[Broker::Mosquitto, Broker::Nats, Broker::ActiveMq],
+        "mqttjs_client.js",
+        "4",
+        "",
+    ),
     (
         &[Broker::Mosquitto],
         "mqttjs_client.js",
@@ -63,6 +78,8 @@ const LIBRARIES: [(&[Broker], &str, &str, &str); 11] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Broker {
     Mosquitto,
+    Nats,
+    ActiveMq,
     /// The MQTT plugin of RabbitMQ 3.
     RabbitMqMqtt,
     RabbitMq(Release),
@@ -73,7 +90,10 @@ const AMQP: &[Broker] = &[Broker::RabbitMq(Release::V3), Broker::RabbitMq(Releas
 #[test]
 fn libraries_learn_of_a_refusal_and_lose_no_other_message() {
     let mosquitto = Mosquitto::start("");
+    let (nats, activemq) = (OtherBroker::nats(), OtherBroker::activemq());
     let address = |broker| match broker {
+        Broker::Nats => nats.address,
+        Broker::ActiveMq => activemq.address,
         Broker::Mosquitto => mosquitto.address,
         Broker::RabbitMqMqtt => RabbitMq::shared(Release::V3).mqtt,
         Broker::RabbitMq(release) => RabbitMq::shared(release).address,

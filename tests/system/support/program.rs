@@ -54,7 +54,8 @@ impl Running {
         Self::start_by(command)
     }
 
-    fn start_by(mut command: Command) -> Self {
+    /// Starts a command.
+    pub fn start_by(mut command: Command) -> Self {
         let name = format!("{command:?}");
         let mut child = command
             .stdin(Stdio::null())

@@ -79,7 +79,10 @@ impl RabbitMq {
         fs::write(path.join("rabbitmq.conf"), lines).unwrap();
         let at = |name: &str| path.join(name).to_str().unwrap().to_owned();
         let environment = vec![
-            ("PATH", format!("{prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin")),
+            (
+                "PATH",
+                format!("{prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
+            ),
             ("LANG", "C.UTF-8".to_owned()),
             ("HOME", at("home")),
             ("ERL_EPMD_ADDRESS", "127.0.0.1".to_owned()),
@@ -138,7 +141,7 @@ impl RabbitMq {
 
     /// The output of `rabbitmqctl` with these arguments.
     pub fn control(&self, arguments: &[&str]) -> String {
-                let variables = self.environment.iter().cloned();
+        let variables = self.environment.iter().cloned();
         let output = Command::new(self.release.program("rabbitmqctl"))
             .env_clear()
             .envs(variables)
@@ -160,20 +163,23 @@ impl Drop for RabbitMq {
 
 impl Release {
     /// The folder in which it is installed.
-pub fn prefix(self) -> String {
-match self {
-Self::V3 => "/usr".to_owned(),
-Self::V4 => installed("SIZEGATE_TEST_CONDA", "target/test-conda"),
-}
-}
+    pub fn prefix(self) -> String {
+        match self {
+            Self::V3 => "/usr".to_owned(),
+            Self::V4 => installed("SIZEGATE_TEST_CONDA", "target/test-conda"),
+        }
+    }
 
-/// One of its programs. Debian's scripts in the path would change the user.
-fn program(self, name: &str) -> PathBuf {
-let folder = match self { Self::V3 => "lib/rabbitmq/bin", Self::V4 => "lib/rabbitmq/sbin" };
-let program = Path::new(&self.prefix()).join(folder).join(name);
-assert!(program.exists(), "RabbitMQ is missing: run tests/run");
-program
-}
+    /// One of its programs. Debian's scripts in the path would change the user.
+    fn program(self, name: &str) -> PathBuf {
+        let folder = match self {
+            Self::V3 => "lib/rabbitmq/bin",
+            Self::V4 => "lib/rabbitmq/sbin",
+        };
+        let program = Path::new(&self.prefix()).join(folder).join(name);
+        assert!(program.exists(), "RabbitMQ is missing: run tests/run");
+        program
+    }
 }
 
 /// Starts the broker of a folder under a shell that supervises it.
@@ -209,7 +215,6 @@ fn answers(address: SocketAddr) -> bool {
     };
     exchange().is_ok() && answer == SASL_HEADER
 }
-
 
 /// Runs the name service and the broker until standard input or the broker ends. The arguments are the
 /// folder to remove and the broker's program.

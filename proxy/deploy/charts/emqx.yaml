@@ -1,0 +1,32 @@
+# Values for the EMQX chart; see docs/charts.md.
+emqxConfig:
+  EMQX_LISTENERS__TCP__DEFAULT__BIND: 127.0.0.1:1883
+  EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"
+initContainers:
+  - name: sizegate
+    image: registry.example/sizegate:0.1.0
+    restartPolicy: Always
+    args:
+      - --listen=$(POD_IP):1883
+      - --upstream=127.0.0.1:1883
+      - --admin=[::]:9090
+      - --max-message-size=1Mi
+      - --send-proxy-protocol=v2
+    env:
+      - name: POD_IP
+        valueFrom: {fieldRef: {fieldPath: status.podIP}}
+    terminationMessagePolicy: FallbackToLogsOnError
+    startupProbe:
+      httpGet: {path: /readyz, port: 9090}
+      periodSeconds: 1
+      failureThreshold: 30
+    resources:
+      requests: {cpu: 100m, memory: 64Mi}
+      limits: {memory: 320Mi}
+    securityContext:
+      runAsNonRoot: true
+      runAsUser: 65532
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      capabilities: {drop: [ALL]}
+      seccompProfile: {type: RuntimeDefault}

@@ -1,0 +1,44 @@
+# A cluster of the RabbitMQ operator with sizegate; see docs/charts.md.
+apiVersion: rabbitmq.com/v1beta1
+kind: RabbitmqCluster
+metadata: {name: rabbitmq}
+spec:
+  rabbitmq:
+    additionalConfig: |
+      listeners.tcp.default = 127.0.0.1:5673
+      proxy_protocol = true
+  override:
+    statefulSet:
+      spec:
+        template:
+          spec:
+            containers:
+              - name: rabbitmq
+                readinessProbe:
+                  exec: {command: [bash, -c, ": </dev/tcp/127.0.0.1/5673"]}
+            initContainers:
+              - name: sizegate
+                image: registry.example/sizegate:0.1.0
+                restartPolicy: Always
+                args:
+                  - --listen=[::]:5672
+                  - --upstream=127.0.0.1:5673
+                  - --local-user=guest
+                  - --admin=[::]:9090
+                  - --max-message-size=1Mi
+                  - --send-proxy-protocol=v2
+                terminationMessagePolicy: FallbackToLogsOnError
+                startupProbe:
+                  httpGet: {path: /readyz, port: 9090}
+                  periodSeconds: 1
+                  failureThreshold: 30
+                resources:
+                  requests: {cpu: 100m, memory: 64Mi}
+                  limits: {memory: 320Mi}
+                securityContext:
+                  runAsNonRoot: true
+                  runAsUser: 65532
+                  allowPrivilegeEscalation: false
+                  readOnlyRootFilesystem: true
+                  capabilities: {drop: [ALL]}
+                  seccompProfile: {type: RuntimeDefault}
