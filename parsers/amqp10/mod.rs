@@ -31,6 +31,7 @@ mod state;
 mod terminus;
 #[cfg(test)]
 mod tests;
+mod transaction;
 mod transfer;
 mod value;
 mod whole;
@@ -54,5 +55,7 @@ pub use scalar::Scalar;
 pub use size::message_size;
 pub use state::{DeliveryState, Outcome, delivery_state};
 pub use terminus::Terminus;
+#[doc(hidden)]
+pub use transaction::{TransactionRequest, declared_id, transaction_request};
 pub use transfer::{Transfer, common_transfer};
 pub use whole::{WholeDelivery, whole_delivery};

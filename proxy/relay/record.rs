@@ -134,8 +134,8 @@ impl ConnectionRecord {
                 *sum += bytes;
             }
         }
-        for report in meter.reports.drain(..) {
-            self.report(report, gate);
+        for (position, report) in meter.reports.drain(..).enumerate() {
+            self.report(position, report, gate);
         }
     }
 
@@ -226,7 +226,7 @@ impl ConnectionRecord {
     }
 
     #[cold]
-    fn report(&mut self, report: Report, gate: &dyn Gate) {
+    fn report(&mut self, position: usize, report: Report, gate: &dyn Gate) {
         let fields = self.details.fields(gate.identity(), gate.limits());
         match report {
             Report::Refused(refusal) => {
@@ -234,9 +234,12 @@ impl ConnectionRecord {
                     self.count_denied(&refusal, gate.limits());
                 }
                 self.metrics.traffic().refused(&fields, &refusal);
-                self.metrics
-                    .refusals()
-                    .refused(Instant::now(), &fields, refusal);
+                let log = self.metrics.refusals();
+                if gate.is_lower_bound(position) {
+                    log.unfinished(Instant::now(), &fields, refusal);
+                } else {
+                    log.refused(Instant::now(), &fields, refusal);
+                }
             }
             Report::Large(large) => {
                 let traffic = self.metrics.traffic();

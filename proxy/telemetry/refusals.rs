@@ -72,6 +72,8 @@ struct RefusalLine {
 #[derive(Debug)]
 enum RefusalEvent {
     Refused(Refusal),
+    /// The same, with a size that is only a lower bound.
+    Unfinished(Refusal),
     NotAccepted(NotAccepted),
 }
 
@@ -79,6 +81,11 @@ impl RefusalLog {
     /// Logs a refused message, or counts it for a later line.
     pub fn refused(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
         self.count_or_log(now, fields, RefusalEvent::Refused(refusal));
+    }
+
+    /// The same for a message whose size is only a lower bound.
+    pub(crate) fn unfinished(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
+        self.count_or_log(now, fields, RefusalEvent::Unfinished(refusal));
     }
 
     /// Logs pre-settled messages that the broker did not accept, or counts them for a later line.
@@ -190,7 +197,9 @@ impl RepeatedRefusals {
 impl RefusalLine {
     fn new(fields: &ConnectionFields<'_>, mut event: RefusalEvent) -> Self {
         let (address, messages) = match &mut event {
-            RefusalEvent::Refused(refusal) => (refusal.address.take(), 1),
+            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => {
+                (refusal.address.take(), 1)
+            }
             RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
         };
         Self {
@@ -207,7 +216,7 @@ impl RefusalLine {
     fn key(&self) -> RefusalKey {
         let address = self.address.clone();
         match &self.event {
-            RefusalEvent::Refused(refusal) => RefusalKey {
+            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => RefusalKey {
                 address,
                 kind: refusal.direction.as_str(),
                 rule: Some(Arc::clone(&refusal.rule)),
@@ -224,7 +233,7 @@ impl RefusalLine {
 
     fn size(&self) -> u64 {
         match &self.event {
-            RefusalEvent::Refused(refusal) => refusal.size,
+            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => refusal.size,
             RefusalEvent::NotAccepted(_) => 0,
         }
     }
@@ -233,7 +242,8 @@ impl RefusalLine {
         let [vhost, user, group, client, claimed_name] =
             self.names.each_ref().map(Option::as_deref);
         match &self.event {
-            RefusalEvent::Refused(refusal) => {
+            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => {
+                let is_unfinished = matches!(self.event, RefusalEvent::Unfinished(_));
                 let message = match refusal.verdict {
                     VerdictKind::WouldDeny => "message would be refused",
                     VerdictKind::Denied | VerdictKind::Allowed => "message refused",
@@ -251,6 +261,7 @@ impl RefusalLine {
                     direction = refusal.direction.as_str(),
                     messages = self.messages,
                     size = refusal.size,
+                    size_is_lower_bound = is_unfinished.then_some(true),
                     limit = refusal.limit,
                     rule = &*refusal.rule,
                     action = refusal.action.as_str(),

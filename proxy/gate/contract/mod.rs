@@ -85,6 +85,17 @@ pub trait Gate: Send {
     /// Does what is due. Called at the time that [`Gate::next_tick`] returned.
     fn tick(&mut self, _now: Instant) {}
 
+    /// Records the reports that still wait. Called once, after the last step.
+    #[doc(hidden)]
+    fn finish(&mut self, _meter: &mut Meter) {}
+
+    /// Whether the size in a [`Report::Refused`] is only a lower bound. `position` is its index in the
+    /// reports of the latest meter.
+    #[doc(hidden)]
+    fn is_lower_bound(&self, _position: usize) -> bool {
+        false
+    }
+
     /// The phase of the connection.
     fn phase(&self) -> Phase;
 

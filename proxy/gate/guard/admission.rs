@@ -3,7 +3,7 @@
 //! The ceiling applies to each frame that is not a message, and to all bytes that a client sends before
 //! the broker accepts it.
 
-use super::{Breach, Guard, Reading};
+use super::{Breach, Guard};
 use crate::contract::{Meter, Phase, Report, Side, VerdictKind};
 use crate::walk::Halt;
 
@@ -130,9 +130,7 @@ impl Guard {
         }
         self.check_unreadable(from)?;
         let may_hide_login = self.checks_login() && !self.admission.is_accepted();
-        let is_observed = self.settings.policy.only_observes()
-            && self.reading != Reading::Rewriting
-            && !may_hide_login;
+        let is_observed = self.settings.policy.only_observes() && !may_hide_login;
         if is_observed {
             Ok(())
         } else {

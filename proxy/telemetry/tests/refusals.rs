@@ -168,3 +168,14 @@ fn no_refusal_is_lost_when_the_table_is_full() {
     log.flush(now + INTERVAL, Flush::Due);
     assert_eq!(log.entries(), 0);
 }
+
+#[test]
+fn only_a_lower_bound_is_marked_as_one() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let written = lines(|| {
+        log.unfinished(now, &fields("a"), of_size(7));
+        log.refused(now, &fields("b"), of_size(7));
+    });
+    assert!(written[0].contains("size=7 size_is_lower_bound=true"));
+    assert!(!written[1].contains("size_is_lower_bound"));
+}

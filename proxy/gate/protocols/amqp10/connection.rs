@@ -10,9 +10,11 @@ use parsers::amqp10::{Channel, Close, Malformed, encode};
 
 use super::handshake::Negotiation;
 use super::oversize::PendingClose;
-use super::presettled::{Presettled, PresettledState};
+use super::presettled::PresettledState;
 use super::refuse::OwnFrame;
+use super::reports::Reports;
 use super::session::Session;
+use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{
     Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase, Reason, Side,
@@ -51,6 +53,10 @@ pub(super) struct Connection {
     pub(super) unsettles: bool,
     /// What is waiting because of such deliveries.
     pub(super) presettled: PresettledState,
+    /// The transactions that must not commit.
+    pub(super) transactions: FailedTransactions,
+    /// The reports of messages over their limit.
+    pub(super) reports: Reports,
 }
 
 /// One side of the connection.
@@ -97,8 +103,6 @@ impl Connection {
         if let Some(name) = opening.server_name {
             guard.names_mut().set_vhost(name);
         }
-        let unsettles =
-            opening.settings.amqp10.presettled == Presettled::Unsettled && guard.begin_rewriting();
         Self {
             guard,
             sides: PerSide::default(),
@@ -110,7 +114,9 @@ impl Connection {
             client_has_left: false,
             closed_by: None,
             advertised: None,
-            unsettles,
+            unsettles: false,
+            transactions: FailedTransactions::default(),
+            reports: Reports::default(),
             presettled: PresettledState::default(),
         }
     }
@@ -277,6 +283,9 @@ impl FrameHandler for Connection {
 
 impl Gate for Connection {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        if self.reports.is_due() {
+            self.reports.finish_all(meter);
+        }
         let step = walk::step(self, from, input, meter, inject);
         if self.unsettles {
             self.count_unsettled(meter);
@@ -285,7 +294,15 @@ impl Gate for Connection {
     }
 
     fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from)
+        walk::is_pending(self, from) || self.reports.is_due()
+    }
+
+    fn finish(&mut self, meter: &mut Meter) {
+        self.reports.finish_all(meter);
+    }
+
+    fn is_lower_bound(&self, position: usize) -> bool {
+        self.reports.is_lower_bound(position)
     }
 
     fn hang_up(&mut self) {

@@ -2,9 +2,11 @@
 
 use parsers::amqp10::Transfer;
 
+use super::incoming::txn_id;
 use super::presettled::DeliveryChange;
-use crate::contract::Refusal;
-use crate::policy::Limit;
+use super::refuse::Cause;
+use super::reports::Precision;
+use crate::policy::{Action, Limit};
 
 /// A delivery whose last frame has not arrived.
 #[derive(Debug)]
@@ -28,10 +30,8 @@ pub(super) struct Delivery {
     pub(super) txn_id: Option<Box<[u8]>>,
     /// The limit that applies to it; none for exempt and unlimited messages.
     pub(super) limit: Option<Limit>,
-    /// Whether its verdict has been recorded.
-    pub(super) is_counted: bool,
-    /// Its refusal, which is recorded once its size is known.
-    pub(super) refusal: Option<Box<Refusal>>,
+    /// The action, once it is over its limit. A dry run only reports it.
+    pub(super) action: Option<Action>,
     /// The change to make to it.
     pub(super) change: DeliveryChange,
     /// Payload bytes that this change removes.
@@ -57,7 +57,6 @@ impl Delivery {
         id: u32,
         transfer: &Transfer<'_>,
         second: bool,
-        txn_id: Option<&[u8]>,
         limit: Option<Limit>,
         announced: u64,
     ) -> Self {
@@ -69,10 +68,9 @@ impl Delivery {
             settled: transfer.settled == Some(true),
             is_aborted: false,
             second,
-            txn_id: txn_id.map(Into::into),
+            txn_id: None,
             limit,
-            is_counted: false,
-            refusal: None,
+            action: None,
             change: DeliveryChange::Nothing,
             shortening: 0,
             fate: Fate::Passing,
@@ -96,10 +94,13 @@ impl Delivery {
             .saturating_sub(self.shortening)
     }
 
-    /// Whether [`Delivery::size`] is final: the last frame has arrived, or the message has announced more
-    /// bytes than have arrived.
-    pub(super) fn is_size_known(&self, is_last: bool) -> bool {
-        is_last || self.octets < self.announced
+    /// The reason for its refusal after this frame, if it is over its limit.
+    pub(super) fn cause(&self, transfer: &Transfer<'_>) -> Option<Cause> {
+        let precision = match transfer.more && self.octets >= self.announced {
+            true => Precision::LowerBound,
+            false => Precision::Exact,
+        };
+        Some(Cause::too_large(self.size(), precision, self.exceeded()?))
     }
 
     /// The received size. After the last frame, this is the size of the message.
@@ -112,6 +113,9 @@ impl Delivery {
         self.octets += payload_len as u64;
         self.settled |= transfer.settled == Some(true);
         self.is_aborted |= transfer.aborted;
+        if let Some(txn_id) = txn_id(transfer) {
+            self.txn_id.get_or_insert_with(|| txn_id.into());
+        }
     }
 
     /// The limit, if the delivery exceeds it.

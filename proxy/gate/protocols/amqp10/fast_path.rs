@@ -45,9 +45,8 @@ impl Connection {
             return 0;
         }
         let most = match &link.limit {
-            LinkLimit::Exempt => u64::MAX,
             LinkLimit::One(limit) => limit.ceiling(),
-            LinkLimit::ByMessage | LinkLimit::BySubject => return 0,
+            LinkLimit::Control | LinkLimit::ByMessage | LinkLimit::BySubject => return 0,
         };
         let direction = link.direction();
         // The address of a large message is noted.

@@ -58,6 +58,12 @@ impl Connection {
                 changes.extend(link.credit.grant(&flow));
             }
         }
+        if flow
+            .handle
+            .is_some_and(|handle| session.retired.of(from).contains_key(&handle))
+        {
+            changes.extend((Flow::HANDLE..=Flow::DRAIN).map(|field| (field, null())));
+        }
         if let Some(link) = counted {
             self.send_credit_if_due((at, link));
         }
@@ -115,6 +121,22 @@ impl Connection {
             && origin == Origin::Receiver
         {
             self.take_outcomes(at, &disposition, meter);
+        }
+        if let (Side::Broker, Origin::Receiver, Some(at)) = (from, origin, at) {
+            self.transactions.note_outcome(disposition.state);
+            for (id, answer) in self.session_at(at).take_rollbacks(&disposition) {
+                self.send(Side::Client, at, answer);
+                if !disposition.settled {
+                    self.send(
+                        Side::Broker,
+                        at,
+                        OwnFrame::Settled {
+                            first: id,
+                            last: id,
+                        },
+                    );
+                }
+            }
         }
         let session = at.and_then(|at| self.session_mut(at));
         let Some(translator) =

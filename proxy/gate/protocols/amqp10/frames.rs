@@ -8,6 +8,7 @@ use parsers::amqp10::{
 
 use super::Halt;
 use super::connection::{Connection, Layer};
+use super::presettled::Presettled;
 use super::session::Session;
 use crate::contract::{Meter, PeerClose, Side};
 use crate::walk::FrameHandler;
@@ -30,6 +31,7 @@ impl Connection {
             Layer::Opaque if input.is_empty() => return Err(Halt::NeedMore(1)),
             Layer::Opaque => return Ok(input.len()),
             Layer::Closed if input.is_empty() => return Err(Halt::NeedMore(1)),
+            Layer::Closed if self.guard.only_observes() => return Ok(input.len()),
             // Nothing may follow a close (AMQP 1.0 §2.4.3).
             Layer::Closed => return Err(Halt::drop(input.len())),
             Layer::Sasl | Layer::Open | Layer::Opened => {}
@@ -157,6 +159,12 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<(), Halt> {
         let begin = body.begin()?;
+        if self.sessions.is_empty()
+            && self.guard.settings().amqp10.presettled == Presettled::Unsettled
+        {
+            // Up to here nothing was changed, so an unreadable handshake could be forwarded unread.
+            self.unsettles |= self.guard.begin_rewriting();
+        }
         let channel = body.header.channel;
         if let Some(&at) = self.sides.of(from).channels.get(&channel) {
             let session = self.session_mut(at);

@@ -1,6 +1,6 @@
 //! A received transfer, with its session and link.
 
-use parsers::amqp10::{FrameHeader, Performative, Transfer};
+use parsers::amqp10::{DeliveryState, FrameHeader, Performative, Transfer, delivery_state};
 
 use crate::contract::Side;
 
@@ -37,5 +37,13 @@ impl<'a> IncomingTransfer<'a> {
     /// frames while `more` is set.
     pub(super) fn is_last(&self) -> bool {
         !self.transfer.more
+    }
+}
+
+/// The transaction that a transfer names.
+pub(super) fn txn_id<'a>(transfer: &Transfer<'a>) -> Option<&'a [u8]> {
+    match delivery_state(transfer.state?) {
+        DeliveryState::Transactional { txn_id, .. } => Some(txn_id),
+        _ => None,
     }
 }

@@ -8,6 +8,7 @@ use parsers::amqp10::{
 
 use super::credit::LinkCredit;
 use super::delivery::{Delivery, Fate};
+use super::refuse::Cause;
 use crate::contract::{Direction, Limits, PerSide, Side};
 use crate::policy::Limit;
 
@@ -45,9 +46,8 @@ pub(super) struct Link {
 /// The limit of the messages of a link.
 #[derive(Clone, Debug)]
 pub(super) enum LinkLimit {
-    /// None, whatever is configured: the link controls transactions, and no other client receives its
-    /// messages.
-    Exempt,
+    /// `--max-control-size`: the link controls transactions.
+    Control,
     /// The same for all messages.
     One(Limit),
     /// By the address in each message.
@@ -64,9 +64,9 @@ pub(super) enum LinkState {
     Attached,
     /// The receiver has an incomplete delivery, because it left or because the connection is about to be
     /// closed. All further frames are dropped.
-    Left,
+    Left(Cause),
     /// sizegate has detached the link on both sides, for this reason. All further frames are dropped.
-    Detached(String),
+    Detached(Cause),
 }
 
 impl Link {
@@ -79,7 +79,7 @@ impl Link {
             attached: PerSide::default(),
             is_closed: false,
             address: None,
-            limit: LinkLimit::Exempt,
+            limit: LinkLimit::Control,
             second: false,
             max_message_size: None,
             snd_settle_mode: PerSide::default(),
@@ -150,6 +150,12 @@ impl Link {
         address.get(..end).map(Into::into)
     }
 
+    /// Whether `--presettled unsettled` leaves it unchanged. RabbitMQ 4 refuses a management link that is
+    /// not settled.
+    pub(super) fn keeps_settlement(&self) -> bool {
+        matches!(self.limit, LinkLimit::Control) || self.address.as_deref() == Some("/management")
+    }
+
     /// The direction of its messages.
     pub(super) fn direction(&self) -> Direction {
         self.sender.direction()
@@ -171,7 +177,7 @@ pub(super) fn sender(side: Side, role: Role) -> Side {
 
 fn link_limit(sender: Side, terminus: &Terminus<'_>, limits: Option<&Limits>) -> LinkLimit {
     match (terminus, limits) {
-        (Terminus::Coordinator, _) | (_, None) => LinkLimit::Exempt,
+        (Terminus::Coordinator, _) | (_, None) => LinkLimit::Control,
         // The anonymous terminus (AMQP 1.0 §2.6.3, "Using the Anonymous Terminus").
         (
             Terminus::Node {

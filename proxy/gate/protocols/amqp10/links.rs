@@ -29,10 +29,10 @@ impl Connection {
         let (link, _) = session.link_and_deliveries(link_at);
         link.attach(from, &attach, self.guard.limits());
         let mode = shown_mode(from, &attach, link).filter(|_| self.unsettles);
-        if let LinkState::Detached(text) = link.state.clone() {
+        if let LinkState::Detached(cause) = link.state.clone() {
             // sizegate detached the link before this side answered the attach.
             let handle = attach.handle;
-            self.send(from.other(), at, OwnFrame::Detach { handle, text });
+            self.send(from.other(), at, OwnFrame::Detach { handle, cause });
             return Ok(len);
         }
         let limit = link.limit.clone();
@@ -70,7 +70,7 @@ impl Connection {
         let is_told = from == Side::Broker && attach.role == Role::Receiver;
         let ByteSize(ours) = match limit {
             _ if !is_told => return None,
-            LinkLimit::Exempt => return None,
+            LinkLimit::Control => return None,
             LinkLimit::One(limit) => limit.size,
             LinkLimit::ByMessage | LinkLimit::BySubject => limits.largest(Direction::ToBroker).size,
         };
@@ -106,9 +106,6 @@ impl Connection {
         let session = self.session_at(at);
         let (link, _) = session.link_and_deliveries(link_at);
         link.is_closed |= is_ours || detach.closed;
-        if link.sender == from {
-            link.current = None;
-        }
         session.detach(from, detach.handle, meter);
         if is_ours {
             // This side answers sizegate's detach, so the other side is not sent it.
@@ -132,5 +129,5 @@ fn shown_mode(from: Side, attach: &Attach<'_>, link: &Link) -> Option<SenderSett
         (Side::Broker, Side::Broker, Unsettled) if client != Some(Unsettled) => Some(Mixed),
         _ => None,
     };
-    shown.filter(|_| !matches!(link.limit, LinkLimit::Exempt))
+    shown.filter(|_| !link.keeps_settlement())
 }

@@ -20,11 +20,13 @@ mod links;
 mod oversize;
 mod presettled;
 mod refuse;
+mod reports;
 mod rewrite;
 mod session;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod transactions;
 mod transfer;
 mod translate;
 mod windows;

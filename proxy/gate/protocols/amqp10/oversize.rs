@@ -4,13 +4,14 @@
 //! `refuse` writes the answer.
 
 use super::connection::Connection;
-use super::delivery::{Delivery, Fate};
+use super::delivery::Fate;
 use super::incoming::IncomingTransfer;
 use super::link::LinkState;
-use super::refuse::{OwnFrame, close_for, text};
+use super::refuse::{Cause, OwnFrame, close_for};
+use super::reports::Precision;
 use super::{FollowUp, Halt};
 use crate::contract::{Ending, Reason, Side};
-use crate::policy::Limit;
+use crate::policy::{Action, Limit};
 use crate::walk::Decision;
 
 /// A refusal that closes the connection, once its sender has been sent the outcome.
@@ -27,32 +28,6 @@ pub(super) struct PendingClose {
 }
 
 impl Connection {
-    /// Drops a frame of a link that sizegate has detached.
-    pub(super) fn drop_after_detach(&mut self, incoming: &IncomingTransfer<'_>) -> Halt {
-        let IncomingTransfer {
-            from, at, transfer, ..
-        } = *incoming;
-        let session = self.session_at(at.0);
-        let (link, deliveries) = session.link_and_deliveries(at.1);
-        deliveries.of_mut(from).window.receive();
-        let current = link.current.as_ref().map(|current| current.id);
-        // A delivery that was sent before the detach arrived has used up a delivery-id.
-        let id = transfer.delivery_id.filter(|&id| Some(id) != current);
-        if let Some(id) = id {
-            let mut delivery = Delivery::new(id, transfer, false, None, None, 0);
-            delivery.fate = Fate::Refused;
-            link.current = Some(delivery);
-        }
-        if incoming.is_last() {
-            link.current = None;
-        }
-        if let Some(id) = id {
-            session.deliveries.of_mut(from).number_from(id).refuse(id);
-        }
-        self.keep_window_open(from, at.0);
-        Halt::drop(incoming.len())
-    }
-
     /// Refuses one delivery, and drops the rest of it as it arrives.
     pub(super) fn reject(&mut self, incoming: &IncomingTransfer<'_>, is_first: bool) -> Halt {
         self.cut(incoming, is_first);
@@ -104,19 +79,26 @@ impl Connection {
         let Some(delivery) = link.current.take() else {
             return;
         };
-        match delivery.fate {
-            Fate::Passing => return,
-            Fate::Refused => {}
-            Fate::CutOff => link.state = LinkState::Left,
+        let (Some(limit), Fate::Refused | Fate::CutOff) = (&delivery.limit, delivery.fate) else {
+            return;
+        };
+        let cause = Cause::too_large(delivery.size_so_far(), Precision::Exact, limit);
+        if delivery.fate == Fate::CutOff {
+            link.state = LinkState::Left(cause.clone());
         }
-        if let (Some(limit), false) = (&delivery.limit, delivery.settled || delivery.is_aborted) {
+        // Without an outcome, the broker keeps the message when the connection closes.
+        let stays_queued = from == Side::Broker && delivery.action == Some(Action::Close);
+        if !(delivery.settled || delivery.is_aborted || stays_queued) {
             let frame = OwnFrame::Rejected {
                 id: delivery.id,
                 settled: !delivery.second,
                 txn_id: delivery.txn_id.clone(),
-                text: text("", delivery.size_so_far(), limit),
+                cause: cause.clone(),
             };
             self.send(from, at.0, frame);
+        }
+        if delivery.action == Some(Action::Detach) {
+            return self.detach_both(at, &cause);
         }
         self.restore_credit(from, at);
         let awaited = Some((from, (at.0, at.1, delivery.id)));
@@ -135,30 +117,23 @@ impl Connection {
         &mut self,
         incoming: &IncomingTransfer<'_>,
         is_first: bool,
-        limit: &Limit,
+        cause: &Cause,
     ) -> Halt {
-        let IncomingTransfer { at, .. } = *incoming;
-        let (link, _) = self.session_at(at.0).link_and_deliveries(at.1);
-        let delivery = link.delivery();
-        let size = delivery.size();
-        let text = match delivery.is_size_known(incoming.is_last()) {
-            true => text("", size, limit),
-            false => text("at least ", size, limit),
-        };
         self.cut(incoming, is_first);
+        self.detach_both(incoming.at, cause);
+        Halt::drop(incoming.len())
+    }
+
+    fn detach_both(&mut self, at: (usize, usize), cause: &Cause) {
         let (link, _) = self.session_at(at.0).link_and_deliveries(at.1);
-        if incoming.is_last() {
-            link.current = None;
-        }
-        link.state = LinkState::Detached(text.clone());
+        link.state = LinkState::Detached(cause.clone());
         let handles = link.handles.clone();
         for side in [Side::Client, Side::Broker] {
             if let Some(handle) = *handles.of(side) {
-                let text = text.clone();
-                self.send(side.other(), at.0, OwnFrame::Detach { handle, text });
+                let cause = cause.clone();
+                self.send(side.other(), at.0, OwnFrame::Detach { handle, cause });
             }
         }
-        Halt::drop(incoming.len())
     }
 
     /// Closes the connection of a delivery over its limit. The close waits until the sender has the
@@ -200,7 +175,7 @@ impl Connection {
         let from = pending_close.from;
         let unsettled = self.sessions.iter().flatten().any(|session| {
             let translator = &session.deliveries.of(from).translator;
-            translator.as_ref().is_some_and(|it| !it.is_settled())
+            translator.as_ref().is_some_and(|it| !it.is_settled()) || !session.rollbacks.is_empty()
         });
         if pending_close.is_answered && !unsettled && self.unsettled_deliveries() == 0 {
             self.close_now();

@@ -9,6 +9,7 @@ use parsers::amqp10::{
     condition,
 };
 
+use super::reports::Precision;
 use crate::guard::{cut, size_exceeded};
 use crate::policy::Limit;
 
@@ -23,8 +24,7 @@ pub(super) enum OwnFrame {
         settled: bool,
         /// Its transaction.
         txn_id: Option<Box<[u8]>>,
-        /// The reason as text.
-        text: String,
+        cause: Cause,
     },
     /// A disposition that accepts a delivery.
     Accepted {
@@ -45,8 +45,7 @@ pub(super) enum OwnFrame {
     Detach {
         /// The handle of the side in whose name it is sent.
         handle: Handle,
-        /// The reason as text.
-        text: String,
+        cause: Cause,
     },
 }
 
@@ -58,10 +57,10 @@ impl OwnFrame {
                 id,
                 settled,
                 txn_id,
-                text,
+                cause,
             } => {
                 let mut state = Vec::new();
-                let outcome = Outcome::Rejected(too_large(text));
+                let outcome = Outcome::Rejected(cause.error());
                 encode::state(&mut state, &outcome, txn_id.as_deref());
                 encode::disposition(
                     out,
@@ -90,13 +89,13 @@ impl OwnFrame {
                 encode::disposition(out, channel, &of_run(Role::Sender, *first, *last));
             }
             Self::Flow(flow) => encode::flow(out, channel, flow),
-            Self::Detach { handle, text } => encode::detach(
+            Self::Detach { handle, cause } => encode::detach(
                 out,
                 channel,
                 &Detach {
                     handle: *handle,
                     closed: true,
-                    error: Some(too_large(text)),
+                    error: Some(cause.error()),
                 },
             ),
         }
@@ -115,22 +114,47 @@ fn of_run(role: Role, first: u32, last: u32) -> Disposition<'static> {
     }
 }
 
-fn too_large(text: &str) -> AmqpError<'_> {
-    AmqpError {
-        condition: condition::MESSAGE_SIZE_EXCEEDED,
-        description: Some(text),
-        info: &[],
-    }
+/// Why sizegate rejects a delivery or closes a link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Cause {
+    condition: &'static str,
+    text: Box<str>,
 }
 
-/// The reason as text, with size, limit and rule.
-pub(super) fn text(at_least: &str, size: u64, limit: &Limit) -> String {
-    size_exceeded(
-        "Message",
-        format_args!("{at_least}{size}"),
-        limit.size,
-        short(&limit.rule),
-    )
+impl Cause {
+    /// A message over its limit.
+    pub(super) fn too_large(size: u64, precision: Precision, limit: &Limit) -> Self {
+        let at_least = match precision {
+            Precision::Exact => "",
+            Precision::LowerBound => "at least ",
+        };
+        let text = size_exceeded(
+            "Message",
+            format_args!("{at_least}{size}"),
+            limit.size,
+            short(&limit.rule),
+        );
+        Self {
+            condition: condition::MESSAGE_SIZE_EXCEEDED,
+            text: text.into(),
+        }
+    }
+
+    /// The same reason for a transaction that is rolled back (AMQP 1.0 §4.5.8).
+    pub(super) fn rollback(&self) -> Self {
+        Self {
+            condition: "amqp:transaction:rollback",
+            text: self.text.clone(),
+        }
+    }
+
+    fn error(&self) -> AmqpError<'_> {
+        AmqpError {
+            condition: self.condition,
+            description: Some(&self.text),
+            info: &[],
+        }
+    }
 }
 
 /// The name of a rule, cut so that the frame fits the smallest maximum of a peer (AMQP 1.0 §2.4.1).

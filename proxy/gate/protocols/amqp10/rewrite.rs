@@ -39,7 +39,7 @@ impl Wanted<'_> {
             ..ChangedFields::default()
         };
         match self.rewrite.map(|rewrite| rewrite.how) {
-            None => {}
+            None | Some(How::RolledBack) => {}
             Some(How::Unsettled) => {
                 let has_tag = self.is_first || transfer.delivery_tag.is_some();
                 fields.tag = has_tag.then(|| tag(self.id));

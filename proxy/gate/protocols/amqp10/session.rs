@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use parsers::amqp10::{Attach, Begin, Channel, Flow, Handle};
+use parsers::amqp10::{Attach, Begin, Channel, Disposition, Flow, Handle, Transfer};
 
-use super::link::{Link, sender};
+use super::link::{Link, LinkState, sender};
 use super::presettled::Unsettled;
-use super::refuse::OwnFrame;
+use super::refuse::{Cause, OwnFrame};
 use super::translate::Translator;
 use super::windows::Window;
 use crate::contract::{Meter, PerSide, Side};
@@ -26,6 +26,19 @@ pub(super) struct Session {
     pub(super) waiting: PerSide<Vec<OwnFrame>>,
     /// The indices of links on which the client may need a flow with new credit.
     pub(super) links_with_new_credit: Vec<usize>,
+    /// The handles of senders that have answered sizegate's detach, until they are attached again. rhea
+    /// still sends its queued transfers. At most [`Session::MOST_LINKS`] for each side.
+    pub(super) retired: PerSide<BTreeMap<Handle, RetiredLink>>,
+    /// The answers to commits that became rollbacks, with the broker's delivery-id of each.
+    pub(super) rollbacks: Vec<(u32, OwnFrame)>,
+}
+
+/// What remains of a link that sizegate has detached.
+#[derive(Debug)]
+pub(super) struct RetiredLink {
+    cause: Cause,
+    /// The id of its unfinished delivery.
+    unfinished: Option<u32>,
 }
 
 /// The deliveries of one direction.
@@ -98,6 +111,7 @@ impl Session {
         if let Some(place) = self.links.get_mut(at) {
             place.get_or_insert_with(|| Link::new(side, attach));
         }
+        self.retired.of_mut(side).remove(&attach.handle);
         self.handles.of_mut(side).insert(attach.handle, at);
         Some(at)
     }
@@ -123,6 +137,16 @@ impl Session {
             && let Some(link) = place
         {
             *link.handles.of_mut(side) = None;
+            if link.sender == side {
+                let unfinished = link.current.take().map(|delivery| delivery.id);
+                if let LinkState::Detached(cause) = link.state.clone() {
+                    let retired = self.retired.of_mut(side);
+                    if retired.len() >= Self::MOST_LINKS {
+                        retired.pop_first();
+                    }
+                    retired.insert(handle, RetiredLink { cause, unfinished });
+                }
+            }
             if !link.is_gone() {
                 return;
             }
@@ -136,6 +160,55 @@ impl Session {
                 None => {}
             }
         }
+    }
+
+    /// Counts a transfer that is on no attached link. Returns the reason if it is dropped.
+    pub(super) fn stray(&mut self, from: Side, transfer: &Transfer<'_>) -> Option<Cause> {
+        let link = self
+            .link_mut(from, transfer.handle)
+            .filter(|(_, link)| link.sender == from);
+        let refused = match link {
+            Some((
+                _,
+                Link {
+                    state: LinkState::Left(cause) | LinkState::Detached(cause),
+                    current,
+                    ..
+                },
+            )) => Some((cause.clone(), current.as_ref().map(|it| it.id))),
+            _ => self
+                .retired
+                .of(from)
+                .get(&transfer.handle)
+                .map(|it| (it.cause.clone(), it.unfinished)),
+        };
+        let deliveries = self.deliveries.of_mut(from);
+        let Some((cause, unfinished)) = refused else {
+            deliveries.window.pass(1);
+            if let (Some(translator), Some(id)) = (&mut deliveries.translator, transfer.delivery_id)
+            {
+                translator.pass(id);
+                if transfer.settled == Some(true) {
+                    translator.forget(id);
+                }
+            }
+            return None;
+        };
+        deliveries.window.receive();
+        // A delivery that was sent before the detach arrived has used up a delivery-id.
+        if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
+            deliveries.number_from(id).refuse(id);
+        }
+        Some(cause)
+    }
+
+    /// Removes the rollbacks that a disposition of the broker answers.
+    pub(super) fn take_rollbacks(&mut self, disposition: &Disposition<'_>) -> Vec<(u32, OwnFrame)> {
+        let first = disposition.first;
+        let further = disposition.last.unwrap_or(first).wrapping_sub(first);
+        self.rollbacks
+            .extract_if(.., |(id, _)| id.wrapping_sub(first) <= further)
+            .collect()
     }
 
     /// Whether a side has begun the session.

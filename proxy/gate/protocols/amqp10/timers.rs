@@ -12,6 +12,7 @@ impl Connection {
         let waits = self.presettled.delays_close.then_some(MOST_WAIT);
         let timers = [
             walk::next_tick(self, now),
+            self.reports.next_tick(now),
             self.close_timer.set(closes, now),
             self.presettled.outcome_timer.set(waits, now),
         ];
@@ -24,6 +25,7 @@ impl Connection {
             self.close_now();
         }
         self.presettled.has_waited |= self.presettled.outcome_timer.is_over(now);
+        self.reports.tick(now);
         walk::tick(self, now);
     }
 }

@@ -4,21 +4,22 @@
 
 use parsers::Parsed;
 use parsers::amqp10::{
-    DeliveryState, FrameHeader, Performative, ReceiverSettleMode, Transfer, delivery_state,
-    message_subject, message_to,
+    FrameHeader, Performative, ReceiverSettleMode, Transfer, message_subject, message_to,
 };
 
 use super::connection::Connection;
 use super::delivery::{Delivery, Fate};
 use super::frames::unexpected;
 use super::head::head;
-use super::incoming::IncomingTransfer;
+use super::incoming::{IncomingTransfer, txn_id};
 use super::link::{Link, LinkLimit, LinkState};
-use super::presettled::{How, RESTORED, change};
+use super::presettled::{DeliveryChange, How, RESTORED, Rewrite, change};
 use super::refuse::OwnFrame;
+use super::reports::Precision;
 use super::rewrite::{Wanted, front};
+use super::transactions::{MAX_FAILED, Request};
 use super::{FollowUp, Halt};
-use crate::contract::{Meter, Refusal, Side};
+use crate::contract::{Meter, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize};
 use crate::walk::Decision;
@@ -35,16 +36,27 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let len = header.frame_len();
+        if self.transactions.overflows() {
+            return Err(self.too_many("failed transactions"));
+        }
         let Some(at) = self.place(from, header.channel) else {
             return self.unknown(from, header);
         };
         let session = self.session_at(at);
         let found = session.link_mut(from, transfer.handle);
-        let Some((link_at, link)) = found.filter(|(_, link)| link.sender == from) else {
-            // Both sides count it as one frame.
-            session.deliveries.of_mut(from).window.pass(1);
-            return self.unknown(from, header);
+        let Some((link_at, link)) =
+            found.filter(|(_, link)| link.sender == from && link.state == LinkState::Attached)
+        else {
+            let Some(cause) = session.stray(from, transfer) else {
+                return self.unknown(from, header);
+            };
+            if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
+                self.transactions.add(txn_id, &cause);
+            }
+            self.keep_window_open(from, at);
+            return Err(Halt::drop(len));
         };
+        let is_control = matches!(link.limit, LinkLimit::Control);
         let incoming = IncomingTransfer {
             from,
             at: (at, link_at),
@@ -53,11 +65,9 @@ impl Connection {
             body,
             input,
         };
-        if link.state != LinkState::Attached {
-            return Err(self.drop_after_detach(&incoming));
-        }
         if link.is_next(transfer) {
             self.answer(from, incoming.at);
+            return self.transfer(from, header, transfer, body, input, meter);
         }
         let Some(session) = self.session_mut(at) else {
             return Ok(len);
@@ -74,10 +84,14 @@ impl Connection {
             self.sides.of_mut(from).waits_on = Some(at);
             return Err(Halt::Wait);
         }
-        if fate.is_none() {
-            self.first_frame(&incoming)?;
-        }
-        let next = self.count(&incoming, fate.is_none(), meter);
+        let next = if is_control {
+            self.control(&incoming, meter)
+        } else {
+            if fate.is_none() {
+                self.first_frame(&incoming)?;
+            }
+            self.count(&incoming, fate.is_none(), meter)
+        };
         if self.unsettles && from == Side::Client {
             self.send_credit_if_due((at, link_at));
         }
@@ -86,6 +100,67 @@ impl Connection {
             self.keep_window_open(from, at);
         }
         next
+    }
+
+    /// Reads a transfer to the transaction coordinator.
+    fn control(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let IncomingTransfer { from, at, .. } = *incoming;
+        if self.session_at(at.0).rollbacks.len() >= MAX_FAILED {
+            return Err(self.too_many("failed transactions"));
+        }
+        let (link, _) = self.session_at(at.0).link_and_deliveries(at.1);
+        let before = link.current.as_ref().map(Delivery::size_so_far);
+        let (is_first, size) = (
+            before.is_none(),
+            before.unwrap_or(0) + incoming.payload_len() as u64,
+        );
+        self.guard.check_control(from, size)?;
+        let request = match is_first && incoming.is_last() && incoming.len() <= self.guard.ceiling()
+        {
+            _ if from == Side::Broker => Request::Forward,
+            true => self.transactions.judge(incoming)?,
+            false => self.transactions.judge_unread(),
+        };
+        if is_first {
+            self.first_frame(incoming)?;
+        }
+        if incoming.is_last() {
+            self.guard.observe_control(from, size, meter);
+        }
+        let session = self.session_at(at.0);
+        let (link, deliveries) = session.link_and_deliveries(at.1);
+        deliveries.of_mut(from).window.receive();
+        let delivery = link.delivery();
+        delivery.count(incoming.transfer, incoming.payload_len());
+        match request {
+            Request::Forward => {}
+            Request::Detach(cause) => return Err(self.refuse_link(incoming, is_first, &cause)),
+            Request::RollBack(edit, cause) => {
+                let (id, second) = (delivery.id, delivery.second);
+                let rewrite = Rewrite {
+                    how: How::RolledBack,
+                    second,
+                    edit: Some(edit),
+                    address: None,
+                };
+                delivery.set_change(DeliveryChange::Made(Box::new(rewrite)));
+                let received_id = deliveries.of_mut(from).number_from(id).next_id();
+                session.rollbacks.push((
+                    received_id,
+                    OwnFrame::Rejected {
+                        id,
+                        settled: !second,
+                        txn_id: None,
+                        cause,
+                    },
+                ));
+            }
+        }
+        self.forward(incoming, is_first, meter)
     }
 
     /// Begins a delivery with its first frame. Its state changes only once all needed bytes have
@@ -113,7 +188,7 @@ impl Connection {
         let direction = link.direction();
         let (mut limit, mut announced) = (None, 0);
         match (&link.limit, limits) {
-            (LinkLimit::Exempt, _) | (_, None) => {}
+            (LinkLimit::Control, _) | (_, None) => {}
             (LinkLimit::One(one), _) if one.size.0 == 0 => {}
             (LinkLimit::One(one), _) => {
                 announced = head(incoming, ceiling, frames)?.size;
@@ -148,10 +223,6 @@ impl Connection {
             }
         }
         let limit = limit.filter(|limit| limit.size.0 != 0);
-        let txn_id = match transfer.state.map(delivery_state) {
-            Some(DeliveryState::Transactional { txn_id, .. }) => Some(txn_id),
-            _ => None,
-        };
         let second = transfer
             .rcv_settle_mode
             .map_or(link.second, |mode| mode == ReceiverSettleMode::Second);
@@ -169,9 +240,7 @@ impl Connection {
             // The close has to wait until all earlier deliveries are settled, so they are remembered.
             deliveries.number_from(id);
         }
-        link.current = Some(Delivery::new(
-            id, transfer, second, txn_id, limit, announced,
-        ));
+        link.current = Some(Delivery::new(id, transfer, second, limit, announced));
         if let Some(change) = change {
             link.change(change);
         }
@@ -188,58 +257,67 @@ impl Connection {
     ) -> Result<usize, Halt> {
         let policy = &self.guard.settings().policy;
         let (on_oversize, verdict) = (policy.on_oversize(), self.guard.verdict_on_excess());
-        let (link, deliveries) = self
-            .session_at(incoming.at.0)
-            .link_and_deliveries(incoming.at.1);
-        deliveries.of_mut(incoming.from).window.receive();
-        let address = link.address.clone();
-        let delivery = link.delivery();
-        delivery.count(incoming.transfer, incoming.payload_len());
-        let (size, is_size_known) = (delivery.size(), delivery.is_size_known(incoming.is_last()));
-        if let Some(refusal) = delivery.refusal.take_if(|_| is_size_known) {
-            meter.refused(size, Refusal { size, ..*refusal });
+        let IncomingTransfer {
+            from, at, transfer, ..
+        } = *incoming;
+        let session = self.sessions.get_mut(at.0).and_then(Option::as_mut);
+        let (link, deliveries) = session
+            .expect("a link is on a session")
+            .link_and_deliveries(at.1);
+        deliveries.of_mut(from).window.receive();
+        let delivery = link.current.as_mut().expect("a delivery that has begun");
+        delivery.count(transfer, incoming.payload_len());
+        let size = delivery.size();
+        if let (None, Some(limit)) = (delivery.action, delivery.exceeded().cloned()) {
+            let action = match on_oversize {
+                OnOversize::Close => Action::Close,
+                OnOversize::Reject if is_first && delivery.settled => Action::Drop,
+                OnOversize::Reject if is_first => Action::Reject,
+                // The receiver already has a part of the message, because the message is larger than it
+                // announced.
+                OnOversize::Detach | OnOversize::Reject => Action::Detach,
+            };
+            delivery.action = Some(action);
+            let excess = Excess {
+                verdict,
+                size,
+                limit,
+            };
+            // In a dry run the rest of the message is forwarded.
+            delivery.limit.take_if(|_| !excess.is_denied());
+            self.reports.begin(
+                at,
+                excess.report(from, action, link.address.as_deref().map(str::as_bytes)),
+                meter,
+            );
         }
-        if delivery.fate != Fate::Passing {
-            return Err(self.drop_frame(incoming));
-        }
-        let Some(limit) = delivery.exceeded().cloned() else {
+        let Some(action) = delivery.action else {
             return self.forward(incoming, is_first, meter);
         };
-        let alone = if delivery.settled {
-            Action::Drop
-        } else {
-            Action::Reject
-        };
-        let action = match on_oversize {
-            OnOversize::Close => Action::Close,
-            OnOversize::Reject if is_first => alone,
-            // The receiver already has a part of the message, because the message is larger than it
-            // announced.
-            OnOversize::Detach | OnOversize::Reject => Action::Detach,
-        };
-        let excess = Excess {
-            verdict,
-            size,
-            limit,
-        };
-        if !excess.is_denied() {
-            // The verdict is recorded, and the rest of the message is forwarded.
-            delivery.limit = None;
-            delivery.is_counted = true;
+        self.reports.grow(at, size);
+        if incoming.is_last() {
+            let precision = if delivery.is_aborted {
+                Precision::LowerBound
+            } else {
+                Precision::Exact
+            };
+            self.reports.finish(at, precision, meter);
         }
-        let refusal = excess.report(incoming.from, action, address.as_deref().map(str::as_bytes));
-        let ends_link = excess.is_denied() && matches!(action, Action::Detach | Action::Close);
-        if is_size_known || ends_link {
-            meter.refused(size, refusal);
-        } else {
-            delivery.refusal = Some(Box::new(refusal));
+        let (Some(cause), Some(limit)) = (delivery.cause(transfer), delivery.limit.clone()) else {
+            return self.forward(incoming, is_first, meter);
+        };
+        if let (Side::Client, Some(txn_id)) = (from, &delivery.txn_id) {
+            self.transactions.add(txn_id, &cause);
         }
-        match action {
-            _ if !excess.is_denied() => self.forward(incoming, is_first, meter),
-            Action::Reject | Action::Drop => Err(self.reject(incoming, is_first)),
-            Action::Detach => Err(self.refuse_link(incoming, is_first, &excess.limit)),
-            Action::Close => Err(self.refuse_connection(incoming, is_first, &excess.limit)),
-        }
+        Err(match action {
+            _ if delivery.fate != Fate::Passing => self.drop_frame(incoming),
+            Action::Detach if on_oversize == OnOversize::Detach || delivery.settled => {
+                self.reports.finish(at, Precision::LowerBound, meter);
+                self.refuse_link(incoming, is_first, &cause)
+            }
+            Action::Reject | Action::Drop | Action::Detach => self.reject(incoming, is_first),
+            Action::Close => self.refuse_connection(incoming, is_first, &limit),
+        })
     }
 
     /// Forwards a frame with the receiver's delivery-id.
@@ -270,7 +348,7 @@ impl Connection {
         }
         let received_id = delivery.received_id;
         if incoming.is_last() {
-            if !delivery.is_counted && !delivery.is_aborted {
+            if delivery.action.is_none() && !delivery.is_aborted {
                 meter.own[RESTORED] += i64::from(delivery.change.restores());
                 let size = delivery.size_so_far();
                 let address = || link.address.as_deref().unwrap_or_default();

@@ -83,6 +83,11 @@ impl Translator {
         self.differs
     }
 
+    /// The receiver's id for the next forwarded delivery.
+    pub(super) fn next_id(&self) -> u32 {
+        self.next as u32
+    }
+
     /// Records the first frame of a delivery. Returns `false` if its id is too low.
     pub(super) fn begin(&mut self, id: u32) -> bool {
         let sent = self.sent(id);
@@ -112,6 +117,26 @@ impl Translator {
             }),
         }
         Some(received as u32)
+    }
+
+    /// Records a transfer on an unknown link, which is forwarded with the sender's id.
+    pub(super) fn pass(&mut self, id: u32) {
+        let sent = self.sent(id);
+        if !self.begin(id) || sent < self.next {
+            return;
+        }
+        self.next = sent + 1;
+        let is_full = self.stretches.len() >= Self::MOST_STRETCHES;
+        match self.stretches.back_mut() {
+            Some(last) if last.is_followed_by(sent, sent, None) => last.len += 1,
+            _ if is_full => {}
+            _ => self.stretches.push_back(Stretch {
+                sent,
+                received: sent,
+                len: 1,
+                link: None,
+            }),
+        }
     }
 
     /// Records a delivery that the receiver is not sent, or not completely.

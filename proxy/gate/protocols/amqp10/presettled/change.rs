@@ -7,7 +7,7 @@ use parsers::amqp10::{Edit, SenderSettleMode, Transfer, annotations};
 
 use super::super::Halt;
 use super::super::incoming::IncomingTransfer;
-use super::super::link::{Link, LinkLimit};
+use super::super::link::Link;
 use super::KEY;
 use crate::contract::Side;
 
@@ -41,6 +41,8 @@ pub(in super::super) enum How {
     Unsettled,
     /// It becomes settled again, and the mark is removed.
     Restored,
+    /// sizegate answers it: it is a commit that became a rollback.
+    RolledBack,
 }
 
 impl DeliveryChange {
@@ -101,7 +103,7 @@ fn candidate(from: Side, link: &Link, transfer: &Transfer<'_>) -> Option<How> {
         && transfer.state.is_none()
         && !transfer.resume
         && !transfer.aborted
-        && !matches!(link.limit, LinkLimit::Exempt);
+        && !link.keeps_settlement();
     let modes = &link.snd_settle_mode;
     let is_settled = transfer.settled == Some(true)
         // Only the last frame has to contain `settled` (AMQP 1.0 §2.7.5).

@@ -232,3 +232,22 @@ fn a_dry_run_forwards_malformed_bytes_and_reports_them_once() {
         assert_eq!(raw.gate.meter.reports.len(), 1);
     }
 }
+
+#[test]
+fn the_close_for_a_receive_limit_leaves_the_message_in_its_queue() {
+    let mut raw = Raw::start(OnOversize::Close);
+    raw.sends(Side::Broker, &brings(first(0), &data(101)));
+    let received = raw.received(Side::Broker);
+    assert_only_flows(&units(
+        received.strip_suffix(&close()[..]).expect("a close"),
+    ));
+}
+
+#[test]
+fn bytes_after_a_close_are_forwarded_only_while_observing() {
+    let bytes = [close(), message(0, 101)].concat();
+    for side in SIDES {
+        Raw::start(Terms::DRY_RUN).passes(side, &bytes);
+        Raw::start(Start::USUAL).becomes(side, &bytes, &close());
+    }
+}

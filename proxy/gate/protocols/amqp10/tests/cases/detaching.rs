@@ -51,3 +51,14 @@ fn a_link_that_the_broker_has_not_attached_is_detached_after_its_attach() {
     let detach = received.strip_prefix(&answer[..]).expect("the attach");
     assert_is_detached(detach, BROKER, Handle(13));
 }
+
+#[test]
+fn transfers_after_the_answer_to_a_detach_are_dropped_until_the_handle_is_attached_again() {
+    let mut raw = detached();
+    raw.is_kept(Side::Client, &detach(CLIENT, OUT));
+    raw.is_kept(Side::Client, &message(1, 10));
+    raw.is_kept(Side::Broker, &detach(BROKER, OUT_AT_BROKER));
+    raw.is_kept(Side::Client, &message(2, 10));
+    raw.attach(&link("out", OUT, Role::Sender));
+    raw.becomes(Side::Client, &message(3, 10), &message(2, 10));
+}

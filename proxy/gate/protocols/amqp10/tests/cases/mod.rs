@@ -7,6 +7,7 @@ mod detaching;
 mod limits;
 mod presettled;
 mod refusals;
+mod transactions;
 mod words;
 
 use parsers::amqp10::{

@@ -363,3 +363,32 @@ fn the_close_for_a_message_waits_for_the_outcomes_of_pre_settled_messages() {
     assert!(frame(units(&received)[0]).close().is_ok());
     assert_eq!(outcomes(&raw.gate)[0], 2);
 }
+
+#[test]
+fn the_management_link_of_rabbitmq_stays_settled() {
+    let mut raw = Raw::begun(UNSETTLED.open(), Start::USUAL, None);
+    raw.attach(&Attach {
+        snd_settle_mode: SenderSettleMode::Settled,
+        ..link("/management", OUT, Role::Sender)
+    });
+    raw.passes(Side::Client, &carries(settled(first(0)), &data(20)));
+}
+
+#[test]
+fn without_limits_a_link_with_an_attach_over_the_ceiling_works() {
+    let terms = Terms {
+        limit: 0,
+        receive_limit: 0,
+        max_control_size: 300,
+        ..UNSETTLED
+    };
+    let mut raw = Raw::start(terms);
+    raw.sends(Side::Client, &carries(settled(first(0)), &data(20)));
+    for side in SIDES {
+        raw.received(side);
+    }
+    raw.attach(&link(&"n".repeat(100), Handle(3), Role::Sender));
+    raw.passes(Side::Client, &transfer(on(Handle(3), first(1)), 10));
+    raw.passes(Side::Client, &message(2, 10));
+    raw.passes(Side::Broker, &accepted(1, Some(2)));
+}

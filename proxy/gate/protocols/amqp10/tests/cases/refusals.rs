@@ -53,22 +53,69 @@ fn no_frame_of_a_message_that_announces_too_much_reaches_the_broker() {
 }
 
 #[test]
-fn a_message_larger_than_announced_detaches_its_link() {
-    let mut raw = Raw::start(Start::USUAL);
-    // Two data sections.
-    raw.passes(Side::Client, &carries(more(first(0)), &data(60)));
-    raw.sends(Side::Client, &carries(next(), &data(60)));
-    raw.assert_detached(OUT);
-    assert_eq!(raw.refused(), [120]);
+fn a_message_larger_than_announced_is_rejected_after_its_end_and_then_detached() {
+    // The second format is a batch of Azure's clients.
+    for (side, format) in [
+        (Side::Client, 0),
+        (Side::Client, 0x8001_3700),
+        (Side::Broker, 0),
+    ] {
+        let section = |flags| match side {
+            Side::Client => carries(flags, &data(60)),
+            Side::Broker => brings(flags, &data(60)),
+        };
+        let mut raw = Raw::start(Start::USUAL);
+        raw.passes(
+            side,
+            &section(Transfer {
+                message_format: Some(format),
+                ..more(first(0))
+            }),
+        );
+        raw.is_kept(side, &section(more(next())));
+        assert_eq!(raw.received(side), NOTHING);
+        raw.sends(side, &section(next()));
+        let received = raw.received(side);
+        let [outcome, detach] = units(&received)[..] else {
+            panic!("{received:02X?}")
+        };
+        let fate = Fate::read(frame(outcome).disposition().expect("an outcome").state);
+        assert_refusal(&fate, 180, 100, side);
+        assert!(frame(detach).detach().is_ok());
+        assert!(frame(&raw.received(side.other())).detach().is_ok());
+        assert_eq!(raw.refused(), [180]);
+    }
+}
+
+#[test]
+fn an_unfinished_message_is_reported_once_with_a_lower_bound() {
+    for on_oversize in MODES {
+        for waits in [true, false] {
+            let mut raw = Raw::start(on_oversize);
+            raw.sends(Side::Client, &transfer(more(first(0)), 101));
+            if waits {
+                raw.gate.tick();
+            } else {
+                raw.gate.gate.finish(&mut raw.gate.meter);
+            }
+            raw.sends(Side::Client, &transfer(next(), 10));
+            assert_eq!(raw.refused(), [101]);
+            assert_eq!(raw.gate.meter.messages[0], [0, 1, 0]);
+            assert!(raw.gate.gate.is_lower_bound(0));
+        }
+    }
 }
 
 #[test]
 fn a_refusal_has_the_size_of_all_data_sections() {
     for terms in [Terms::USUAL, Terms::DRY_RUN] {
         let mut raw = Raw::start(terms);
-        raw.sends(Side::Client, &carries(more(first(0)), &data(110)));
+        let section = data(110);
+        raw.sends(Side::Client, &carries(more(first(0)), &section[..50]));
+        raw.sends(Side::Client, &carries(more(next()), &section[50..]));
         raw.sends(Side::Client, &carries(next(), &data(50)));
         assert_eq!(raw.refused(), [160]);
+        assert!(!raw.gate.gate.is_lower_bound(0));
     }
 }
 
@@ -137,6 +184,9 @@ fn empty_frames_keep_the_broker_connected_while_a_message_is_dropped() {
         let flags = if nth == 0 { first(0) } else { next() };
         let flags = if nth < 3 { more(flags) } else { flags };
         raw.is_kept(Side::Client, &transfer(flags, 101));
+        if nth == 0 {
+            assert!(raw.gate.tick(), "the report is due first");
+        }
         let after = raw.gate.next_tick().expect("a tick");
         assert!(2 * after.as_secs() < 60, "{after:?}");
         raw.gate.tick();

@@ -90,7 +90,9 @@ impl Play {
             };
             if ends.sent.iter().any(|sent| std::ptr::eq(*sent, over)) {
                 ends.assert_outcomes();
-                if over.sending == Sending::Whole {
+                if ends.side == Side::Broker {
+                    assert_eq!(over.fate, None, "the message stays in its queue");
+                } else if over.sending == Sending::Whole {
                     ends.assert_refused(over);
                 }
             }

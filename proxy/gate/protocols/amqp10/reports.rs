@@ -1,0 +1,94 @@
+//! Reports messages over their limit.
+//!
+//! Only the last frame of a message proves its size, because further sections may follow the announced
+//! ones. A report waits for that frame, for a limited time. Without it the size is a lower bound.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use crate::contract::{Meter, Refusal};
+use crate::timer::Timer;
+
+/// The reports of one connection.
+#[derive(Debug, Default)]
+pub(super) struct Reports {
+    /// The reports of unfinished messages; at most one for each link.
+    waiting: BTreeMap<(usize, usize), Refusal>,
+    /// Runs while reports wait.
+    timer: Timer,
+    /// Whether they have waited long enough.
+    is_due: bool,
+    /// The positions in the current meter of the reports with a lower bound, in ascending order.
+    lower_bounds: Vec<usize>,
+}
+
+/// How much is known about the size of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Precision {
+    Exact,
+    LowerBound,
+}
+
+impl Reports {
+    /// Keeps the report of the current message of a link.
+    pub(super) fn begin(&mut self, link: (usize, usize), refusal: Refusal, meter: &mut Meter) {
+        self.finish(link, Precision::LowerBound, meter);
+        self.waiting.insert(link, refusal);
+    }
+
+    /// Updates the size in the waiting report of a link.
+    pub(super) fn grow(&mut self, link: (usize, usize), size: u64) {
+        if let Some(refusal) = self.waiting.get_mut(&link) {
+            refusal.size = size;
+        }
+    }
+
+    /// Records the waiting report of a link.
+    pub(super) fn finish(&mut self, link: (usize, usize), precision: Precision, meter: &mut Meter) {
+        let Some(refusal) = self.waiting.remove(&link) else {
+            return;
+        };
+        let position = meter.reports.len();
+        // Later positions are from an earlier meter.
+        self.lower_bounds
+            .truncate(self.lower_bounds.partition_point(|&at| at < position));
+        if precision == Precision::LowerBound {
+            self.lower_bounds.push(position);
+        }
+        meter.refused(refusal.size, refusal);
+        if self.waiting.is_empty() {
+            self.timer = Timer::default();
+        }
+    }
+
+    /// Records all waiting reports.
+    #[cold]
+    pub(super) fn finish_all(&mut self, meter: &mut Meter) {
+        self.is_due = false;
+        while let Some(&link) = self.waiting.keys().next() {
+            self.finish(link, Precision::LowerBound, meter);
+        }
+    }
+
+    /// Whether the refusal at this position in the meter has only a lower bound.
+    pub(super) fn is_lower_bound(&self, position: usize) -> bool {
+        self.lower_bounds.binary_search(&position).is_ok()
+    }
+
+    /// Whether [`Reports::finish_all`] is due.
+    pub(super) fn is_due(&self) -> bool {
+        self.is_due
+    }
+
+    pub(super) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
+        let waits = !self.waiting.is_empty() && !self.is_due;
+        self.timer.set(waits.then_some(MAX_WAIT), now)
+    }
+
+    pub(super) fn tick(&mut self, now: Instant) {
+        self.is_due |= self.timer.is_over(now);
+    }
+}
+
+/// How long a report waits for the end of its message.
+const MAX_WAIT: Duration = Duration::from_secs(1);

@@ -1,0 +1,159 @@
+//! Transactions with a refused message, and the link to the coordinator.
+
+use super::*;
+use crate::protocols::amqp10::transactions::MAX_FAILED;
+
+const CONTROL: Handle = Handle(3);
+const COMMIT: &[u8] = &[0x42];
+const ROLLBACK: &[u8] = &[0x41];
+
+fn with_coordinator(start: impl Into<Start>) -> Raw {
+    let mut raw = Raw::start(start);
+    raw.attach(&Attach {
+        target: Terminus::Coordinator,
+        ..link("control", CONTROL, Role::Sender)
+    });
+    raw
+}
+
+/// A transfer in a transaction.
+fn within(txn_id: &[u8], flags: Transfer<'_>, size: usize) -> Vec<u8> {
+    let state = Fate::Transactional {
+        txn_id: txn_id.to_vec(),
+        outcome: None,
+    }
+    .octets();
+    transfer(
+        Transfer {
+            state: state.as_deref(),
+            ..flags
+        },
+        size,
+    )
+}
+
+/// A discharge with this encoded field `fail`, after a header section.
+fn discharge(flags: Transfer<'_>, txn_id: u8, fail: &[u8]) -> Vec<u8> {
+    let list = [
+        0xC0,
+        4 + fail.len() as u8,
+        1 + u8::from(!fail.is_empty()),
+        0xA0,
+        1,
+        txn_id,
+    ];
+    carries(
+        on(CONTROL, flags),
+        &[b"\0\x53\x70\x45\0\x53\x77\0\x53\x32", &list[..], fail].concat(),
+    )
+}
+
+/// A gate that has forwarded delivery 0 and refused delivery 1 of transaction `t`.
+fn failed(on_oversize: OnOversize, flags: Transfer<'_>) -> Raw {
+    let mut raw = with_coordinator(on_oversize);
+    raw.passes(Side::Client, &within(b"t", first(0), 10));
+    raw.sends(Side::Client, &within(b"t", flags, 101));
+    for side in SIDES {
+        raw.received(side);
+    }
+    raw
+}
+
+#[test]
+fn a_commit_after_a_refusal_rolls_back_and_fails_with_the_reason() {
+    let text = "Message size exceeded: 101 bytes, limit 100, set by --max-message-size";
+    let fate = Fate::rejected("amqp:transaction:rollback", text);
+    for on_oversize in [OnOversize::Reject, OnOversize::Detach, OnOversize::Close] {
+        for flags in [first(1), settled(first(1))] {
+            for fail in [COMMIT, &[], &[0x40], &[0x56, 0]] {
+                let mut raw = failed(on_oversize, flags);
+                for byte in discharge(first(2), b't', fail) {
+                    raw.sends(Side::Client, &[byte]);
+                }
+                assert_eq!(
+                    raw.received(Side::Broker),
+                    discharge(first(1), b't', ROLLBACK)
+                );
+                raw.becomes(
+                    Side::Broker,
+                    &accepted(1, None),
+                    &outcome(BROKER, &fate, true, 2, None),
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn rollbacks_and_other_transactions_are_not_changed() {
+    let mut raw = failed(OnOversize::Reject, first(1));
+    for (id, txn_id, fail) in [(2, b'u', COMMIT), (3, b't', ROLLBACK), (4, b't', COMMIT)] {
+        raw.becomes(
+            Side::Client,
+            &discharge(first(id), txn_id, fail),
+            &discharge(first(id - 1), txn_id, fail),
+        );
+        raw.becomes(
+            Side::Broker,
+            &accepted(id - 1, None),
+            &accepted(id, Some(id)),
+        );
+    }
+}
+
+#[test]
+fn a_message_that_is_dropped_after_a_detach_fails_its_transaction() {
+    let mut raw = failed(OnOversize::Detach, first(1));
+    raw.is_kept(Side::Client, &within(b"u", first(2), 10));
+    raw.becomes(
+        Side::Client,
+        &discharge(first(3), b'u', COMMIT),
+        &discharge(first(1), b'u', ROLLBACK),
+    );
+}
+
+#[test]
+fn a_commit_that_cannot_be_read_or_answered_closes_the_link_to_the_coordinator() {
+    for request in [
+        discharge(more(first(2)), b't', COMMIT),
+        discharge(settled(first(2)), b't', COMMIT),
+        transfer(on(CONTROL, first(2)), 10),
+    ] {
+        let mut raw = failed(OnOversize::Reject, first(1));
+        raw.sends(Side::Client, &request);
+        for side in SIDES {
+            let received = raw.received(side);
+            let error = frame(&received).detach().expect("a detach").error;
+            assert_eq!(
+                error.expect("a reason").condition,
+                "amqp:transaction:rollback"
+            );
+        }
+    }
+}
+
+#[test]
+fn too_many_failed_transactions_close_the_connection() {
+    let mut raw = with_coordinator(Start::USUAL);
+    for id in 0..=MAX_FAILED as u32 {
+        raw.is_kept(Side::Client, &within(&id.to_be_bytes(), first(id), 101));
+    }
+    raw.becomes(Side::Client, &message(2_000, 10), &close());
+}
+
+#[test]
+fn a_message_to_the_coordinator_is_control_data() {
+    let last = transfer(on(CONTROL, next()), 113);
+    for (terms, expected) in [(Terms::USUAL, &close()), (Terms::DRY_RUN, &last)] {
+        let mut raw = with_coordinator(Terms {
+            max_control_size: 512,
+            ..terms
+        });
+        raw.passes(Side::Client, &transfer(on(CONTROL, more(first(0))), 400));
+        raw.becomes(Side::Client, &last, expected);
+        assert!(matches!(
+            raw.gate.meter.reports[..],
+            [Report::ControlOversize { size: 513, .. }]
+        ));
+    }
+}

@@ -1,0 +1,102 @@
+//! Keeps a transaction from committing without one of its messages.
+//!
+//! The broker never sees a refused message, so it would commit the others. sizegate turns the commit into
+//! a rollback, and the broker's answer into `rejected` (AMQP 1.0 §4.3). If it cannot read or answer a
+//! request, it closes the link to the coordinator, which rolls back all transactions of that link.
+
+use std::collections::BTreeMap;
+
+use parsers::amqp10::{Edit, TransactionRequest, declared_id, transaction_request};
+
+use super::Halt;
+use super::incoming::IncomingTransfer;
+use super::refuse::Cause;
+
+/// The client's transactions that have lost a message.
+#[derive(Debug, Default)]
+pub(super) struct FailedTransactions {
+    /// The first refusal of each, by txn-id. At most [`MAX_FAILED`], and one that ends the connection.
+    causes: BTreeMap<Box<[u8]>, Cause>,
+}
+
+/// What happens to a transfer to the coordinator.
+#[derive(Debug)]
+pub(super) enum Request {
+    /// It is forwarded unchanged.
+    Forward,
+    /// It commits a failed transaction, and is forwarded with this change.
+    RollBack(Edit, Cause),
+    /// It may commit a failed transaction, and cannot be changed or answered.
+    Detach(Cause),
+}
+
+impl FailedTransactions {
+    /// Records that a message of a transaction is dropped.
+    pub(super) fn add(&mut self, txn_id: &[u8], cause: &Cause) {
+        self.causes
+            .entry(key(txn_id).into())
+            .or_insert_with(|| cause.rollback());
+    }
+
+    /// Whether there are too many.
+    pub(super) fn overflows(&self) -> bool {
+        self.causes.len() > MAX_FAILED
+    }
+
+    /// Reads an outcome from the broker, which may reuse the id of an abandoned transaction.
+    pub(super) fn note_outcome(&mut self, state: Option<&[u8]>) {
+        if !self.causes.is_empty()
+            && let Some(txn_id) = state.and_then(declared_id)
+        {
+            self.causes.remove(key(txn_id));
+        }
+    }
+
+    /// Decides on a transfer that cannot be read as a complete request.
+    pub(super) fn judge_unread(&self) -> Request {
+        self.causes
+            .values()
+            .next()
+            .cloned()
+            .map_or(Request::Forward, Request::Detach)
+    }
+
+    /// Decides on a request in one frame. Nothing is recorded before the frame is complete.
+    pub(super) fn judge(&mut self, incoming: &IncomingTransfer<'_>) -> Result<Request, Halt> {
+        if self.causes.is_empty() {
+            return Ok(Request::Forward);
+        }
+        if incoming.input.len() < incoming.len() {
+            return Err(Halt::NeedMore(incoming.len()));
+        }
+        let (txn_id, to_rollback) = match transaction_request(incoming.payload()) {
+            Some(TransactionRequest::Discharge {
+                txn_id,
+                to_rollback,
+            }) => (key(txn_id), to_rollback),
+            Some(TransactionRequest::Declare) => return Ok(Request::Forward),
+            None => return Ok(self.judge_unread()),
+        };
+        if incoming.transfer.aborted
+            || incoming.transfer.settled == Some(true) && to_rollback.is_some()
+        {
+            return Ok(self
+                .causes
+                .get(txn_id)
+                .cloned()
+                .map_or(Request::Forward, Request::Detach));
+        }
+        Ok(match (to_rollback, self.causes.remove(txn_id)) {
+            (Some(edit), Some(cause)) => Request::RollBack(edit, cause),
+            _ => Request::Forward,
+        })
+    }
+}
+
+/// The part of a txn-id that is kept. A valid one has at most 32 bytes (AMQP 1.0 §4.5.4).
+fn key(txn_id: &[u8]) -> &[u8] {
+    txn_id.get(..256).unwrap_or(txn_id)
+}
+
+/// The most failed transactions of a connection, and the most unanswered rollbacks of a session.
+pub(super) const MAX_FAILED: usize = 1_024;
