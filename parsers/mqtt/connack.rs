@@ -3,7 +3,9 @@
 use super::encode::{LONGEST, integer};
 use super::fields::block;
 use super::fixed_header::FixedHeader;
-use super::properties::{MAXIMUM_PACKET_SIZE, Properties, SERVER_KEEP_ALIVE};
+use super::properties::{
+    ASSIGNED_CLIENT_IDENTIFIER, MAXIMUM_PACKET_SIZE, Properties, Property, SERVER_KEEP_ALIVE,
+};
 
 /// Reads the Maximum Packet Size (MQTT 5.0 §3.2.2.3.6) from a complete CONNACK. `None` if it has
 /// none, or if its properties cannot be read.
@@ -17,12 +19,23 @@ pub fn server_keep_alive(header: &FixedHeader, packet: &[u8]) -> Option<u16> {
     number(header, packet, SERVER_KEEP_ALIVE)?.try_into().ok()
 }
 
+/// Reads the Assigned Client Identifier (MQTT 5.0 §3.2.2.3.7) from a complete CONNACK.
+#[doc(hidden)]
+pub fn assigned_client_id<'a>(header: &FixedHeader, packet: &'a [u8]) -> Option<&'a [u8]> {
+    property(header, packet, ASSIGNED_CLIENT_IDENTIFIER)?
+        .value
+        .get(2..)
+}
+
 fn number(header: &FixedHeader, packet: &[u8], identifier: usize) -> Option<u32> {
+    property(header, packet, identifier).map(|it| it.number())
+}
+
+fn property<'a>(header: &FixedHeader, packet: &'a [u8], identifier: usize) -> Option<Property<'a>> {
     let (_, rest) = block(packet.get(header.len + 2..)?).ok()?;
     Properties { rest }
         .filter(|property| property.identifier == identifier)
         .last()
-        .map(|property| property.number())
 }
 
 /// Returns the same CONNACK with this Maximum Packet Size. `None` if its properties cannot be read,

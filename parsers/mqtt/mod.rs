@@ -17,7 +17,9 @@ mod straight;
 #[cfg(test)]
 mod tests;
 
-pub use connack::{maximum_packet_size, server_keep_alive, with_maximum_packet_size};
+pub use connack::{
+    assigned_client_id, maximum_packet_size, server_keep_alive, with_maximum_packet_size,
+};
 pub use connect::{Connect, ConnectStart, Version, Will, connect, connect_start, keep_alive};
 pub use encode::{Acknowledgement, acknowledgement, connack, disconnect, publish_head};
 pub use fault::Fault;

@@ -16,7 +16,7 @@ pub(super) struct Properties<'a> {
 /// A property.
 pub(super) struct Property<'a> {
     pub(super) identifier: usize,
-    value: &'a [u8],
+    pub(super) value: &'a [u8],
 }
 
 impl Property<'_> {
@@ -60,3 +60,4 @@ pub(super) const TOPIC_ALIAS_MAXIMUM: usize = 0x22;
 pub(super) const TOPIC_ALIAS: usize = 0x23;
 pub(super) const MAXIMUM_PACKET_SIZE: usize = 0x27;
 pub(super) const SERVER_KEEP_ALIVE: usize = 0x13;
+pub(super) const ASSIGNED_CLIENT_IDENTIFIER: usize = 0x12;

@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
+use gate::contract::Ceiling;
 use gate::{Ending, Gate, Phase, Reason, Side};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -25,6 +26,8 @@ pub(super) struct Handshake {
     paused_since: Option<Instant>,
     /// The slot among the clients that have not identified themselves.
     slot: Option<UnidentifiedSlot>,
+    /// The ceiling for which the slot was evicted.
+    exceeded: Option<Ceiling>,
 }
 
 impl Handshake {
@@ -34,6 +37,7 @@ impl Handshake {
             time: Box::pin(sleep_until(deadline)),
             paused_since: None,
             slot,
+            exceeded: None,
         }
     }
 
@@ -78,12 +82,18 @@ impl Handshake {
         }
     }
 
+    /// The ceiling for which the slot was evicted.
+    pub(super) fn exceeded(&self) -> Option<Ceiling> {
+        self.exceeded
+    }
+
     /// Ready when the time is over or the slot has been evicted.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
         if let Some(slot) = &mut self.slot
             && let Some(evicted) = &mut slot.evicted
-            && Pin::new(evicted).poll(cx).is_ready()
+            && let Poll::Ready(ceiling) = Pin::new(evicted).poll(cx)
         {
+            self.exceeded = ceiling.ok();
             return Poll::Ready(Ending::ours(Reason::TooManyConnections));
         }
         if self.paused_since.is_some() {
@@ -96,15 +106,16 @@ impl Handshake {
 
 /// Clients that have not identified themselves, by connection number.
 #[derive(Debug, Default)]
-pub(super) struct UnidentifiedClients(Mutex<BTreeMap<u64, oneshot::Sender<()>>>);
+pub(super) struct UnidentifiedClients(Mutex<BTreeMap<u64, oneshot::Sender<Ceiling>>>);
 
 impl UnidentifiedClients {
     /// Ends the oldest of these connections; `false` if there is none.
-    pub(super) fn evict_oldest(&self) -> bool {
-        self.lock().pop_first().is_some()
+    pub(super) fn evict_oldest(&self, ceiling: Ceiling) -> bool {
+        let oldest = self.lock().pop_first();
+        oldest.map(|(_, slot)| slot.send(ceiling)).is_some()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<Ceiling>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -115,7 +126,7 @@ pub(super) struct UnidentifiedSlot {
     clients: Arc<UnidentifiedClients>,
     connection: u64,
     /// Ready when the slot has been evicted; none while it cannot be.
-    evicted: Option<oneshot::Receiver<()>>,
+    evicted: Option<oneshot::Receiver<Ceiling>>,
 }
 
 impl UnidentifiedSlot {
@@ -136,8 +147,11 @@ impl UnidentifiedSlot {
         }
         let (sender, evicted) = oneshot::channel();
         let mut clients = self.clients.lock();
-        if clients.len() >= MOST_UNIDENTIFIED {
-            clients.pop_first();
+        if clients.len() >= MOST_UNIDENTIFIED
+            && let Some((_, oldest)) = clients.pop_first()
+        {
+            // The client may have left already.
+            let _ = oldest.send(Ceiling::new("unidentified clients", MOST_UNIDENTIFIED));
         }
         clients.insert(self.connection, sender);
         self.evicted = Some(evicted);

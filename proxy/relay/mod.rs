@@ -30,6 +30,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
+use gate::contract::Ceiling;
 use gate::protocols::{OnUnknown, ProtocolChoice, Settings};
 use gate::{Ending, Reason, Side};
 use tokio::net::TcpStream;
@@ -132,7 +133,10 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
     let record = ConnectionRecord::new(&shared.metrics, connection, peer);
     let slot = ConnectionSlot::take(shared);
     let unidentified = &shared.client_counts.unidentified;
-    if slot.exceeds(shared.max_connections) && !unidentified.evict_oldest() {
+    if let Some(ceiling) = slot.exceeded(shared.max_connections)
+        && !unidentified.evict_oldest(ceiling)
+    {
+        record.exceeded(Some(ceiling), None);
         record.close(Ending::ours(Reason::TooManyConnections), None);
         return;
     }
@@ -324,8 +328,9 @@ impl ConnectionSlot {
         }
     }
 
-    fn exceeds(&self, most: Option<NonZeroUsize>) -> bool {
-        most.is_some_and(|most| self.before >= most.get())
+    fn exceeded(&self, most: Option<NonZeroUsize>) -> Option<Ceiling> {
+        let most = most?.get();
+        (self.before >= most).then(|| Ceiling::new("--max-connections", most))
     }
 }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use gate::contract::Ceiling;
 use gate::{Ending, Gate, Meter, Phase, Reason, Side};
 use tokio::time::Instant;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -221,6 +222,8 @@ where
                 return Poll::Ready(PumpEvent::Over(PumpOutcome::Ended));
             }
             if self.to_broker.discarded() > MOST_DISCARDED {
+                let ceiling = Ceiling::new("discarded bytes", MOST_DISCARDED as usize);
+                self.record.exceeded(Some(ceiling), Some(&*self.gate));
                 return Poll::Ready(PumpEvent::Over(PumpOutcome::Cut));
             }
             let can_continue = self.to_broker.release_handshake_memory(&*self.gate)
@@ -304,6 +307,8 @@ where
             let has_spoken = self.to_client.has_received();
             handshake.update(&*self.gate, has_spoken, self.closing.is_lingering());
             if let Poll::Ready(ending) = handshake.poll(cx) {
+                self.record
+                    .exceeded(handshake.exceeded(), Some(&*self.gate));
                 self.closing.record(ending);
                 return Poll::Ready(());
             }

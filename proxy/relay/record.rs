@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use gate::contract::LoginOutcome;
+use gate::contract::{Ceiling, LoginOutcome};
 use gate::{
     Direction, Ending, Gate, Identity, Limits, Meter, OwnChanges, Reason, Refusal, Report, Side,
     VerdictKind,
@@ -161,6 +161,10 @@ impl ConnectionRecord {
     #[cold]
     fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Gate) {
         self.has_login_outcome = true;
+        // The connection may have ended in the turn in which it was accepted. An AMQP 1.0 broker refuses
+        // a client with an open and a close.
+        self.details.is_accepted |= !matches!(outcome, LoginOutcome::Refused(_))
+            && gate.closed_by().is_none_or(|it| it.side == Side::Client);
         let fields = self.details.fields(gate.identity(), gate.limits());
         match outcome {
             LoginOutcome::Refused(why) => telemetry::login_refused(&fields, why),
@@ -192,8 +196,19 @@ impl ConnectionRecord {
         telemetry::tls_failed(&fields, side, fault);
     }
 
+    /// Logs the ceiling that ends the connection, if there is one.
+    #[cold]
+    pub(super) fn exceeded(&self, ceiling: Option<Ceiling>, gate: Option<&dyn Gate>) {
+        if let Some(ceiling) = ceiling {
+            let identity = gate.map(Gate::identity).unwrap_or_default();
+            let fields = self.details.fields(identity, gate.and_then(Gate::limits));
+            telemetry::ceiling_exceeded(&fields, ceiling);
+        }
+    }
+
     /// Counts and logs the end of the connection.
     pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Gate>) {
+        self.exceeded(gate.and_then(Gate::exceeded), gate);
         let closing = gate.and_then(Gate::closed_by);
         let closing = closing.filter(|_| matches!(ending.reason, Reason::Closed | Reason::Reset));
         // The order in which the sockets closed says little: the other side may have asked for the

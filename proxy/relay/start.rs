@@ -82,7 +82,10 @@ async fn negotiate(
     match shared.within_handshake(handshake, negotiate_client).await {
         Ok(Ok(incoming)) => return Some((incoming, record)),
         Ok(Err(rejection)) => Box::pin(reject(shared, rejection, record, handshake)).await,
-        Err(ending) => record.close(ending, None),
+        Err(ending) => {
+            record.exceeded(handshake.exceeded(), None);
+            record.close(ending, None);
+        }
     }
     None
 }
@@ -172,6 +175,7 @@ where
             }
             // TLS sends a close_notify if the socket takes it at once.
             poll_fn(|cx| Poll::Ready(Pin::new(&mut client).poll_shutdown(cx).is_ready())).await;
+            record.exceeded(handshake.exceeded(), None);
             record.close(ending, None);
             return None;
         }

@@ -27,7 +27,7 @@ pub use refusals::{Flush, RefusalLog};
 pub use report::{
     ConnectionFields, ConnectionSummary, closed, control_oversize, malformed, panicked, tls_failed,
 };
-pub(crate) use report::{login_refused, remote_guest};
+pub(crate) use report::{ceiling_exceeded, login_refused, remote_guest};
 pub(crate) use traffic::RemoteGuestReport;
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 

@@ -9,7 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gate::contract::LoginRefusal;
+use gate::contract::{Ceiling, LoginRefusal};
 use gate::policy::Identity;
 use gate::{Ending, Side, VerdictKind};
 use tracing::{error, info, warn};
@@ -126,6 +126,24 @@ pub fn control_oversize(
         action = "close",
         verdict = verdict.as_str(),
         "control packet too large"
+    );
+}
+
+/// Logs a maximum other than the size of a message.
+pub(crate) fn ceiling_exceeded(fields: &ConnectionFields<'_>, ceiling: Ceiling) {
+    let [vhost, user, group, client, claimed_name] = names(fields);
+    warn!(
+        connection = fields.connection,
+        peer = %fields.peer,
+        protocol = fields.protocol,
+        vhost = vhost.as_deref(),
+        user = user.as_deref(),
+        group = group.as_deref(),
+        client = client.as_deref(),
+        claimed_name = claimed_name.as_deref(),
+        ceiling = ceiling.name,
+        limit = ceiling.limit,
+        "ceiling exceeded"
     );
 }
 

@@ -5,6 +5,7 @@
 //! relay knows no frames and no limits. Events are recorded in a [`Meter`], from which the relay writes
 //! metrics and log lines.
 
+mod ceiling;
 #[cfg(test)]
 pub(crate) mod harness;
 mod login;
@@ -13,6 +14,8 @@ mod step;
 
 use std::time::Instant;
 
+#[doc(hidden)]
+pub use ceiling::Ceiling;
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{
@@ -107,6 +110,12 @@ pub trait Gate: Send {
     /// The outcome of the client's login, once the broker has accepted it or sizegate has refused it.
     #[doc(hidden)]
     fn login_outcome(&self) -> Option<LoginOutcome> {
+        None
+    }
+
+    /// The ceiling that ended the connection, or after which it was forwarded unread.
+    #[doc(hidden)]
+    fn exceeded(&self) -> Option<Ceiling> {
         None
     }
 

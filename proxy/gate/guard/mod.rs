@@ -26,7 +26,7 @@ pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 use crate::contract::{
-    Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, VerdictKind,
+    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode};
 use crate::protocols::{Advertise, Opening, Settings};
@@ -44,6 +44,8 @@ pub(crate) struct Guard {
     /// Whether messages from a side can be refused under these limits.
     refuses: PerSide<bool>,
     reading: Reading,
+    /// The first ceiling that the connection exceeded.
+    exceeded: Option<Box<Ceiling>>,
 }
 
 /// The properties of a protocol that the shared rules depend on.
@@ -66,6 +68,9 @@ enum Reading {
 }
 
 /// A shared rule that ends the connection.
+///
+/// A frame with a breach may be read again. A frame that overfills a table has already changed the state,
+/// so a [`Ceiling`] is passed to [`FrameHandler::exceed`](crate::walk::FrameHandler::exceed) instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Breach {
     /// This many bytes of control data exceed `--max-control-size`.
@@ -87,6 +92,7 @@ impl Guard {
             limits: None,
             refuses: PerSide::default(),
             reading: Reading::Frames,
+            exceeded: None,
         }
     }
 
@@ -216,6 +222,16 @@ impl Guard {
             }
             Breach::Unread => Ending::ours(Reason::Malformed),
         }
+    }
+
+    /// Records a ceiling for the log.
+    pub(crate) fn record_exceeded(&mut self, ceiling: Ceiling) {
+        self.exceeded.get_or_insert_with(|| Box::new(ceiling));
+    }
+
+    /// The value that each protocol returns from [`Gate::exceeded`](crate::Gate::exceeded).
+    pub(crate) fn exceeded(&self) -> Option<Ceiling> {
+        self.exceeded.as_deref().copied()
     }
 
     fn may_stop_reading(&self) -> bool {

@@ -14,6 +14,8 @@ pub(crate) struct Names {
     /// The user of its login, or else the subject of its certificate.
     pub(super) user: Option<Box<str>>,
     client: Option<Box<str>>,
+    /// Whether the broker chose `client`.
+    is_assigned: bool,
     /// Another virtual host and user by which the broker may know the client.
     known_as: Option<Box<[Box<str>; 2]>>,
 }
@@ -25,6 +27,7 @@ impl Names {
             vhost: None,
             user: opening.subject.map(Into::into),
             client: None,
+            is_assigned: false,
             known_as: None,
         }
     }
@@ -37,6 +40,15 @@ impl Names {
     /// Sets the client id, container-id or connection name.
     pub(crate) fn set_client(&mut self, client: impl AsRef<[u8]>) {
         self.client = Some(String::from_utf8_lossy(client.as_ref()).into());
+    }
+
+    /// Sets the client id that the broker chose for a client without one. Rules do not match it, because
+    /// the limits were found before.
+    pub(crate) fn assign_client(&mut self, client: &[u8]) {
+        if self.client.is_none() {
+            self.set_client(client);
+            self.is_assigned = true;
+        }
     }
 
     /// Adds other names by which the broker may know the client. The smaller limit applies.
@@ -55,12 +67,16 @@ impl Names {
 
     /// The limits for these names.
     pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
-        let limits = policy.identify(&self.identity(), syntax);
+        let claimed = Identity {
+            client: self.client.as_deref().filter(|_| !self.is_assigned),
+            ..self.identity()
+        };
+        let limits = policy.identify(&claimed, syntax);
         match self.known_as.as_deref() {
             Some([vhost, user]) => limits.or_known_as(&Identity {
                 vhost: Some(vhost),
                 user: Some(user),
-                ..self.identity()
+                ..claimed
             }),
             None => limits,
         }

@@ -1,6 +1,6 @@
 //! The interface between the walker and a protocol: the calls, and the decisions that they return.
 
-use crate::contract::{Ending, Meter, Report, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
 /// The part of a protocol that the walker calls.
@@ -45,6 +45,13 @@ pub(crate) trait FrameHandler {
     fn tolerate(&mut self, side: Side, what: String, meter: &mut Meter) -> bool {
         meter.reports.push(Report::Malformed { side, what });
         self.forward_unread()
+    }
+
+    /// Records a full table for [`Gate::exceeded`](crate::Gate::exceeded). Returns the ending with which
+    /// the protocol closes the connection; `None` if it is forwarded unread instead.
+    fn exceed(&mut self, ceiling: Ceiling) -> Option<Ending> {
+        self.guard_mut().record_exceeded(ceiling);
+        (!self.forward_unread()).then(|| Ending::by(Side::Client, Reason::Oversize))
     }
 
     /// Looks at the first frame of `input`, which may be empty. Returns its length if it is forwarded

@@ -1,5 +1,6 @@
 //! The shared limits of clients that the broker has not accepted.
 
+use gate::contract::Ceiling;
 use gate::protocols::Opaque;
 
 use super::*;
@@ -78,14 +79,14 @@ async fn a_new_client_replaces_the_oldest_unidentified_one() {
     };
     let [mut oldest, leaving, mut newest] = [0, 1, 2].map(enter);
     let mut cx = Context::from_waker(std::task::Waker::noop());
-    assert!(clients.evict_oldest());
+    assert!(clients.evict_oldest(FULL));
     let ending = Ending::ours(Reason::TooManyConnections);
     assert_eq!(oldest.poll(&mut cx), Poll::Ready(ending));
     assert!(newest.poll(&mut cx).is_pending());
     drop(leaving);
-    assert!(clients.evict_oldest());
+    assert!(clients.evict_oldest(FULL));
     assert!(newest.poll(&mut cx).is_ready());
-    assert!(!clients.evict_oldest(), "no other client is left");
+    assert!(!clients.evict_oldest(FULL), "no other client is left");
 }
 
 #[tokio::test(start_paused = true)]
@@ -111,3 +112,5 @@ async fn the_number_of_unidentified_clients_is_limited() {
     assert!(is_over(&mut silent[1]));
     assert!(!is_over(&mut waiting));
 }
+
+const FULL: Ceiling = Ceiling::new("--max-connections", 2);

@@ -11,7 +11,7 @@ use super::Halt;
 use super::channel::{ChannelState, CloseState, Refused};
 use super::connection::Connection;
 use super::refuse::PRECONDITION_FAILED;
-use crate::contract::{PerSide, Side};
+use crate::contract::{Ceiling, PerSide, Side};
 
 impl Connection {
     /// The client opens a channel. If its number is in use, the broker refuses it.
@@ -21,7 +21,7 @@ impl Connection {
             // For the client the channel is closed, although a close-ok is still missing.
             Some(_) => self.forget(channel),
             None if self.channels.len() >= Self::MOST_CHANNELS => {
-                return Err(self.too_many("channels"));
+                return Err(self.too_many(Ceiling::new("channels", Self::MOST_CHANNELS)));
             }
             None => {}
         }

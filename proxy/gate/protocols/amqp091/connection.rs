@@ -12,8 +12,8 @@ use super::Halt;
 use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase, Reason, Side,
-    Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase,
+    Reason, Side, Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
@@ -163,7 +163,10 @@ impl Connection {
             state.kept = weight;
         }
         if self.kept > Self::MOST_KEPT {
-            return Err(self.too_many("pending messages and requests"));
+            return Err(self.too_many(Ceiling::new(
+                "pending messages and requests",
+                Self::MOST_KEPT,
+            )));
         }
         Ok(())
     }
@@ -176,16 +179,16 @@ impl Connection {
     }
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
-    pub(super) fn too_many(&mut self, what: &str) -> Halt {
-        if self.forward_unread() {
+    pub(super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
+        let Some(ending) = self.exceed(ceiling) else {
             return Halt::Over;
-        }
+        };
         let why = CloseReason::Fault {
             side: Side::Client,
             code: RESOURCE_ERROR,
-            text: format!("Too many {what}"),
+            text: ceiling.text(),
         };
-        self.end(Ending::by(Side::Client, Reason::Oversize), &why);
+        self.end(ending, &why);
         Halt::Over
     }
 }
@@ -316,6 +319,10 @@ impl Gate for Connection {
 
     fn login_outcome(&self) -> Option<LoginOutcome> {
         self.guard.login_outcome()
+    }
+
+    fn exceeded(&self) -> Option<Ceiling> {
+        self.guard.exceeded()
     }
 
     fn identity(&self) -> Identity<'_> {

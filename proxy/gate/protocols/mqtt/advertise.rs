@@ -36,4 +36,4 @@ impl Connection {
 }
 
 /// No control packet is longer (MQTT 5.0 §1.5.5), so a larger maximum has no effect.
-const LONGEST_PACKET: usize = 268_435_460;
+pub(super) const LONGEST_PACKET: usize = 268_435_460;

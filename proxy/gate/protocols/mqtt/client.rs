@@ -38,7 +38,7 @@ impl Client {
             maximum_packet_size: connect.maximum_packet_size.unwrap_or(u32::MAX),
             own_limit: connect
                 .maximum_packet_size
-                .map(|size| Limit::new(ByteSize(size.into()), "the client's Maximum Packet Size")),
+                .map(|size| Limit::new(ByteSize(size.into()), OWN_MAXIMUM)),
             reason_strings: if welcome {
                 ReasonStrings::Welcome
             } else {
@@ -106,3 +106,6 @@ pub(super) fn log_in(guard: &mut Guard, connect: &Connect<'_>) -> Result<(), Bre
     };
     guard.log_in(&login)
 }
+
+/// The name of the client's own limit in the log.
+pub(super) const OWN_MAXIMUM: &str = "the client's Maximum Packet Size";

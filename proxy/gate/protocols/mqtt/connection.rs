@@ -8,7 +8,7 @@ use parsers::mqtt::Version;
 
 use super::aliases::ReceiverAlias;
 use super::broker_acks::{AckContext, BrokerAcks};
-use super::client::Client;
+use super::client::{Client, OWN_MAXIMUM};
 use super::ending::PACKET_TOO_LARGE;
 use super::fault::Fault;
 use super::peer::Peer;
@@ -16,7 +16,8 @@ use super::pings::Pings;
 use super::refuse::{Answer, Answers, ClosePacket, Connack, PendingClose, SendClose};
 use super::{Halt, VhostSource};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, Phase, Reason, Side, Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, Phase, Reason, Side,
+    Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
@@ -157,6 +158,8 @@ impl Connection {
             let refused = &mut self.from_client.refused;
             let written = self.answers.write(client, resumed, refused, &mut to_send);
             if written.is_err() {
+                let limit = client.maximum_packet_size as usize;
+                self.guard.record_exceeded(Ceiling::new(OWN_MAXIMUM, limit));
                 let text =
                     String::from("The answer is larger than the client's Maximum Packet Size");
                 let packet = self.close_packet(PACKET_TOO_LARGE, text);
@@ -350,6 +353,10 @@ impl Gate for Connection {
 
     fn login_outcome(&self) -> Option<LoginOutcome> {
         self.guard.login_outcome()
+    }
+
+    fn exceeded(&self) -> Option<Ceiling> {
+        self.guard.exceeded()
     }
 
     fn identity(&self) -> Identity<'_> {

@@ -1,7 +1,7 @@
 //! Handles packets from the broker: CONNACK and all others except PUBLISH.
 
 use parsers::mqtt::{
-    FixedHeader, PacketType, Version, maximum_packet_size, server_keep_alive,
+    FixedHeader, PacketType, Version, assigned_client_id, maximum_packet_size, server_keep_alive,
     with_maximum_packet_size,
 };
 
@@ -72,6 +72,9 @@ impl Connection {
             let whole = packet.get(..len).ok_or(Halt::NeedMore(len))?;
             if let Some(seconds) = server_keep_alive(header, whole) {
                 self.set_keep_alive(seconds);
+            }
+            if let Some(id) = assigned_client_id(header, whole) {
+                self.guard.names_mut().assign_client(id);
             }
             let own = maximum_packet_size(header, whole);
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);

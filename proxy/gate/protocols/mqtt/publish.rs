@@ -7,6 +7,7 @@ use std::num::NonZeroU16;
 
 use parsers::mqtt::{FixedHeader, Publish, QoS, Version, publish_head};
 
+use super::advertise::LONGEST_PACKET;
 use super::aliases::ReceiverAlias;
 use super::connection::Connection;
 use super::ending::PACKET_TOO_LARGE;
@@ -15,7 +16,7 @@ use super::measure::Measured;
 use super::refuse::{Answer, SendClose};
 use super::verdict::{action, message_size};
 use super::{Halt, withhold};
-use crate::contract::{Direction, Ending, Meter, Reason, Side};
+use crate::contract::{Ceiling, Direction, Ending, Meter, Reason, Side};
 use crate::guard::Excess;
 use crate::policy::{OnOversize, Verdict};
 
@@ -230,6 +231,8 @@ impl Connection {
             publish_head(&mut octets, header, publish, topic, properties)
         });
         if written.is_none() {
+            self.guard
+                .record_exceeded(Ceiling::new("bytes of an MQTT packet", LONGEST_PACKET));
             let text = String::from("No packet is long enough for its topic");
             let packet = self.close_packet(PACKET_TOO_LARGE, text);
             self.end(

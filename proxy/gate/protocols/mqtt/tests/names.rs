@@ -127,3 +127,14 @@ fn a_refusal_names_the_rule_and_is_counted_under_the_labels_of_the_client() {
         ("prod/devs", "prod")
     );
 }
+
+#[test]
+fn an_assigned_client_id_names_the_client_and_matches_no_rule() {
+    let terms = Terms::DEFAULT.may_change(true).rules(&["client:auto=16"]);
+    let mut gate = new(terms);
+    gate.forwards(Client, packet(0x10, b"\0\x04MQTT\x05\x02\0\0\0\0\0"));
+    gate.forwards(Broker, packet(0x20, b"\0\0\x07\x12\0\x04auto"));
+    assert_eq!(gate.gate.identity().client, Some("auto"));
+    gate.replace_settings(terms);
+    gate.forwards(Client, publish(V5, 0, 0, 100));
+}
