@@ -258,10 +258,11 @@ async fn serve_mqtt(mut stream: tokio::net::TcpStream) -> Done<()> {
             }
             Ok(Packet::Publish(publish)) => {
                 let puback = PubAck::new(publish.pkid, None);
-                if is_subscribed {
-                    Packet::Publish(publish).write(&mut sent, None)?;
+                Packet::PubAck(puback).write(&mut sent, None)?;
+                if !is_subscribed {
+                    continue;
                 }
-                Packet::PubAck(puback)
+                Packet::Publish(publish)
             }
             Ok(_) => continue,
             Err(error) => return Err(error.into()),
