@@ -16,6 +16,8 @@ mod reload;
 mod sections;
 mod server;
 mod subject;
+#[doc(hidden)]
+pub mod text;
 mod trust;
 mod x509;
 

@@ -10,6 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use crate::error::TlsFileError;
 use crate::provider::Fingerprint;
 use crate::sections::{SectionFault, UnexpectedContents, has_encrypted_key};
+use crate::text::plain_pem;
 
 /// A file and its contents, or the error from reading it.
 pub(crate) struct PemFile {
@@ -23,7 +24,7 @@ impl PemFile {
     pub(crate) fn read(path: &Path) -> Self {
         Self {
             path: path.to_owned(),
-            bytes: read(path).map_err(|error| error.kind()),
+            bytes: read(path).map(plain_pem).map_err(|error| error.kind()),
         }
     }
 

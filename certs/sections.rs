@@ -16,7 +16,7 @@ pub enum UnexpectedContents {
     NoPem,
     /// The file is DER, or PKCS #12, which begins in the same way.
     Der,
-    /// The BEGIN lines are indented.
+    /// There is other text before each BEGIN.
     Displaced,
     /// The file has sections with these labels; each label is listed once.
     Sections(Vec<String>),
@@ -56,7 +56,7 @@ impl fmt::Display for UnexpectedContents {
             Self::Nothing => f.write_str(": the file is empty"),
             Self::NoPem => f.write_str(": the file is not PEM"),
             Self::Der => f.write_str(": the file is DER or PKCS #12; convert it to PEM"),
-            Self::Displaced => f.write_str(": a BEGIN line is indented"),
+            Self::Displaced => f.write_str(": there is text before BEGIN on its line"),
             Self::Sections(labels) => write!(f, ", only {}", labels.join(", ")),
         }
     }

@@ -43,6 +43,8 @@
 #[doc(hidden)]
 pub mod admin;
 pub mod cli;
+#[doc(hidden)]
+pub mod commands;
 pub mod config;
 mod deprecated;
 #[doc(hidden)]

@@ -4,10 +4,10 @@ use std::env::args_os;
 use std::error::Error;
 use std::process::ExitCode;
 
-use sizegate::cli::{self, EarlyExit, FAILED};
+use sizegate::cli::{EarlyExit, FAILED};
+use sizegate::commands::dispatch;
 use sizegate::config::Config;
 use sizegate::lifecycle::DrainOutcome;
-use sizegate::live;
 use sizegate::run::{RunError, Sidecar};
 use sizegate::telemetry;
 
@@ -20,20 +20,10 @@ fn main() -> ExitCode {
 }
 
 fn start() -> Result<DrainOutcome, EarlyExit> {
-    let words: Vec<_> = args_os()
-        .skip(1)
-        .map(|it| it.to_string_lossy().into_owned())
-        .collect();
-    let words: Vec<_> = words.iter().map(String::as_str).collect();
-    if let ["top", rest @ ..] = &words[..] {
-        return live::top::run(rest).map(|()| DrainOutcome::Clean);
+    match dispatch(&args_os().collect::<Vec<_>>())? {
+        Some(config) => run(config).map_err(|error| EarlyExit::failed(chain(&error))),
+        None => Ok(DrainOutcome::Clean),
     }
-    let line = cli::parse(args_os())?;
-    let config = Config::new(&line)?;
-    if line.args.check {
-        return Err(EarlyExit::done(config.report()));
-    }
-    run(config).map_err(|error| EarlyExit::failed(chain(&error)))
 }
 
 fn run(config: Config) -> Result<DrainOutcome, RunError> {

@@ -65,12 +65,12 @@ impl Sidecar {
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();
         let (listen, threads) = open_listeners(&config)?;
-        let open_one = |address: Option<SocketAddr>| {
-            let opened = address.map(open);
+        let open_one = |flag, address: Option<SocketAddr>| {
+            let opened = address.map(|address| open(flag, address));
             opened.transpose().map(Option::unzip)
         };
-        let (admin_listener, admin) = open_one(config.admin)?;
-        let (live_listener, live) = open_one(config.live)?;
+        let (admin_listener, admin) = open_one("--admin", config.admin)?;
+        let (live_listener, live) = open_one("--live", config.live)?;
         let first = listen
             .first()
             .map(SocketAddr::to_string)
@@ -230,7 +230,7 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
     let mut listen = Vec::new();
     let mut threads: Vec<_> = (0..config.threads.get()).map(|_| Vec::new()).collect();
     for listener in &config.listeners {
-        let (first, address) = open(listener.listen.address)?;
+        let (first, address) = open("--listen", listener.listen.address)?;
         let further = (1..threads.len()).map(|_| listen::share(&first));
         let further: io::Result<Vec<_>> = further.collect();
         let further = further.map_err(|source| RunError::Listen { address, source })?;
@@ -268,13 +268,16 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
 }
 
 /// Opens a port, and returns its address.
-fn open(address: SocketAddr) -> Result<(std::net::TcpListener, SocketAddr), RunError> {
+fn open(flag: &str, address: SocketAddr) -> Result<(std::net::TcpListener, SocketAddr), RunError> {
     let socket = listen::bind(address, PortSharing::Exclusive);
     let opened = socket.and_then(|socket| {
         let address = socket.local_addr()?;
         Ok((socket, address))
     });
-    opened.map_err(|source| RunError::Listen { address, source })
+    opened.map_err(|error| RunError::Listen {
+        address,
+        source: io::Error::new(error.kind(), format!("{error}; change {flag}")),
+    })
 }
 
 fn runtime() -> Result<Runtime, RunError> {

@@ -1,13 +1,14 @@
 //! Splits the command line into flags and values.
 //!
-//! argh accepts only `--flag value`, and its errors are short. So `--flag=value` is split into two
-//! words here, and `--` ends the flags. Unexpected arguments, missing values and repeated flags are all
-//! reported, each in one line.
+//! A value follows its flag as the next word or after `=`, and `--` ends the flags. Unexpected arguments,
+//! missing values and repeated flags are all reported, each in one line.
 
+use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
-use std::iter;
 
-use super::flags::{Flag, HELP};
+use super::flags::{DEFINITIONS, Flag, HELP, definition};
+use super::table::Place;
+use super::{values, without_password};
 
 /// A flag as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,72 +21,100 @@ pub struct TypedFlag {
     pub line: Option<usize>,
 }
 
-impl TypedFlag {
-    /// The words for argh.
-    pub(super) fn words(&self) -> impl Iterator<Item = &str> {
-        iter::once(self.flag).chain(self.value.as_deref())
-    }
+/// Splits the words of a command line, or of each line of a file.
+#[derive(Debug, Default)]
+pub(super) struct Splitter {
+    /// The value of each flag that may not be repeated.
+    given: HashMap<&'static str, String>,
+    /// The advice for each unknown name, because a generated file repeats its mistakes.
+    advice: HashMap<String, String>,
 }
 
-/// Splits arguments into flags, which it adds to `typed`. Returns a description of every error.
-pub(super) fn split(
-    words: impl Iterator<Item = OsString>,
-    flags: &[Flag],
-    typed: &mut Vec<TypedFlag>,
-) -> Vec<String> {
-    let mut words = words.peekable();
-    let mut faults = Vec::new();
-    while let Some(word) = words.next() {
-        if word == "--" {
-            faults.extend(words.next().map(|word| no_flag(&word)));
-            break;
-        }
-        let Some(flag) = word.to_str().and_then(|word| find(flags, name(word))) else {
-            faults.push(unknown(&word));
-            // The word after an unknown flag may be its value.
-            if word.as_encoded_bytes().starts_with(b"-") {
-                words.next_if(|word| !word.as_encoded_bytes().starts_with(b"-"));
+impl Splitter {
+    /// Returns the flags, and a description of every error.
+    pub(super) fn split(
+        &mut self,
+        words: impl Iterator<Item = OsString>,
+    ) -> (Vec<TypedFlag>, Vec<String>) {
+        let mut words = words.peekable();
+        let (mut typed, mut faults) = (Vec::new(), Vec::new());
+        while let Some(word) = words.next() {
+            if word == "--" {
+                faults.extend(words.next().map(|word| no_flag(&word.to_string_lossy())));
+                break;
             }
-            continue;
-        };
-        let joined = word.to_str().and_then(|word| word.split_once('='));
-        let value = match (flag.value, joined) {
-            (Some(_), None) => words.next_if(|word| !is_flag(flags, word)),
-            (_, joined) => joined.map(|(_, value)| value.into()),
-        };
-        match read(flag, value, typed) {
-            Ok(flag) => typed.push(flag),
-            Err(fault) => faults.push(fault),
+            let Some(flag) = find(&word) else {
+                faults.push(self.unknown(&word));
+                // The word after an unknown flag may be its value.
+                if word.as_encoded_bytes().starts_with(b"-") {
+                    words.next_if(|word| !word.as_encoded_bytes().starts_with(b"-"));
+                }
+                continue;
+            };
+            let joined = word.to_str().and_then(|word| word.split_once('='));
+            let mut value = match (flag.value, joined) {
+                (Some(_), None) => words.next_if(|word| find(word).is_none()),
+                (_, joined) => joined.map(|(_, value)| value.into()),
+            };
+            if let Some(value) = &mut value
+                && matches!(flag.value, Some("SIZE" | "SIZE|auto" | "DURATION" | "RULE"))
+                && value
+                    .as_encoded_bytes()
+                    .last()
+                    .is_some_and(u8::is_ascii_digit)
+            {
+                value.extend(words.next_if(|word| word.to_str().is_some_and(is_unit)));
+            }
+            match self.read(flag, value) {
+                Ok(flag) => typed.push(flag),
+                Err(fault) => faults.push(fault),
+            }
         }
+        (typed, faults)
     }
-    faults
-}
 
-/// Combines a flag and its value, or describes the error.
-fn read(flag: &Flag, value: Option<OsString>, before: &[TypedFlag]) -> Result<TypedFlag, String> {
-    let name = flag.name;
-    let value = value.map(OsString::into_string).transpose();
-    let value = value.map_err(|value| format!("{name} {value:?}: expected UTF-8"))?;
-    match (flag.value, &value) {
-        (None, Some(value)) => {
-            return Err(format!("{name} {value:?}: expected no value, as in {name}"));
+    /// Combines a flag and its value, or describes the error.
+    fn read(&mut self, flag: &Flag, value: Option<OsString>) -> Result<TypedFlag, String> {
+        let name = flag.name;
+        let value = value.map(OsString::into_string).transpose();
+        let value = value.map_err(|value| format!("{name} {}", not_utf_8(&value)))?;
+        let shown = value.as_deref().map(without_password);
+        match (flag.value, shown, self.given.get(name)) {
+            (None, Some(value), _) => {
+                Err(format!("{name} {value:?}: expected no value, as in {name}"))
+            }
+            (Some(kind), None, _) => Err(format!("{name} has no value: expected {name} {kind}")),
+            (_, Some(value), Some(earlier)) => Err(format!(
+                "{name} {value:?}: expected once, and {earlier:?} came before it"
+            )),
+            (_, shown, _) => {
+                self.given
+                    .extend(shown.filter(|_| !flag.repeats).map(|value| (name, value)));
+                Ok(TypedFlag {
+                    flag: name,
+                    value,
+                    line: None,
+                })
+            }
         }
-        (Some(kind), None) => return Err(format!("{name} has no value: expected {name} {kind}")),
-        _ => {}
     }
-    let mut earlier = before.iter().filter(|_| !flag.repeats);
-    let earlier = earlier.find(|typed| typed.flag == name);
-    if let (Some(value), Some(earlier)) = (&value, earlier) {
-        return Err(format!(
-            "{name} {value:?}: expected once, and {:?} came before it",
-            earlier.value.as_deref().unwrap_or_default(),
-        ));
+
+    fn unknown(&mut self, word: &OsStr) -> String {
+        match word.to_str() {
+            None => not_utf_8(word),
+            Some(word) if word.starts_with('-') => {
+                let name = without_password(name(word));
+                if self.advice.len() < MAX_ADVICE {
+                    self.advice
+                        .entry(name.clone())
+                        .or_insert_with(|| advice(&name));
+                }
+                let advice = self.advice.get(&name).map_or(SEE_HELP, String::as_str);
+                format!("unknown flag {name:?}: {advice}")
+            }
+            Some(word) => no_flag(word),
+        }
     }
-    Ok(TypedFlag {
-        flag: name,
-        value,
-        line: None,
-    })
 }
 
 /// The flag's name without a value after `=`.
@@ -93,28 +122,55 @@ fn name(word: &str) -> &str {
     word.split_once('=').map_or(word, |(name, _)| name)
 }
 
-fn find<'a>(flags: &'a [Flag], name: &str) -> Option<&'a Flag> {
-    let name = if name == "-h" { HELP } else { name };
-    flags.iter().find(|flag| flag.name == name)
+fn find(word: &OsStr) -> Option<&'static Flag> {
+    let name = match name(word.to_str()?) {
+        "-h" => HELP,
+        "-V" => "--version",
+        name => name,
+    };
+    definition(name).map(|it| &it.flag)
 }
 
-/// Whether a word is a known flag, and so not a value.
-fn is_flag(flags: &[Flag], word: &OsStr) -> bool {
-    let word = word.to_str();
-    word.is_some_and(|word| find(flags, name(word)).is_some())
+/// Whether a word is the unit of the number before it, as in `1 MiB` without quotation marks.
+fn is_unit(word: &str) -> bool {
+    let one = format!("1{}", word.split('/').next().unwrap_or(word));
+    word.starts_with(char::is_alphabetic)
+        && (values::size(&one).is_ok() || values::duration(&one).is_ok())
 }
 
-fn unknown(word: &OsStr) -> String {
-    match word.to_str() {
-        None => format!("{word:?}: expected UTF-8"),
-        Some(word) if word.starts_with('-') => format!(
-            "unknown flag {:?}: sizegate --help lists those that exist",
-            name(word)
-        ),
-        Some(word) => no_flag(word.as_ref()),
+/// Names the flag that was probably meant.
+fn advice(name: &str) -> String {
+    let typed = name
+        .trim_start_matches('-')
+        .to_lowercase()
+        .replace('_', "-");
+    let listed = DEFINITIONS.iter().filter(|it| it.place != Place::Hidden);
+    let similar = listed
+        .filter(|_| (3..64).contains(&typed.len()))
+        .filter_map(|it| {
+            let known = it.flag.name.trim_start_matches('-');
+            let distance = strsim::osa_distance(&typed, known);
+            let has_all_words = typed.split('-').all(|word| known.contains(word));
+            (distance <= known.len() / 3 || has_all_words).then_some((distance, it.flag.name))
+        });
+    match similar.min_by_key(|(distance, _)| *distance) {
+        Some((_, flag)) => format!("did you mean {flag}?"),
+        None => SEE_HELP.to_owned(),
     }
 }
 
-fn no_flag(word: &OsStr) -> String {
-    format!("unexpected argument {word:?}: expected flags only, such as --listen 127.0.0.1:1884")
+fn no_flag(word: &str) -> String {
+    let advice = match definition(&format!("--{}", name(word))) {
+        Some(meant) => format!("did you mean {}?", meant.flag.name),
+        None => "expected flags only, such as --listen 127.0.0.1:1884, and quotation marks around a value with spaces".to_owned(),
+    };
+    format!("unexpected argument {:?}: {advice}", without_password(word))
 }
+
+fn not_utf_8(word: &OsStr) -> String {
+    format!("{}: expected UTF-8", without_password(&format!("{word:?}")))
+}
+
+const SEE_HELP: &str = "sizegate --help lists those that exist";
+/// The most unknown names for which a similar flag is searched.
+const MAX_ADVICE: usize = 100;

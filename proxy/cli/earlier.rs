@@ -1,6 +1,12 @@
-//! Command lines of earlier releases, translated to today's flags.
+//! Command lines of earlier releases, translated to today's flags, and argh's traits for [`Args`].
 
-use super::TypedFlag;
+use std::sync::LazyLock;
+
+use argh::{ArgsInfo, CommandInfoWithArgs, FlagInfo, FlagInfoKind, FromArgs, Optionality};
+
+use super::flags::{ABOUT, DEFINITIONS, HELP, help};
+use super::table::Place;
+use super::{Args, TypedFlag, read};
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
 pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
@@ -36,6 +42,48 @@ impl TypedFlag {
             TLS_RELOAD_INTERVAL => Some("use --reload-interval instead"),
             "--hold-memory" => Some("remove it; it has no effect, because no messages are held"),
             _ => None,
+        }
+    }
+}
+
+impl FromArgs for Args {
+    fn from_args(_: &[&str], words: &[&str]) -> Result<Self, argh::EarlyExit> {
+        match read(words.iter().map(Into::into)) {
+            (_, faults) if !faults.is_empty() => Err(faults.join("\n").into()),
+            (line, _) if line.has(HELP) => Err(argh::EarlyExit {
+                output: help(),
+                status: Ok(()),
+            }),
+            (line, _) => Ok(line.args),
+        }
+    }
+}
+
+impl ArgsInfo for Args {
+    fn get_args_info() -> CommandInfoWithArgs {
+        static FLAGS: LazyLock<Vec<FlagInfo<'static>>> = LazyLock::new(|| {
+            let flags =
+                DEFINITIONS.iter().map(|it| FlagInfo {
+                    kind: it.flag.value.map_or(FlagInfoKind::Switch, |arg_name| {
+                        FlagInfoKind::Option { arg_name }
+                    }),
+                    optionality: if it.flag.repeats {
+                        Optionality::Repeating
+                    } else {
+                        Optionality::Optional
+                    },
+                    long: it.flag.name,
+                    short: None,
+                    description: it.flag.meaning,
+                    hidden: it.place == Place::Hidden,
+                });
+            flags.collect()
+        });
+        CommandInfoWithArgs {
+            name: "Args",
+            description: ABOUT,
+            flags: &FLAGS,
+            ..Default::default()
         }
     }
 }

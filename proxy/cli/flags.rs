@@ -1,12 +1,11 @@
-//! The list of flags and the help text, created from the definition of [`Args`].
-//!
-//! Each help line has the form `topic: meaning [default: value]`, so that tests can compare other texts
-//! with the definition.
+//! The list of flags and the help text.
 
-use argh::{ArgsInfo, FlagInfo, FlagInfoKind, Optionality};
+use std::sync::LazyLock;
 
+use super::args::definitions;
 use super::argv::TypedFlag;
-use super::{Args, values};
+use super::table::{Definition, Place};
+use super::values;
 
 /// The definition of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,27 +25,6 @@ pub struct Flag {
 }
 
 impl Flag {
-    fn new(info: &FlagInfo<'static>) -> Self {
-        let (topic, text) = info
-            .description
-            .split_once(": ")
-            .unwrap_or(("operation", info.description));
-        let default = text
-            .strip_suffix(']')
-            .and_then(|text| text.split_once(" [default: "));
-        Self {
-            name: info.long,
-            value: match info.kind {
-                FlagInfoKind::Switch => None,
-                FlagInfoKind::Option { arg_name } => Some(arg_name),
-            },
-            topic,
-            meaning: default.map_or(text, |(meaning, _)| meaning),
-            default: default.map(|(_, default)| default),
-            repeats: info.optionality == Optionality::Repeating,
-        }
-    }
-
     /// The flag with a value. Sizes are written in bytes, and durations in their usual form.
     fn with(&self, value: Option<&str>) -> String {
         let Some(value) = value else {
@@ -64,25 +42,34 @@ impl Flag {
     }
 }
 
-/// The flag for the help text, which argh defines.
+/// The flag for the help text, which has no field.
 pub(super) const HELP: &str = "--help";
 
-/// The flags that a command line may have, including deprecated ones.
-pub(super) fn accepted() -> Vec<Flag> {
-    Args::get_args_info().flags.iter().map(Flag::new).collect()
+/// All flags, including deprecated ones.
+pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
+    let help = Definition {
+        flag: Flag {
+            name: HELP,
+            value: None,
+            topic: "operation",
+            meaning: "print the flags and exit",
+            default: None,
+            repeats: false,
+        },
+        place: Place::CommandLine,
+        set: |_, _| Ok(()),
+    };
+    definitions().into_iter().chain([help]).collect()
+});
+
+pub(super) fn definition(name: &str) -> Option<&'static Definition> {
+    DEFINITIONS.iter().find(|it| it.flag.name == name)
 }
 
 /// All flags of the help text, in its order.
 pub fn flags() -> Vec<Flag> {
-    let info = Args::get_args_info();
-    let (help, mut flags): (Vec<_>, Vec<_>) = info
-        .flags
-        .iter()
-        .filter(|flag| !flag.hidden)
-        .map(Flag::new)
-        .partition(|flag| flag.name == HELP);
-    flags.extend(help);
-    flags
+    let listed = DEFINITIONS.iter().filter(|it| it.place != Place::Hidden);
+    listed.map(|it| it.flag).collect()
 }
 
 /// Every setting as a flag for a shell: the typed ones, and the defaults of all others.
@@ -120,11 +107,7 @@ fn quoted(word: &str) -> String {
 
 /// The help text, without the last line feed.
 pub(super) fn help() -> String {
-    let mut text = vec![
-        USAGE.to_owned(),
-        String::new(),
-        Args::get_args_info().description.to_owned(),
-    ];
+    let mut text = vec![USAGE.to_owned(), String::new(), ABOUT.to_owned()];
     let mut topic = "";
     for flag in flags() {
         if flag.topic != topic {
@@ -162,6 +145,9 @@ fn wrap(words: impl Iterator<Item = String>, lines: &mut Vec<String>) {
 const INDENT: &str = "        ";
 const WIDTH: usize = 80;
 
+pub(super) const ABOUT: &str =
+    "A transparent proxy that keeps oversized messages away from a broker.";
+
 pub(super) const USAGE: &str =
     "Usage: sizegate --listen ADDR:PORT --upstream HOST:PORT [FLAG [VALUE]]...";
 
@@ -171,7 +157,7 @@ sizegate top --help.
 
 A flag and its value may also be joined: --flag=value.
 A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
-for powers of 1000.
+for powers of 1000: 512B, 1.5MiB, 2MB.
 A DURATION has a unit: 500ms, 10s, 2m, 1h.
 
 Exit codes: 0 done; 1 failed, or connections were cut at the end; 64 the command

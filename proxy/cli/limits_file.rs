@@ -1,76 +1,106 @@
 //! The flags of a limits file (`--limits-file`).
 //!
-//! Each line is read like a command line, with the quotation marks and comments of a shell.
+//! Each line is read like a command line, with the quotation marks and comments of a shell. What editors and
+//! web pages do to such a line is undone first.
 
 use std::ffi::OsString;
 
-use super::argv::{TypedFlag, split};
-use super::{Args, CommandLine, FromArgs, bad_value, flags, one_line};
+use certs::text::{clean, is_dash};
+
+use super::CommandLine;
+use super::argv::Splitter;
+use super::flags::definition;
+use super::table::Place;
 
 /// Adds the valid flags of a limits file to a command line. Describes every error, with its line.
 pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<String>) {
-    let flags = flags();
-    let find = |name| flags.iter().find(|flag| flag.name == name);
-    let mut typed: Vec<TypedFlag> = Vec::new();
-    let mut faults = Vec::new();
-    // Some editors begin a file with a byte order mark.
-    let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    for (number, text) in (1..).zip(text.lines()) {
-        let mut fault = |text: String| faults.push((number, text));
-        let Some(words) = shlex::split(text) else {
-            fault(format!("{text:?}: a quotation mark is not closed"));
-            continue;
+    let (mut merged, mut splitter, mut all) = (line.clone(), Splitter::default(), Vec::new());
+    for (number, text) in (1..).zip(clean(text).lines()) {
+        let (flags, mut faults) = match shlex::split(&for_shell(text)) {
+            Some(words) => splitter.split(words.into_iter().map(OsString::from)),
+            None => (
+                Vec::new(),
+                vec![format!("{text:?}: a quotation mark is not closed")],
+            ),
         };
-        let before = typed.len();
-        let found = split(words.into_iter().map(OsString::from), &flags, &mut typed);
-        found.into_iter().for_each(&mut fault);
-        if typed.len() > before + 1 {
-            fault("there are several flags: use one line for each".to_owned());
+        if flags.len() > 1 {
+            faults.push("there are several flags: use one line for each".to_owned());
         }
-        for mut flag in typed.split_off(before) {
-            let (name, known) = (flag.flag, find(flag.flag));
-            let is_allowed = known.is_some_and(|flag| ["limits", "refusals"].contains(&flag.topic));
-            let repeats = known.is_some_and(|flag| flag.repeats);
-            if !is_allowed {
-                fault(format!(
+        for mut flag in flags {
+            let name = flag.flag;
+            let is_typed = || line.typed.iter().any(|typed| typed.flag == name);
+            flag.line = Some(number);
+            faults.extend(match definition(name).filter(|it| it.place == Place::LimitsFile) {
+                None => Some(format!(
                     "{name} is not allowed here: use it on the command line, and only flags of the sections \
                      \"limits\" and \"refusals\" in this file"
-                ));
-            } else if !repeats && line.typed.iter().any(|typed| typed.flag == name) {
-                fault(format!(
+                )),
+                Some(known) if !known.flag.repeats && is_typed() => Some(format!(
                     "{name} is also on the command line: use it in one of the two places"
-                ));
-            } else {
-                flag.line = Some(number);
-                typed.push(flag);
-            }
+                )),
+                Some(_) => merged.apply(flag).err(),
+            });
         }
+        all.extend(faults.iter().map(|fault| format!("line {number}: {fault}")));
     }
-    typed.splice(..0, line.typed.iter().cloned());
-    let parse = |typed: &[TypedFlag]| {
-        let words: Vec<&str> = typed.iter().flat_map(TypedFlag::words).collect();
-        Args::from_args(&["sizegate"], &words)
+    (merged, all)
+}
+
+/// A line with plain dashes, spaces and quotation marks around its value. Names within the value stay as they are.
+fn for_shell(line: &str) -> String {
+    let line = line.trim();
+    // The line may come from a command that continued on the next one.
+    let line = line.strip_suffix(" \\").unwrap_or(line);
+    let is_gap = |c: char| c == '=' || c.is_whitespace();
+    let (name, rest) = line.split_at(line.find(is_gap).unwrap_or(line.len()));
+    let name = match name.trim_start_matches(is_dash) {
+        bare if bare.len() < name.len() => format!("--{}", bare.replace(is_dash, "-")),
+        _ if name.contains(['\'', '"']) => return line.to_owned(),
+        _ => name.to_owned(),
     };
-    let mut args = parse(&typed);
-    if args.is_err() {
-        // argh reports only the first invalid value, so each flag is also parsed alone.
-        typed.retain(|flag| {
-            let fault = flag.line.and_then(|line| Some((line, bad_value(flag)?)));
-            let is_valid = fault.is_none();
-            faults.extend(fault);
-            is_valid
-        });
-        args = parse(&typed);
+    let (gap, value) = match rest.trim_start().strip_prefix('=') {
+        Some(value) => ('=', value.trim_start()),
+        None => (' ', rest.trim_start()),
+    };
+    let value = match curly_quoted(value) {
+        Some((value, rest)) => format!("'{}' {}", value.replace('\'', r"'\''"), rest.trim_start()),
+        None => keep_backslashes(value),
+    };
+    format!("{name}{gap}{value}")
+}
+
+/// The text between typographic quotation marks at the beginning, and the text after them.
+fn curly_quoted(text: &str) -> Option<(&str, &str)> {
+    const MARKS: [char; 6] = ['‘', '’', '‚', '“', '”', '„'];
+    let text = text.strip_prefix(MARKS)?;
+    text.match_indices(MARKS).find_map(|(at, mark)| {
+        let rest = text.get(at + mark.len()..)?;
+        let is_last = rest.is_empty() || rest.trim_start().starts_with('#');
+        text.get(..at).zip(is_last.then_some(rest))
+    })
+}
+
+/// Protects the backslash in a name such as `CORP\bob`, which a shell would drop. Also lets a comment begin
+/// after any kind of space.
+fn keep_backslashes(value: &str) -> String {
+    let (mut kept, mut quote) = (String::new(), None);
+    let mut rest = value.chars();
+    while let Some(c) = rest.next() {
+        match (quote, c) {
+            (None, '\\') if rest.as_str().starts_with(char::is_alphanumeric) => kept.push(c),
+            (None | Some('"'), '\\') => {
+                kept.push(c);
+                kept.extend(rest.next());
+                continue;
+            }
+            (None, '\'' | '"') => quote = Some(c),
+            (None, _) if c.is_whitespace() && rest.as_str().starts_with('#') => {
+                return kept.trim_end().to_owned();
+            }
+            (Some(open), _) if c == open => quote = None,
+            _ => {}
+        }
+        kept.push(c);
     }
-    faults.sort_by_key(|(line, _)| *line);
-    let faults = faults
-        .into_iter()
-        .map(|(line, text)| format!("line {line}: {text}"));
-    match args {
-        Ok(args) => (CommandLine { args, typed }, faults.collect()),
-        Err(exit) => (
-            line.clone(),
-            faults.chain([one_line(&exit.output)]).collect(),
-        ),
-    }
+    kept
 }

@@ -4,19 +4,6 @@ use super::*;
 
 const BASE: [&str; 4] = ["--listen", "127.0.0.1:1884", "--upstream", "broker:1883"];
 
-/// Optional flags that cannot be repeated.
-const OPTIONAL: [&str; 9] = [
-    "--limits-file",
-    "--completions",
-    "--tls-cert",
-    "--tls-key",
-    "--tls-client-ca",
-    "--upstream-tls-ca",
-    "--upstream-tls-name",
-    "--upstream-tls-cert",
-    "--upstream-tls-key",
-];
-
 fn parse_words(words: &[&str]) -> Result<Args, EarlyExit> {
     let words = iter::once("sizegate").chain(words.iter().copied());
     parse(words.map(OsString::from)).map(|line| line.args)
@@ -32,28 +19,6 @@ fn refused(words: &[&str]) -> String {
     assert_eq!(target, (OutputStream::Err, 64), "{words:?}");
     assert_eq!(stop.text.lines().count(), 1, "{}", stop.text);
     stop.text
-}
-
-#[test]
-fn every_default_in_the_help_is_the_default() {
-    let defaults = with(&[]).expect("a good command line");
-    for flag in flags() {
-        match (flag.value, flag.default) {
-            (Some(_), Some(default)) => {
-                assert_eq!(
-                    with(&[flag.name, default]).as_ref(),
-                    Ok(&defaults),
-                    "{}",
-                    flag.name
-                );
-            }
-            (Some(_), None) => {
-                let may_have_none = flag.repeats || OPTIONAL.contains(&flag.name);
-                assert!(may_have_none, "{} has no default", flag.name);
-            }
-            (None, default) => assert_eq!(default, None, "{} is a switch", flag.name),
-        }
-    }
 }
 
 #[test]
@@ -175,8 +140,8 @@ fn every_invalid_argument_is_reported_in_one_line() {
             "--linger \"-1s\": expected a duration",
         ),
         (
-            &["--max-message-size", "10 MB"],
-            "--max-message-size \"10 MB\": expected ",
+            &["--max-message-size", "10 MX"],
+            "--max-message-size \"10 MX\": expected ",
         ),
         (
             &["--max-message-size", "-1"],
@@ -199,8 +164,8 @@ fn every_invalid_argument_is_reported_in_one_line() {
             "--max-connections \"1k\": expected a whole number",
         ),
         (
-            &["--listen", "localhost:1884"],
-            "--listen \"localhost:1884\": expected an IP address",
+            &["--listen", "broker:1884"],
+            "--listen \"broker:1884\": expected an IP address",
         ),
         (
             &["--listen", "127.0.0.1"],
@@ -343,6 +308,9 @@ fn help_and_version_need_nothing_else() {
 fn an_upstream_is_a_name_or_an_address_and_a_port() {
     let good = [
         ("broker:1883", "broker"),
+        (":1883", "127.0.0.1"),
+        ("mqtt://[::1]", "::1"),
+        ("AMQP://user:p/a@ss@broker:1883/%2F?heartbeat=5", "broker"),
         ("broker.example.:1883", "broker.example."),
         ("my_broker-0.mq:1883", "my_broker-0.mq"),
         ("10.0.0.7:1883", "10.0.0.7"),
@@ -357,7 +325,6 @@ fn an_upstream_is_a_name_or_an_address_and_a_port() {
     }
     let bad = [
         "",
-        ":1883",
         "broker:",
         "broker:x",
         "broker:65536",
@@ -373,7 +340,10 @@ fn an_upstream_is_a_name_or_an_address_and_a_port() {
         "a..b:1883",
         ".:1883",
         "a b:1883",
-        "mqtt://broker:1883",
+        "ws://broker:1883",
+        "tcp://broker",
+        "mqtt://",
+        "mqtt://broker:x",
         "user@broker:1883",
     ];
     for typed in bad {

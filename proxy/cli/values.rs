@@ -1,8 +1,7 @@
 //! Converts words to values. Each function handles one kind of value, and its error contains a valid
 //! example.
 
-use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,98 +15,9 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
+use super::ForListener;
+pub(super) use super::addresses::{admin, listen, upstream};
 use crate::telemetry::LogFormat;
-
-/// The address of the admin port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AdminAddress {
-    /// The port is closed.
-    Off,
-    /// At this address.
-    At(SocketAddr),
-}
-
-impl AdminAddress {
-    /// The default: reachable only from this machine.
-    pub(super) const DEFAULT: Self =
-        Self::At(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9090));
-
-    /// The address, if there is one.
-    pub fn address(self) -> Option<SocketAddr> {
-        match self {
-            Self::Off => None,
-            Self::At(address) => Some(address),
-        }
-    }
-}
-
-/// Where clients connect, and how.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ListenAddress {
-    /// Whether clients use TLS.
-    pub uses_tls: bool,
-    /// Whether clients use WebSocket.
-    pub uses_websocket: bool,
-    /// The address and the port.
-    pub address: SocketAddr,
-}
-
-impl fmt::Display for ListenAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            uses_tls,
-            uses_websocket,
-            address,
-        } = self;
-        let scheme = SCHEMES
-            .iter()
-            .find(|scheme| (scheme.1, scheme.2) == (*uses_tls, *uses_websocket));
-        match scheme {
-            Some((scheme, _, _)) if *uses_tls || *uses_websocket => write!(f, "{scheme}{address}"),
-            _ => address.fmt(f),
-        }
-    }
-}
-
-/// The schemes of listeners, and whether they use TLS and WebSocket.
-const SCHEMES: [(&str, bool, bool); 4] = [
-    ("tcp://", false, false),
-    ("tls://", true, false),
-    ("ws://", false, true),
-    ("wss://", true, true),
-];
-
-/// A value for the listener with this address, or for all others.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForListener<T> {
-    /// The listener; none is every listener without a value of its own.
-    pub listener: Option<SocketAddr>,
-    /// The value.
-    pub value: T,
-}
-
-impl<T> ForListener<T> {
-    /// Reads `VALUE` or `ADDR:PORT=VALUE`.
-    fn parse(text: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<Self, String> {
-        let listener = text
-            .split_once('=')
-            .and_then(|(listener, value)| Some((listen(listener).ok()?.address, value)));
-        let (listener, value) = match listener {
-            Some((listener, value)) => (Some(listener), value),
-            None => (None, text),
-        };
-        let value = parse(value)?;
-        Ok(Self { listener, value })
-    }
-
-    /// The values for a listener: its own, or else the common ones.
-    pub fn of(all: &[Self], listener: SocketAddr) -> impl Iterator<Item = &T> {
-        let has_own = all.iter().any(|it| it.listener == Some(listener));
-        let chosen = Some(listener).filter(|_| has_own);
-        let values = all.iter().filter(move |it| it.listener == chosen);
-        values.map(|it| &it.value)
-    }
-}
 
 /// A shell with completions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,26 +28,6 @@ pub enum Shell {
     Zsh,
     /// A file `sizegate.fish` in `~/.config/fish/completions`.
     Fish,
-}
-
-/// The address of a broker.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Upstream {
-    /// A name or an address; an IPv6 address has no brackets here.
-    pub host: String,
-    /// The TCP port; not 0.
-    pub port: u16,
-}
-
-impl fmt::Display for Upstream {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port } = self;
-        if host.contains(':') {
-            write!(f, "[{host}]:{port}")
-        } else {
-            write!(f, "{host}:{port}")
-        }
-    }
 }
 
 /// The value of one of these words.
@@ -231,7 +121,12 @@ pub(super) fn network(value: &str) -> Result<IpNet, String> {
     }
 }
 
-/// A number of bytes, as a Kubernetes quantity.
+/// A text that is parsed later, such as a rule.
+pub(super) fn text(value: &str) -> Result<String, String> {
+    Ok(value.to_owned())
+}
+
+/// A number of bytes.
 pub(super) fn size(value: &str) -> Result<ByteSize, String> {
     value
         .parse()
@@ -307,23 +202,6 @@ pub(super) fn upstream_tls_name(value: &str) -> Result<ServerName<'static>, Stri
         .ok_or_else(|| "expected a name or an address, such as broker.example".to_owned())
 }
 
-pub(super) fn listen(value: &str) -> Result<ListenAddress, String> {
-    let (value, uses_tls, uses_websocket) = SCHEMES
-        .into_iter()
-        .find_map(|(scheme, tls, websocket)| Some((value.strip_prefix(scheme)?, tls, websocket)))
-        .unwrap_or((value, false, false));
-    let address = value.parse().map_err(|_| {
-        "expected an IP address and a port, such as 127.0.0.1:1884, 0.0.0.0:1884 or [::]:1884, \
-         possibly after tcp://, tls://, ws:// or wss://"
-            .to_owned()
-    })?;
-    Ok(ListenAddress {
-        uses_tls,
-        uses_websocket,
-        address,
-    })
-}
-
 /// A user name. An empty one, as from an unset variable, would protect nobody.
 pub(super) fn user(text: &str) -> Result<String, String> {
     match text {
@@ -346,60 +224,16 @@ pub(super) fn origin(value: &str) -> Result<String, String> {
         })
 }
 
-pub(super) fn admin(value: &str) -> Result<AdminAddress, String> {
-    match value {
-        "off" => Ok(AdminAddress::Off),
-        _ => value.parse().map(AdminAddress::At).map_err(|_| {
-            "expected off, or an IP address and a port, such as 127.0.0.1:9090".to_owned()
-        }),
-    }
-}
-
-pub(super) fn upstream(value: &str) -> Result<Upstream, String> {
-    value
-        .rsplit_once(':')
-        .and_then(|(host, port)| {
-            Some(Upstream {
-                host: self::host(host)?,
-                port: port.parse().ok().filter(|_| !port.starts_with('+'))?,
-            })
-        })
-        .ok_or_else(|| {
-            "expected a host and a port, such as 127.0.0.1:1883, broker.example:1883 or \
-             [::1]:1883"
-                .to_owned()
-        })
-}
-
-/// A host: a name, an IPv4 address, or an IPv6 address without its brackets.
-fn host(host: &str) -> Option<String> {
-    if let Some(address) = host
-        .strip_prefix('[')
-        .and_then(|rest| rest.strip_suffix(']'))
-    {
-        let address: Ipv6Addr = address.parse().ok()?;
-        return Some(address.to_string());
-    }
-    // RFC 1123 §2.1, plus the underscore that Docker Compose uses. A last label of digits is not
-    // allowed, because some resolvers would read the name as an address.
-    let label = |label: &str| {
-        (1..=63).contains(&label.len())
-            && label
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
-    };
-    let name = host.strip_suffix('.').unwrap_or(host);
-    let last = name.rsplit('.').next().unwrap_or_default();
-    let numeric = last.bytes().all(|byte| byte.is_ascii_digit());
-    let good = if numeric {
-        host.parse::<Ipv4Addr>().is_ok()
-    } else {
-        name.len() <= 253 && name.split('.').all(label)
-    };
-    good.then(|| host.to_owned())
-}
-
 pub(super) fn duration(value: &str) -> Result<Duration, String> {
+    if value
+        .split(|c: char| !c.is_alphabetic())
+        .any(|unit| unit == "M")
+    {
+        let [minutes, months] = ["m", "month"].map(|unit| value.replace('M', unit));
+        return Err(format!(
+            "expected {minutes} for minutes or {months} for months; M could mean either"
+        ));
+    }
     match humantime::parse_duration(value) {
         Ok(duration) if duration <= LONGEST => Ok(duration),
         Ok(_) => Err("expected at most 365days, such as 10s".to_owned()),

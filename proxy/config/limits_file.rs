@@ -4,12 +4,13 @@ use std::fs::{File, metadata};
 use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use gate::policy::Policy;
 use gate::protocols::Settings;
 
-use super::{Problem, Problems, limits, rules, settings};
-use crate::cli::{CommandLine, TypedFlag, typed_flags, with_limits_file};
+use super::{Problem, Problems, check_values, settings};
+use crate::cli::{CommandLine, typed_flags, with_limits_file};
 
 /// A file with limits that may change while sizegate runs.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub struct LimitsFile {
     problems: Option<Problems>,
     /// The flags in force, to tell what has changed.
     flags: Vec<String>,
+    /// New contents that may still be being written, and when they were first read.
+    changing: Option<(Result<String, String>, Instant)>,
 }
 
 /// The result of a reload.
@@ -57,6 +60,7 @@ impl LimitsFile {
             line: line.clone(),
             seen,
             problems: None,
+            changing: None,
             flags: typed_flags(&merged.typed),
         };
         (Some(file), merged, problems)
@@ -78,7 +82,34 @@ impl LimitsFile {
 
     /// Replaces the limits if the file has changed. Call this where waiting for the disk is acceptable.
     pub fn reload(&mut self, in_force: &Arc<Settings>) -> LimitsReload {
+        self.replace(contents(self.path()), in_force)
+    }
+
+    /// The same, but only once the file has stopped changing. A half-written file is often valid.
+    pub(crate) fn reload_settled(
+        &mut self,
+        in_force: &Arc<Settings>,
+        now: Instant,
+    ) -> LimitsReload {
         let seen = contents(self.path());
+        let earlier = self.changing.take().filter(|(earlier, _)| *earlier == seen);
+        let since = earlier.map_or(now, |(_, since)| since);
+        let looks_whole = seen.as_ref().is_ok_and(|text| text.ends_with(['\n', '\r']));
+        let quiet = if looks_whole { SETTLED } else { 3 * SETTLED };
+        if seen != self.seen && now < since + quiet {
+            self.changing = Some((seen, since));
+            return LimitsReload::Unchanged;
+        }
+        self.replace(seen, in_force)
+    }
+
+    /// The time until the next check, if the file has changed and may still be being written.
+    pub(crate) fn recheck_after(&self) -> Option<Duration> {
+        self.changing.as_ref().map(|_| SETTLED)
+    }
+
+    fn replace(&mut self, seen: Result<String, String>, in_force: &Arc<Settings>) -> LimitsReload {
+        self.changing = None;
         if seen == self.seen {
             return match &self.problems {
                 None => LimitsReload::Unchanged,
@@ -126,41 +157,11 @@ fn merge(line: &CommandLine, seen: &Result<String, String>) -> (CommandLine, Vec
 
 /// The settings of gates for a command line, unless there are problems.
 fn make(merged: &CommandLine, mut problems: Vec<Problem>) -> Result<Settings, Problems> {
-    problems.extend(rules::violations(&merged.args));
-    let spec = limits::policy_spec(&merged.args, &mut problems);
-    locate(&mut problems, &merged.typed);
+    let spec = check_values(merged, &mut problems);
     if problems.is_empty() {
         Ok(settings(&merged.args, Policy::compile(&spec)))
     } else {
         Err(Problems(problems))
-    }
-}
-
-/// Adds the line to each problem with a flag of the file.
-pub(super) fn locate(problems: &mut [Problem], typed: &[TypedFlag]) {
-    let file = typed.iter().find(|typed| typed.flag == "--limits-file");
-    let Some(file) = file.and_then(|typed| typed.value.clone()) else {
-        return;
-    };
-    for problem in problems {
-        let text = problem.to_string();
-        let is_meant = |typed: &&TypedFlag| {
-            let rest = text
-                .strip_prefix(typed.flag)
-                .and_then(|it| it.strip_prefix(' '));
-            let value = typed.value.as_deref().unwrap_or_default();
-            rest.is_some_and(|rest| rest.starts_with(value) || rest.starts_with('"'))
-        };
-        let found = typed
-            .iter()
-            .filter(|typed| typed.line.is_some())
-            .find(is_meant);
-        if let Some(line) = found.and_then(|typed| typed.line) {
-            *problem = Problem::LimitsFile {
-                file: file.clone(),
-                fault: format!("line {line}: {text}"),
-            };
-        }
     }
 }
 
@@ -181,14 +182,7 @@ fn contents(path: &Path) -> Result<String, String> {
     if bytes.len() as u64 > MOST_BYTES {
         return Err("larger than 8 MiB".to_owned());
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let good = error.as_bytes().get(..error.utf8_error().valid_up_to());
-        let lines = good
-            .unwrap_or_default()
-            .iter()
-            .filter(|byte| **byte == b'\n');
-        format!("line {}: expected UTF-8", 1 + lines.count())
-    })
+    certs::text::decode(&bytes).map_err(|line| format!("line {line}: expected UTF-8"))
 }
 
 /// The flags of the first list that are not in the second one.
@@ -201,5 +195,7 @@ fn without(flags: &[String], others: &[String]) -> Vec<String> {
         .collect()
 }
 
+/// How long a file must stay the same.
+const SETTLED: Duration = Duration::from_secs(1);
 /// The maximum size of the file.
 const MOST_BYTES: u64 = 8 << 20;

@@ -33,7 +33,7 @@ use crate::telemetry::LogSettings;
 /// The complete configuration.
 #[derive(Debug)]
 pub struct Config {
-    /// The listeners and their brokers; at least one.
+    /// The listeners and their brokers; none only for `--check`.
     pub listeners: Vec<Listener>,
     /// The protocols that clients may speak.
     pub protocol: ProtocolChoice,
@@ -83,8 +83,7 @@ impl Config {
         let (limits_file, merged, mut problems) = LimitsFile::read(line);
         let CommandLine { args, typed } = &merged;
         problems.extend(rules::violations(args));
-        let limits = limits::policy_spec(args, &mut problems);
-        limits_file::locate(&mut problems, typed);
+        let limits = check_values(&merged, &mut problems);
         let mut listeners = setting::listeners(args);
         let upstream_tls = tls::load(args, &mut listeners, &mut problems);
         let threads = match NonZeroUsize::new(args.threads) {
@@ -122,6 +121,19 @@ impl Config {
     }
 }
 
+/// The problems of a command line that lacks its faulty flags, so that no rule between flags can be checked.
+pub(crate) fn value_problems(line: &CommandLine) -> Vec<Problem> {
+    let (_, merged, mut problems) = LimitsFile::read(line);
+    check_values(&merged, &mut problems);
+    problems
+}
+
+/// Checks each value, and returns the limits.
+fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
+    problems.extend(rules::out_of_range(line));
+    limits::policy_spec(line, problems)
+}
+
 fn settings(args: &Args, policy: Policy) -> Settings {
     Settings {
         may_change: args.limits_file.is_some(),
@@ -143,6 +155,8 @@ fn settings(args: &Args, policy: Policy) -> Settings {
     }
 }
 
+#[cfg(test)]
+mod input_tests;
 #[cfg(test)]
 mod redirect_tests;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use gate::policy::{LimitSpecError, UndeclaredGroup};
 
-use crate::cli::EarlyExit;
+use crate::cli::{CommandLine, EarlyExit};
 
 /// One problem.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -52,6 +52,19 @@ pub enum Problem {
     /// The system has no CA certificates to verify the broker with.
     #[error("--upstream-tls: {0}; name a file with --upstream-tls-ca FILE")]
     NoSystemRoots(certs::TlsFileError),
+}
+
+impl Problem {
+    /// Adds the line of the limits file, if the problem's flag was written there.
+    pub(super) fn at(self, line: &CommandLine, number: Option<usize>) -> Self {
+        match (&line.args.limits_file, number) {
+            (Some(file), Some(number)) => Self::LimitsFile {
+                file: file.display().to_string(),
+                fault: format!("line {number}: {self}"),
+            },
+            _ => self,
+        }
+    }
 }
 
 /// All problems; at least one.

@@ -11,9 +11,9 @@ use gate::policy::ByteSize;
 
 use super::Problem;
 use super::setting::listeners;
-use crate::cli::{AdminAddress, Args, Upstream};
+use crate::cli::{AdminAddress, Args, CommandLine, Upstream};
 
-/// All violations in `args`.
+/// All violations of rules between flags.
 pub(super) fn violations(args: &Args) -> Vec<Problem> {
     let mut problems = Vec::new();
     problems.extend(unsupported_flags(args));
@@ -23,16 +23,27 @@ pub(super) fn violations(args: &Args) -> Vec<Problem> {
     problems.extend(loops(args));
     problems.extend(taken("--admin", args.admin, args));
     problems.extend(taken("--live", args.live, args));
+    problems.extend(unused_origins(args));
+    problems.extend(unknown_listeners(args));
+    problems.extend(repeated_cas(args));
+    problems
+}
+
+/// All values that are out of range by themselves.
+pub(super) fn out_of_range(line: &CommandLine) -> Vec<Problem> {
+    let args = &line.args;
+    let mut problems = Vec::new();
     problems.extend(limit_floor("--max-message-size", args.max_message_size));
     problems.extend(limit_floor("--max-receive-size", args.max_receive_size));
     problems.extend(control_floor(args.max_control_size));
     problems.extend(timeouts(args));
-    problems.extend(unused_origins(args));
-    problems.extend(unknown_listeners(args));
-    problems.extend(repeated_cas(args));
     problems.extend(threads(args.threads));
     problems.extend(interval(args.reload_interval));
-    problems
+    let located = problems.into_iter().map(|problem| match problem {
+        Problem::Setting { flag, .. } => problem.at(line, line.lines_of(flag).next().flatten()),
+        problem => problem,
+    });
+    located.collect()
 }
 
 /// Only the Linux kernel remembers the original destination of a redirected client.

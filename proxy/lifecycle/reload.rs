@@ -5,7 +5,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls, Reload};
 use gate::protocols::Settings;
@@ -59,9 +59,10 @@ impl FileReloader {
         let has_tls = !self.clients.is_empty() || self.upstream.is_some();
         let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
         loop {
+            let recheck = self.limits.as_ref().and_then(|it| it.file.recheck_after());
             let trigger = tokio::select! {
                 () = reload_signal.next() => ReloadTrigger::Signal,
-                () = tick(interval) => ReloadTrigger::Timer,
+                () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
             };
             let (clients, upstream) = (self.clients.clone(), self.upstream.clone());
             let mut limits = self.limits.take();
@@ -70,7 +71,7 @@ impl FileReloader {
                 let clients = clients.iter().map(|certificates| certificates.reload());
                 let upstream = upstream.iter().map(|certificates| certificates.reload());
                 let reloads: Vec<_> = clients.chain(upstream).collect();
-                let reload = limits.as_mut().map(LiveLimits::reload);
+                let reload = limits.as_mut().map(|limits| limits.reload(trigger));
                 (reloads, limits, reload)
             });
             if let Ok((reloads, limits, reload)) = reading.await {
@@ -138,8 +139,11 @@ impl FileReloader {
 }
 
 impl LiveLimits {
-    fn reload(&mut self) -> LimitsReload {
-        self.file.reload(&self.settings)
+    fn reload(&mut self, trigger: ReloadTrigger) -> LimitsReload {
+        match trigger {
+            ReloadTrigger::Timer => self.file.reload_settled(&self.settings, Instant::now()),
+            ReloadTrigger::Signal => self.file.reload(&self.settings),
+        }
     }
 
     /// Logs and counts the result of a check.

@@ -11,6 +11,8 @@ use tracing::info;
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    /// Whether no signal has arrived yet.
+    is_first: bool,
 }
 
 impl Signals {
@@ -21,6 +23,7 @@ impl Signals {
         let stop = Self {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
+            is_first: true,
         };
         Ok((stop, ReloadSignal(signal(SignalKind::hangup())?)))
     }
@@ -28,11 +31,14 @@ impl Signals {
     /// Waits for SIGTERM or SIGINT. The first one starts the drain, the second one cuts all
     /// connections.
     pub async fn stop(&mut self) {
-        tokio::select! {
-            Some(()) = self.terminate.recv() => info!(signal = "SIGTERM", "shutdown requested"),
-            Some(()) = self.interrupt.recv() => info!(signal = "SIGINT", "shutdown requested"),
+        let signal = tokio::select! {
+            Some(()) = self.terminate.recv() => "SIGTERM",
+            Some(()) = self.interrupt.recv() => "SIGINT",
             else => pending().await,
-        }
+        };
+        let hint = std::mem::take(&mut self.is_first) && signal == "SIGINT";
+        let hint = hint.then_some("press Ctrl-C again: a second one ends the drain at once");
+        info!(signal, hint, "shutdown requested");
     }
 }
 

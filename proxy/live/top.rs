@@ -14,7 +14,7 @@ use crate::cli::EarlyExit;
 
 /// Show who sends what through a running sizegate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromArgs)]
-#[argh(name = "sizegate top", help_triggers("--help"))]
+#[argh(subcommand, name = "top", help_triggers("-h", "--help", "help"))]
 pub struct TopArgs {
     /// print everything once and exit
     #[argh(switch)]
@@ -31,26 +31,27 @@ pub struct TopArgs {
 
 /// Runs `sizegate top` with the words after `top`.
 pub fn run(words: &[&str]) -> Result<(), EarlyExit> {
-    let args = TopArgs::from_args(&["sizegate", "top"], words).map_err(|exit| {
-        let text = exit.output.trim_end();
-        match exit.status {
-            Ok(()) => EarlyExit::done(text),
-            Err(()) => EarlyExit::usage(text.lines()),
+    TopArgs::from_args(&["sizegate", "top"], words)
+        .map_err(EarlyExit::of_argh)?
+        .run()
+}
+
+impl TopArgs {
+    pub(crate) fn run(self) -> Result<(), EarlyExit> {
+        let listen = match self.listen {
+            Some(listen) => listen,
+            None => only_one(socket::find().map_err(failed)?)?,
+        };
+        if self.json {
+            return Err(EarlyExit::done(ask(&listen)?));
         }
-    })?;
-    let listen = match args.listen {
-        Some(listen) => listen,
-        None => only_one(socket::find().map_err(failed)?)?,
-    };
-    if args.json {
-        return Err(EarlyExit::done(ask(&listen)?));
+        if self.once || !stdin().is_terminal() || !stdout().is_terminal() {
+            let text = View::default().draw(&report(&listen)?);
+            return Err(EarlyExit::done(text.join("\n")));
+        }
+        let _terminal = KeyMode::enter().map_err(failed)?;
+        watch(&listen)
     }
-    if args.once || !stdin().is_terminal() || !stdout().is_terminal() {
-        let text = View::default().draw(&report(&listen)?);
-        return Err(EarlyExit::done(text.join("\n")));
-    }
-    let _terminal = KeyMode::enter().map_err(failed)?;
-    watch(&listen)
 }
 
 /// Draws the facts again and again until the user quits.

@@ -44,8 +44,10 @@ fn the_contents_of_a_file_without_a_certificate_are_reported() {
         ("", ": the file is empty"),
         ("hello\n", ": the file is not PEM"),
         (&pem("certificate", b""), ": the file is not PEM"),
-        (&format!("  {cert}"), ": a BEGIN line is indented"),
-        (&format!("\u{FEFF}{cert}"), ": a BEGIN line is indented"),
+        (
+            &format!("# {cert}"),
+            ": there is text before BEGIN on its line",
+        ),
         (&key, ", only PRIVATE KEY"),
         (&trusted, ", only TRUSTED CERTIFICATE"),
         (&mixed, ", only X509 CRL, PRIVATE KEY"),

@@ -1,8 +1,7 @@
-//! Parses sizes: whole numbers with the units of Kubernetes quantities.
+//! Parses sizes as people write them: `65536`, `512B`, `1.5Mi`, `1 MiB`, `2mb`.
 //!
-//! `Ki`, `Mi` and `Gi` are powers of 1024; `k`, `M` and `G` are powers of 1000. Ambiguous units are
-//! errors: `m`, which is a thousandth in Kubernetes, and `K` and `KB`, which Kubernetes does not
-//! support.
+//! Units with an `i` are powers of 1024, the others powers of 1000. Ambiguous sizes are errors: `m` is a
+//! thousandth in Kubernetes, and a comma may separate thousands or a fraction.
 
 use std::str::FromStr;
 
@@ -12,16 +11,39 @@ impl FromStr for ByteSize {
     type Err = SizeError;
 
     fn from_str(text: &str) -> Result<Self, SizeError> {
-        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-        let (digits, suffix) = text.split_at(digits);
-        let unit = match UNITS.iter().find(|(name, _)| *name == suffix) {
-            Some((_, unit)) if !digits.is_empty() => *unit,
-            _ => return Err(SizeError::of(text, digits, suffix)),
+        let trimmed = text.trim();
+        let is_numeric = |c: char| c.is_ascii_digit() || c == '.' || c == ',';
+        let (number, name) =
+            trimmed.split_at(trimmed.find(|c| !is_numeric(c)).unwrap_or(trimmed.len()));
+        let name = name.trim_start();
+        let fail = |error: fn(String) -> SizeError| error(text.to_owned());
+        match trimmed {
+            // This is how sizegate prints the absence of a limit.
+            "none" => return Ok(Self(0)),
+            "" => return Err(SizeError::Empty),
+            _ if trimmed.starts_with(['+', '-']) => return Err(fail(SizeError::Sign)),
+            _ if !number.contains(|c: char| c.is_ascii_digit()) => {
+                return Err(fail(SizeError::NoDigit));
+            }
+            _ if name.starts_with(is_numeric) => return Err(fail(SizeError::Space)),
+            _ => {}
+        }
+        let unit = unit(name).ok_or_else(|| SizeError::Unit {
+            text: text.to_owned(),
+            unit: name.to_owned(),
+            example: likely(number, name),
+        })?;
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        if number.contains(',') || fraction.contains('.') || unit == 1 && number.contains('.') {
+            return Err(fail(SizeError::Fraction));
+        }
+        // A part of a byte is rounded up, as in Kubernetes.
+        let size = || {
+            let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
+            let scale = 10_u128.checked_pow(fraction.len().try_into().ok()?)?;
+            digits.checked_mul(unit)?.div_ceil(scale).try_into().ok()
         };
-        let number = digits.parse::<u64>().ok();
-        let size = number.and_then(|number| number.checked_mul(unit));
-        size.map(Self)
-            .ok_or_else(|| SizeError::TooLarge(text.to_owned()))
+        size().map(Self).ok_or_else(|| fail(SizeError::TooLarge))
     }
 }
 
@@ -37,15 +59,16 @@ pub enum SizeError {
     /// The number has a sign.
     #[error("`{0}` has a sign; leave it out, such as 64Ki, or 0 for no limit")]
     Sign(String),
-    /// The text contains white space.
+    /// There is white space within the number.
     #[error("`{0}` contains a space; leave it out, such as 64Ki")]
     Space(String),
-    /// The number is not a whole number.
-    #[error("`{0}` is not a whole number; use a smaller unit, such as 1536Ki for 1.5Mi")]
+    /// A separator in the number is ambiguous.
+    #[error("`{}` {}", .0, readings(.0))]
     Fraction(String),
     /// The text after the number is not a unit.
     #[error(
-        "`{unit}` in `{text}` is not a unit; use Ki, Mi, Gi (1024) or k, M, G (1000), such as {example}"
+        "`{unit}` in `{text}` {}; use Ki, Mi, Gi (1024) or k, M, G (1000), such as {example}",
+        if .unit == "m" { "is milli (a thousandth) in Kubernetes and mega elsewhere" } else { "is not a unit" }
     )]
     Unit {
         /// The size, as the user typed it.
@@ -60,43 +83,42 @@ pub enum SizeError {
     TooLarge(String),
 }
 
-impl SizeError {
-    /// The error for a text that is not a number with an optional unit.
-    fn of(text: &str, digits: &str, unit: &str) -> Self {
-        let whole = text.to_owned();
-        match unit.chars().next() {
-            _ if text.is_empty() => Self::Empty,
-            _ if text.contains(char::is_whitespace) => Self::Space(whole),
-            Some('+' | '-') if digits.is_empty() => Self::Sign(whole),
-            Some('.' | ',') => Self::Fraction(whole),
-            _ if digits.is_empty() => Self::NoDigit(whole),
-            _ => Self::Unit {
-                text: whole,
-                unit: unit.to_owned(),
-                example: likely(digits, unit),
-            },
-        }
+/// The bytes in a unit.
+fn unit(name: &str) -> Option<u128> {
+    let lower = name.to_ascii_lowercase();
+    let mut endings = ["bytes", "byte", "b"].into_iter();
+    let prefix = endings
+        .find_map(|it| lower.strip_suffix(it))
+        .unwrap_or(&lower);
+    let (letter, base) = match prefix.as_bytes() {
+        [] => return Some(1),
+        [letter] if name != "m" => (letter, 1_000_u128),
+        [letter, b'i'] => (letter, 1_024),
+        _ => return None,
+    };
+    let mut powers = b"kmgtpe".iter().zip(1..);
+    powers.find_map(|(known, power)| (known == letter).then(|| base.pow(power)))
+}
+
+/// The likely meanings of a number with an invalid unit.
+fn likely(number: &str, unit: &str) -> String {
+    match unit.bytes().next() {
+        Some(b'k' | b'K') => format!("{number}Ki or {number}k"),
+        Some(b'm' | b'M') => format!("{number}Mi or {number}M"),
+        Some(b'g' | b'G') => format!("{number}Gi or {number}G"),
+        _ => "64Ki".to_owned(),
     }
 }
 
-/// The units, by name.
-const UNITS: [(&str, u64); 7] = [
-    ("", 1),
-    ("k", 1_000),
-    ("M", 1_000_000),
-    ("G", 1_000_000_000),
-    ("Ki", 1 << 10),
-    ("Mi", 1 << 20),
-    ("Gi", 1 << 30),
-];
-
-/// The likely meaning of a number with an invalid unit.
-fn likely(digits: &str, unit: &str) -> String {
-    match unit.bytes().next() {
-        Some(b'm' | b'M') => format!("{digits}Mi"),
-        Some(b'g' | b'G') => format!("{digits}Gi"),
-        Some(b't' | b'T') => "1024Gi".to_owned(),
-        _ => format!("{digits}Ki"),
+/// What a number with a misplaced separator may mean.
+fn readings(text: &str) -> String {
+    let (decimal, joined) = (text.replace(',', "."), text.replace([',', '.'], ""));
+    match decimal.matches('.').count() {
+        1 => format!(
+            "could mean {decimal} or {joined}; use a point for a fraction of a unit and no other separator, \
+             such as 1.5Mi or 1500k"
+        ),
+        _ => format!("has several separators; leave them out, such as {joined}"),
     }
 }
 
@@ -105,10 +127,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_whole_numbers_with_the_units_of_kubernetes() {
+    fn sizes_are_read_as_people_and_sizegate_write_them() {
         for (text, size) in [
             ("0Ki", 0),
             ("007", 7),
+            ("none", 0),
+            ("512B", 512),
+            ("512 bytes", 512),
+            ("256K", 256_000),
+            ("1mb", 1_000_000),
+            ("1MB", 1_000_000),
+            ("1MiB", 1 << 20),
+            (" 1\u{A0}MiB\n", 1 << 20),
+            ("1.5Mi", 1_572_864),
+            ("1.9Ki", 1_946),
+            (".5kib", 512),
+            ("2Ti", 2 << 40),
             ("1k", 1_000),
             ("2M", 2_000_000),
             ("3G", 3_000_000_000),
@@ -127,12 +161,12 @@ mod tests {
             (&[""][..], "is empty"),
             (&["Ki", "alice", "٣"], "does not begin with a digit"),
             (&["-1", "+1Ki"], "has a sign"),
-            (&[" 1", "1 Ki", "1Ki\n"], "contains a space"),
-            (&["1.5Mi", ".5Mi", "1,024"], "not a whole number"),
-            (&["1K", "1KB", "1kb"], "such as 1Ki"),
-            (&["1m", "1MB"], "such as 1Mi"),
-            (&["1gi"], "such as 1Gi"),
-            (&["1Ti"], "such as 1024Gi"),
+            (&["1 024", "1 0Ki"], "contains a space"),
+            (&["1,5Mi"], "1.5Mi or 15Mi"),
+            (&["1,024", "1.024"], "1.024 or 1024"),
+            (&["1,048,576"], "such as 1048576"),
+            (&["1m", "1 m"], "milli"),
+            (&["1m", "1Mbit"], "such as 1Mi or 1M"),
             (&["1e3", "0x10"], "is not a unit"),
             (
                 &["18446744073709551616", "18014398509481984Ki"],

@@ -1,0 +1,50 @@
+//! Decides what a command line asks for: a subcommand, a check, or the proxy itself.
+
+use std::ffi::OsString;
+
+use argh::{FromArgs, SubCommands};
+
+use crate::cli::{self, EarlyExit};
+use crate::config::{self, Config};
+use crate::live::top::TopArgs;
+
+/// The subcommands.
+#[derive(Debug, FromArgs)]
+#[argh(subcommand)]
+enum Command {
+    Top(TopArgs),
+}
+
+/// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
+pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
+    let words: Vec<_> = argv.iter().skip(1).map(|it| it.to_string_lossy()).collect();
+    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
+    let (name, words) = match words[..] {
+        ["help", name] if is_command(name) => (name, &["--help"][..]),
+        [name, ref rest @ ..] if is_command(name) => (name, rest),
+        _ => return configure(argv).map(Some),
+    };
+    match Command::from_args(&["sizegate", name], words).map_err(EarlyExit::of_argh)? {
+        Command::Top(top) => top.run()?,
+    }
+    Ok(None)
+}
+
+fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {
+    let (line, mut faults) = cli::read(argv.iter().skip(1).cloned());
+    if !faults.is_empty() {
+        // The flags that were understood may have problems too.
+        faults.extend(
+            config::value_problems(&line)
+                .iter()
+                .map(ToString::to_string),
+        );
+    }
+    let line = cli::conclude(line, faults)?;
+    let config = Config::new(&line)?;
+    match line.args.check {
+        true => Err(EarlyExit::done(config.report())),
+        false => Ok(config),
+    }
+}
