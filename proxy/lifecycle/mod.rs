@@ -1,6 +1,6 @@
 //! Events while sizegate runs: signals, replaced certificates, and the shutdown.
 //!
-//! [`Lifecycle`] holds the stage of the shutdown, which every part of the program can see. [`drain`]
+//! [`Lifecycle`] holds the stage of the shutdown, which every part of the program can see. [`drain()`]
 //! moves it from stage to stage when [`Signals`] receives a signal. The relay decides how each
 //! connection ends.
 
