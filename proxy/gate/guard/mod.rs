@@ -144,7 +144,11 @@ impl Guard {
     /// The same, if they are advertised to the client.
     pub(crate) fn advertised_limits(&self) -> Option<&Limits> {
         let advertises = self.settings.advertise == Advertise::Largest && self.enforces();
-        self.limits().filter(|_| advertises)
+        let is_exempt = self.settings.policy.unadvertised().is_some_and(|policy| {
+            let matches = self.names.limits(policy, self.grammar.addresses);
+            !matches.allow_anywhere(Side::Client.direction(), u64::MAX)
+        });
+        self.limits().filter(|_| advertises && !is_exempt)
     }
 
     /// Whether a message from a side can be over its limit.

@@ -20,6 +20,15 @@ pub fn limit_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError
     rule(flag, text).map_err(|fault| LimitSpecError::new(flag, text, fault))
 }
 
+/// Parses the value of `--no-advertise-to`: a rule of which only the selectors matter.
+#[doc(hidden)]
+pub fn unadvertised_spec(text: &str) -> Result<Rule, LimitSpecError> {
+    let rule = Rule::new(ByteSize::LEAST_LIMIT, format!("{NO_ADVERTISE_TO} {text}"));
+    narrowed(rule, text).map_err(|fault| LimitSpecError::new(NO_ADVERTISE_TO, text, fault))
+}
+
+const NO_ADVERTISE_TO: &str = "--no-advertise-to";
+
 /// Parses the value of `--group`.
 pub fn group_spec(text: &str) -> Result<Group, LimitSpecError> {
     group(text).map_err(|fault| LimitSpecError::new("--group", text, fault))
@@ -112,6 +121,7 @@ impl LimitSpecError {
             _ => None,
         };
         let value = match (&self.fault, error) {
+            _ if self.flag == NO_ADVERTISE_TO => "user:shovel,peer:10.8.0.0/16",
             (Fault::Network(_) | Fault::HostBits { .. }, _) => "peer:10.8.0.0/16=0",
             _ if self.flag == "--group" => "prod/devs=alice,bob",
             (Fault::Group(_), _) => "group:prod/devs=64Ki",
@@ -129,7 +139,10 @@ fn rule(flag: &str, text: &str) -> Result<Rule, Fault> {
     if size.0 != 0 && size < ByteSize::LEAST_LIMIT {
         return Err(Fault::TooSmall(size));
     }
-    let mut rule = Rule::new(size, format!("{flag} {text}"));
+    narrowed(Rule::new(size, format!("{flag} {text}")), selectors)
+}
+
+fn narrowed(mut rule: Rule, selectors: &str) -> Result<Rule, Fault> {
     let mut before = None;
     for part in selectors.split(',') {
         let repeated = |again: Selector| Fault::Repeated(again.name());

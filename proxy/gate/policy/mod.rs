@@ -30,7 +30,7 @@ use std::sync::Arc;
 
 pub use action::{Action, Mode, OnOversize};
 pub use limit::{ByteSize, Limit, Verdict};
-pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network};
+pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
 pub use limits::Limits;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
@@ -58,6 +58,8 @@ pub struct Policy {
     mode: Mode,
     /// The users that may only log in from a loopback address.
     local_users: Vec<String>,
+    /// A policy that limits exactly the clients to which no limit is advertised.
+    unadvertised: Option<Arc<Self>>,
 }
 
 impl Policy {
@@ -84,6 +86,7 @@ impl Policy {
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             local_users: Vec::new(),
+            unadvertised: None,
         }
     }
 
@@ -94,6 +97,28 @@ impl Policy {
             local_users,
             ..self
         }
+    }
+
+    /// The same policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
+    #[doc(hidden)]
+    pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
+        let none = Limit::new(ByteSize(0), "");
+        let unadvertised = (!rules.is_empty()).then(|| {
+            Arc::new(Self::compile(&PolicySpec {
+                send_rules: rules,
+                groups: groups.to_vec(),
+                ..PolicySpec::new(none.clone(), none)
+            }))
+        });
+        Self {
+            unadvertised,
+            ..self
+        }
+    }
+
+    /// A policy that limits exactly the clients to which no limit is advertised.
+    pub(crate) fn unadvertised(&self) -> Option<&Arc<Self>> {
+        self.unadvertised.as_ref()
     }
 
     /// Whether the login of a client with this address must be read before it is forwarded.

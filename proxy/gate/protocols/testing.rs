@@ -9,6 +9,7 @@ use crate::contract::harness::Harness;
 use crate::contract::{Ending, Report, Side};
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
+    unadvertised_spec,
 };
 
 /// The settings of a gate, and the names of its client from TLS.
@@ -24,6 +25,7 @@ pub(super) struct Terms {
     pub(super) mode: Mode,
     pub(super) max_control_size: u64,
     pub(super) advertise: Advertise,
+    pub(super) unadvertised: &'static [&'static str],
     pub(super) message_size: MessageSize,
     pub(super) vhost: VhostSource,
     pub(super) server_name: Option<&'static str>,
@@ -53,6 +55,7 @@ impl Terms {
         mode: Mode,
         max_control_size: u64,
         advertise: Advertise,
+        unadvertised: &'static [&'static str],
         message_size: MessageSize,
         vhost: VhostSource,
         subject: Option<&'static str>,
@@ -71,6 +74,7 @@ impl Terms {
         mode: Mode::Enforce,
         max_control_size: 1_000,
         advertise: Advertise::Nothing,
+        unadvertised: &[],
         message_size: MessageSize::Packet,
         vhost: VhostSource::Nowhere,
         server_name: None,
@@ -103,6 +107,11 @@ impl Terms {
         });
         let policy =
             policy.with_local_users(self.local_users.iter().map(|&it| it.into()).collect());
+        let unadvertised = self
+            .unadvertised
+            .iter()
+            .map(|text| unadvertised_spec(text).expect("selectors"));
+        let policy = policy.with_unadvertised(unadvertised.collect(), &[]);
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,

@@ -11,6 +11,7 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
+use super::repeats::Streak;
 use crate::contract::{
     Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase,
     Reason, Side, Step,
@@ -39,6 +40,8 @@ pub(super) struct Connection {
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker in the client's place.
     pub(super) answers_broker: bool,
+    /// The nacks since the last forwarded publish.
+    pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
     pub(super) address: Vec<u8>,
     /// The end of the connection, if it has to wait until the broker accepts the client.
@@ -121,6 +124,7 @@ impl Connection {
             channels: BTreeMap::new(),
             kept: 0,
             answers_broker: false,
+            streak: Streak::default(),
             address: Vec::new(),
             pending_close: None,
             ending: None,
@@ -282,7 +286,9 @@ impl Gate for Connection {
     }
 
     fn client_left(&mut self) -> bool {
-        if self.is_within_frame(Side::Client) {
+        // Without a close to wait for, the end of the stream is passed on, and the broker may still answer.
+        let awaits_open = !self.is_accepted() && !self.sides.broker.is_closed;
+        if self.is_within_frame(Side::Client) || awaits_open || self.guard.is_unread() {
             return false;
         }
         let ending = Ending::by(Side::Client, Reason::Closed);
@@ -306,10 +312,13 @@ impl Gate for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        walk::next_tick(self, now).filter(|_| self.ending.is_none())
+        let pause = self.streak.next_tick(&self.guard, now);
+        let ticks = walk::next_tick(self, now).into_iter().chain(pause);
+        ticks.min().filter(|_| self.ending.is_none())
     }
 
     fn tick(&mut self, now: Instant) {
+        self.streak.tick(now);
         walk::tick(self, now);
     }
 

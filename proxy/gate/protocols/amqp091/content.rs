@@ -53,6 +53,7 @@ impl Connection {
         }
         if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
             confirms.forward();
+            self.streak.forwarded(&self.guard);
         }
         meter.allowed(direction, size, || method.address());
         true
@@ -363,6 +364,7 @@ impl Connection {
         if let Some(state) = self.channels.get_mut(&channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
                 confirms.forward();
+                self.streak.forwarded(&self.guard);
             }
             if self.answers_broker && matches!(method, ContentMethod::GetOk(_)) {
                 state.consumers.get_answered();

@@ -28,7 +28,7 @@ impl Connection {
         let side = Side::Client;
         let fault = |code, text| CloseReason::Fault { side, code, text };
         match breach {
-            _ if self.ending.is_some() => {}
+            _ if self.ending.is_some() => self.end_half_close(),
             Breach::ControlSize(size) => {
                 let limit = self.guard.ceiling();
                 let text = format!(
@@ -68,6 +68,7 @@ impl Connection {
     /// (§4.2.6).
     pub(super) fn end(&mut self, ending: Ending, why: &CloseReason) {
         if self.ending.is_some() {
+            self.end_half_close();
             return;
         }
         let is_open = self.sides.client.layer == Layer::Opened;
@@ -109,9 +110,24 @@ impl Connection {
 
     fn set_ending(&mut self, ending: Ending) {
         self.ending = Some(ending);
-        // The contents on all channels are dropped.
-        self.channels.clear();
-        self.kept = 0;
+        if !self.is_half_closed() {
+            // The contents on all channels are dropped.
+            self.channels.clear();
+            self.kept = 0;
+        }
+    }
+
+    /// Whether the client has ended its stream, and is still sent the broker's frames up to close-ok.
+    pub(super) fn is_half_closed(&self) -> bool {
+        self.ending == Some(Ending::by(Side::Client, Reason::Closed))
+            && self.sides.broker.owes_close_ok
+    }
+
+    /// Stops waiting for the broker's last frames after the client has ended its stream.
+    pub(super) fn end_half_close(&mut self) {
+        if self.is_half_closed() {
+            self.sides.broker.owes_close_ok = false;
+        }
     }
 
     /// Whether the other side has been sent an incomplete frame of this one.

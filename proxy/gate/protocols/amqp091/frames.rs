@@ -43,7 +43,7 @@ impl Connection {
         if self.sides.of(from).partial.is_some() {
             return self.rest_of_frame(from, input);
         }
-        if self.ending.is_some() {
+        if self.ending.is_some() && !(from == Side::Broker && self.is_half_closed()) {
             return self.last_frame(from, input);
         }
         match (self.sides.of(from).layer, from) {
@@ -133,6 +133,13 @@ impl Connection {
                 let method = method(self.version, header, frame)?;
                 if header.channel == Channel(0) {
                     self.connection_method(from, &method)?;
+                    if self.is_half_closed() && matches!(method, Method::ConnectionCloseOk) {
+                        self.end_half_close();
+                        // The client expects no answer to sizegate's close.
+                        if self.sides.client.layer < Layer::Closing {
+                            return Err(Halt::drop(frame.len()));
+                        }
+                    }
                     Ok(frame.len())
                 } else {
                     self.channel_method(from, header, &method, input, meter)

@@ -93,6 +93,7 @@ impl Connection {
     fn nack(&mut self, incoming: &IncomingContent<'_>, replies: &mut Replies) -> bool {
         if let Some(attempt) = self.attempt(incoming) {
             self.guard.settings().amqp091.note(attempt);
+            self.streak = self.streak.with(attempt);
         }
         let Some(state) = self.channels.get_mut(&incoming.channel) else {
             return false;
@@ -122,6 +123,7 @@ impl Connection {
             client: PublisherKey::of(&self.identity()),
             address: &self.address,
             size: incoming.size,
+            now: self.streak.now(),
             follows_nack: knows && confirms.published() == state.last_nacked,
         })
     }
@@ -144,7 +146,9 @@ impl Connection {
 
     fn loops(&self, incoming: &IncomingContent<'_>) -> bool {
         let attempt = self.attempt(incoming);
-        attempt.is_some_and(|attempt| self.guard.settings().amqp091.is_loop(attempt))
+        attempt.is_some_and(|attempt| {
+            self.streak.is_loop(attempt) || self.guard.settings().amqp091.is_loop(attempt)
+        })
     }
 
     /// The action on a message over its limit.

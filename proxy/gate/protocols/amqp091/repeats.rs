@@ -3,12 +3,15 @@
 //! RabbitMQ's shovel does this, also with several messages in turn, and so does kombu, with a new
 //! connection for each attempt. They treat a nack as a temporary error. All clients stop after a
 //! channel.close with code 406. So the last refusal for each client is remembered, even after its
-//! connection has ended.
+//! connection has ended. Refusals of different messages count only within one connection. A forwarded
+//! publish or a pause ends both counts.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
+use crate::guard::Guard;
 use crate::policy::Identity;
 
 /// The last refused publish of each client with confirms, and how often it was repeated.
@@ -29,8 +32,8 @@ struct Repeat {
     size: u64,
     /// How often it was refused in a row.
     count: u32,
-    /// How many publishes were refused in a row, this one and others. At least `count`.
-    count_of_all: u32,
+    /// When the count ends; none before the end of the turn of the first refusal.
+    expires: Option<Instant>,
 }
 
 /// Identifies a client across connections: a hash of its network address and all its names.
@@ -49,6 +52,87 @@ pub(super) struct Attempt<'a> {
     /// Whether it may be a reaction to the last refusal: the client has been sent the nack, and has
     /// published nothing else on this channel since.
     pub(super) follows_nack: bool,
+    /// The last time that its connection knows.
+    pub(super) now: Option<Instant>,
+}
+
+/// The consecutive nacks of one connection.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Streak {
+    /// The nacks since the last forwarded publish or pause.
+    count: u32,
+    /// Whether the client was removed from [`Repeats`] since the last nack, so that no lock is needed.
+    is_cleared: bool,
+    /// When the count ends; none before the end of the turn of the last nack.
+    expires: Option<Instant>,
+    /// The end of the last turn.
+    now: Option<Instant>,
+}
+
+impl Streak {
+    /// Refusals of any messages in a row after which a publisher is in a loop.
+    const MAX: u32 = 100;
+
+    /// The streak after one more nack.
+    pub(super) fn with(self, attempt: Attempt<'_>) -> Self {
+        let before = if attempt.follows_nack { self.count } else { 0 };
+        Self {
+            count: before + 1,
+            now: self.now,
+            ..Self::default()
+        }
+    }
+
+    /// Whether a publish over the limit is part of a loop.
+    pub(super) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
+        self.count >= Self::MAX && attempt.follows_nack
+    }
+
+    /// The end of the last turn.
+    pub(super) fn now(&self) -> Option<Instant> {
+        self.now
+    }
+
+    /// Records a forwarded publish with a confirm.
+    #[inline]
+    pub(super) fn forwarded(&mut self, guard: &Guard) {
+        if !self.is_cleared {
+            self.clear(guard);
+        }
+    }
+
+    #[cold]
+    fn clear(&mut self, guard: &Guard) {
+        (self.count, self.expires, self.is_cleared) = (0, None, true);
+        let client = PublisherKey::of(&guard.identity());
+        guard
+            .settings()
+            .amqp091
+            .lock()
+            .retain(|it| it.client != client);
+    }
+
+    /// When the count ends.
+    #[inline]
+    pub(super) fn next_tick(&mut self, guard: &Guard, now: Instant) -> Option<Instant> {
+        self.now = Some(now);
+        if self.count > 0 && self.expires.is_none() {
+            self.expires = Some(now + MAX_PAUSE);
+            guard
+                .settings()
+                .amqp091
+                .renew(PublisherKey::of(&guard.identity()), now);
+        }
+        self.expires
+    }
+
+    /// Ends the count after a pause.
+    pub(super) fn tick(&mut self, now: Instant) {
+        self.now = Some(now);
+        if self.expires.take_if(|end| *end <= now).is_some() {
+            self.count = 0;
+        }
+    }
 }
 
 impl PublisherKey {
@@ -69,8 +153,6 @@ impl PublisherKey {
 impl Repeats {
     /// Refusals of one message in a row after which a publisher is in a loop.
     const MOST: u32 = 10;
-    /// Refusals of any messages in a row after which a publisher is in a loop.
-    const MOST_OF_ALL: u32 = 100;
     /// The most clients that are remembered.
     const MOST_CLIENTS: usize = 256;
 
@@ -79,12 +161,9 @@ impl Repeats {
         let mut clients = self.lock();
         let known = clients.iter().position(|it| it.client == attempt.client);
         let last = known.and_then(|known| clients.remove(known));
-        let before = last.as_ref().filter(|_| attempt.follows_nack);
-        let count_of_all = before.map_or(1, |last| last.count_of_all.saturating_add(1));
         let repeat = match last {
             Some(last) if last.is_repeated_by(attempt) => Repeat {
                 count: last.count.saturating_add(1),
-                count_of_all,
                 ..last
             },
             _ => Repeat {
@@ -92,7 +171,7 @@ impl Repeats {
                 address: attempt.address.into(),
                 size: attempt.size,
                 count: 1,
-                count_of_all,
+                expires: None,
             },
         };
         if clients.len() == Self::MOST_CLIENTS {
@@ -105,10 +184,18 @@ impl Repeats {
     pub(super) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
         let clients = self.lock();
         let last = clients.iter().find(|it| it.client == attempt.client);
-        last.is_some_and(|last| {
-            last.count >= Self::MOST && last.is_repeated_by(attempt)
-                || last.count_of_all >= Self::MOST_OF_ALL && attempt.follows_nack
-        })
+        last.is_some_and(|last| last.count >= Self::MOST && last.is_repeated_by(attempt))
+    }
+
+    /// Records the time of a client's last refusal.
+    fn renew(&self, client: PublisherKey, now: Instant) {
+        if let Some(last) = self.lock().iter_mut().find(|it| it.client == client) {
+            // An idle connection did not know the time when it counted the refusal.
+            if last.has_expired(now) {
+                last.count = 1;
+            }
+            last.expires = Some(now + MAX_PAUSE);
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<Repeat>> {
@@ -118,9 +205,19 @@ impl Repeats {
 
 impl Repeat {
     fn is_repeated_by(&self, attempt: Attempt<'_>) -> bool {
-        attempt.follows_nack && attempt.size == self.size && *attempt.address == *self.address
+        attempt.follows_nack
+            && attempt.size == self.size
+            && *attempt.address == *self.address
+            && !attempt.now.is_some_and(|now| self.has_expired(now))
+    }
+
+    fn has_expired(&self, now: Instant) -> bool {
+        self.expires.is_some_and(|end| end <= now)
     }
 }
+
+/// A publisher that pauses for this long between two refusals is not in a loop.
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {
@@ -134,6 +231,7 @@ mod tests {
             address: b"/orders",
             size: 101,
             follows_nack: true,
+            now: None,
         };
         for _ in 0..10 {
             repeats.note(attempt(0));

@@ -13,7 +13,10 @@ impl Connection {
     /// The Maximum Packet Size to advertise: the largest limit that applies to any message of the
     /// client. `None` if there is nothing to advertise.
     pub(super) fn largest_packet(&self) -> Option<u32> {
-        self.client.as_ref().filter(|client| client.is_v5())?;
+        // A bridge skips larger messages but counts them as in flight, until it stands still.
+        self.client
+            .as_ref()
+            .filter(|client| client.is_v5() && !client.is_bridge)?;
         let limit = self
             .guard
             .advertised_limits()?

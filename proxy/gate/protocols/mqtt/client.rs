@@ -1,6 +1,6 @@
 //! The client of a connection, as its CONNECT describes it.
 
-use parsers::mqtt::{Connect, Version};
+use parsers::mqtt::{Connect, QoS, Version};
 
 use super::VhostSource;
 use crate::contract::{Limits, Side, VerdictKind};
@@ -18,6 +18,8 @@ pub(super) struct Client {
     own_limit: Option<Limit>,
     /// Whether acknowledgements to it may carry a reason string.
     pub(super) reason_strings: ReasonStrings,
+    /// Whether its Will shows it to be a mosquitto bridge.
+    pub(super) is_bridge: bool,
 }
 
 /// Whether acknowledgements may carry a reason string (MQTT 5.0 §3.1.2.11.7).
@@ -39,6 +41,10 @@ impl Client {
             own_limit: connect
                 .maximum_packet_size
                 .map(|size| Limit::new(ByteSize(size.into()), OWN_MAXIMUM)),
+            is_bridge: connect.will.is_some_and(|will| {
+                will.topic.starts_with(b"$SYS/broker/connection/")
+                    && will.topic.ends_with(b"/state")
+            }),
             reason_strings: if welcome {
                 ReasonStrings::Welcome
             } else {
@@ -53,6 +59,7 @@ impl Client {
             version,
             maximum_packet_size: u32::MAX,
             own_limit: None,
+            is_bridge: false,
             reason_strings: ReasonStrings::Unwanted,
         }
     }
@@ -60,6 +67,11 @@ impl Client {
     /// Whether it uses MQTT 5.0, the only version with reason codes and a DISCONNECT from the broker.
     pub(super) fn is_v5(&self) -> bool {
         self.version == Version::V5
+    }
+
+    /// Whether the acknowledgement of a refused PUBLISH can contain an error.
+    pub(super) fn takes_error(&self, qos: QoS) -> bool {
+        self.is_v5() && !(self.is_bridge && matches!(qos, QoS::ExactlyOnce(_)))
     }
 
     /// Whether it accepts a packet of this many bytes.

@@ -122,6 +122,12 @@ impl Connection {
         self.forget_answers();
     }
 
+    /// Whether the broker has refused the client.
+    pub(super) fn is_refused(&self) -> bool {
+        self.guard.login_outcome().is_none()
+            && self.closed_by().is_some_and(|it| it.side == Side::Broker)
+    }
+
     /// Drops all answers that wait to be sent.
     pub(super) fn forget_answers(&mut self) {
         self.answers.clear();
@@ -153,6 +159,9 @@ impl Connection {
 
     /// Writes the answers for the client, and the last packet if the connection ends.
     fn write_to_client(&mut self) {
+        if self.close_is_due() {
+            self.answers.stop_waiting();
+        }
         let mut to_send = std::mem::take(&mut self.from_client.walk.to_send);
         if let (Stage::Connected { resumed }, Some(client)) = (self.stage, &self.client) {
             let refused = &mut self.from_client.refused;
@@ -272,7 +281,7 @@ impl FrameHandler for Connection {
                 Side::Broker => self.pending_close.is_none() && self.broker_acks_are_due(),
                 Side::Client => {
                     let answers =
-                        !self.answers.is_empty() && matches!(self.stage, Stage::Connected { .. });
+                        self.answers.is_due() && matches!(self.stage, Stage::Connected { .. });
                     answers || !self.is_close_sent && self.close_is_due()
                 }
             }
@@ -340,10 +349,12 @@ impl Gate for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        walk::next_tick(self, now)
+        let answers = self.answers.next_tick(now);
+        walk::next_tick(self, now).into_iter().chain(answers).min()
     }
 
     fn tick(&mut self, now: Instant) {
+        self.answers.tick(now);
         walk::tick(self, now);
     }
 

@@ -40,8 +40,10 @@ impl Connection {
         }
         let len = header.packet_len();
         self.guard.control(Side::Broker, len, meter)?;
-        if header.packet_type == P::Pingresp && !self.pings.answered() {
-            return Err(Halt::drop(len));
+        match header.packet_type {
+            P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
+            P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),
+            _ => {}
         }
         if let Some(answer) = answer {
             self.connack(version, header, packet, answer)?;

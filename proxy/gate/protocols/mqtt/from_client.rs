@@ -44,6 +44,7 @@ impl Connection {
             broker_acks.acknowledged(header.packet_type, id);
         }
         match header.packet_type {
+            P::Pubrel => self.answers.forwarded(),
             P::Pingreq => self.pings.requested(),
             P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
             _ => {}

@@ -26,6 +26,7 @@ impl Connection {
             (Stage::Disconnected, Side::Client, _) => {
                 return match input.len() {
                     0 => Err(Halt::NeedMore(1)),
+                    len if self.guard.only_observes() && !self.is_refused() => Ok(len),
                     len => Err(Halt::drop(len)),
                 };
             }

@@ -5,7 +5,7 @@
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::{FixedHeader, Publish, QoS, Version, publish_head};
+use parsers::mqtt::{FixedHeader, Publish, QoS, publish_head};
 
 use super::advertise::LONGEST_PACKET;
 use super::aliases::ReceiverAlias;
@@ -95,8 +95,9 @@ impl Connection {
         match &excess {
             None => meter.allowed(direction, measured.size, || measured.topic.text()),
             Some((excess, on_oversize)) => {
-                let is_v5 = self.version() == Some(Version::V5);
-                let action = action(*on_oversize, publish.qos, is_v5);
+                let client = self.client.as_ref();
+                let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
+                let action = action(*on_oversize, publish.qos, takes_error);
                 meter.refused(
                     measured.size,
                     excess.report(from, action, Some(measured.topic.text())),
@@ -135,9 +136,9 @@ impl Connection {
         if let QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) = publish.qos {
             // The identifier is in use again, and now the receiver knows it (MQTT 5.0 §4.3.3).
             self.side(from).refused.remove(id);
-            if from == Side::Broker
-                && let Some(broker_acks) = &mut self.broker_acks
-            {
+            if from == Side::Client {
+                self.answers.forwarded();
+            } else if let Some(broker_acks) = &mut self.broker_acks {
                 broker_acks.sent(publish.qos);
             }
         }

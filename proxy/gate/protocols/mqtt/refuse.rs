@@ -4,6 +4,7 @@
 //! client. None may be larger than the client's Maximum Packet Size.
 
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement, connack, disconnect};
 
@@ -11,6 +12,7 @@ use super::client::{Client, ReasonStrings};
 use super::packet_ids::PacketIds;
 use crate::contract::Ending;
 use crate::guard::Excess;
+use crate::timer::Timer;
 
 /// An answer that sizegate sends for a packet that it dropped.
 #[derive(Debug)]
@@ -31,8 +33,20 @@ pub(super) enum Answer {
 }
 
 /// The answers that wait to be sent, in order.
+///
+/// An answer waits for the broker's answers to earlier packets. If PUBLISH 1 and 3 are forwarded and 2 is
+/// refused, the answer to 2 is due once `answered` is 1.
 #[derive(Debug, Default)]
-pub(super) struct Answers(VecDeque<Answer>);
+pub(super) struct Answers {
+    /// Each answer, with the value of `forwarded` when its packet was dropped.
+    queue: VecDeque<(u64, Answer)>,
+    /// Forwarded packets that the broker answers with PUBACK, PUBREC or PUBCOMP.
+    forwarded: u64,
+    /// These answers of the broker; `answered <= forwarded`.
+    answered: u64,
+    /// Ends the wait for a broker that leaves a packet unanswered.
+    timer: Timer,
+}
 
 impl Answers {
     /// With this many answers, no more input is read from the client. A client that never reads its
@@ -40,23 +54,58 @@ impl Answers {
     pub(super) const CEILING: usize = 128;
 
     pub(super) fn push(&mut self, answer: Answer) {
-        self.0.push_back(answer);
+        self.queue.push_back((self.forwarded, answer));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+    /// Counts a forwarded packet that the broker has to answer.
+    #[inline]
+    pub(super) fn forwarded(&mut self) {
+        self.forwarded += 1;
+    }
+
+    /// Counts an answer of the broker.
+    #[inline]
+    pub(super) fn answered(&mut self) {
+        self.answered = self.forwarded.min(self.answered + 1);
+        self.timer = Timer::default();
+    }
+
+    /// Whether the first answer may be sent.
+    #[inline]
+    pub(super) fn is_due(&self) -> bool {
+        self.queue
+            .front()
+            .is_some_and(|(after, _)| *after <= self.answered)
+    }
+
+    /// Makes all answers due.
+    pub(super) fn stop_waiting(&mut self) {
+        self.answered = self.forwarded;
+    }
+
+    /// When the wait for the broker ends.
+    pub(super) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
+        let waits = !self.queue.is_empty() && !self.is_due();
+        self.timer.set(waits.then_some(MAX_WAIT), now)
+    }
+
+    /// Ends the wait for the broker if its time is over.
+    pub(super) fn tick(&mut self, now: Instant) {
+        if self.timer.is_over(now) {
+            self.stop_waiting();
+        }
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.0.len() >= Self::CEILING
+        self.queue.len() >= Self::CEILING
     }
 
     /// Drops all answers, because the client has disconnected.
     pub(super) fn clear(&mut self) {
-        self.0 = VecDeque::new();
+        self.queue = VecDeque::new();
     }
 
-    /// Appends all answers to `out`. Fails if one is larger than the client accepts.
+    /// Appends the due answers to `out`. Fails if one is larger than the client accepts.
     ///
     /// `resumed` is CONNACK's Session Present. `refused` records which PUBRELs sizegate has to answer.
     pub(super) fn write(
@@ -66,7 +115,9 @@ impl Answers {
         refused: &mut PacketIds,
         out: &mut Vec<u8>,
     ) -> Result<(), DoesNotFit> {
-        while let Some(answer) = self.0.pop_front() {
+        while self.is_due()
+            && let Some((_, answer)) = self.queue.pop_front()
+        {
             let (packet_type, packet_id, reason_code, text) = match answer {
                 Answer::Puback { id, oversize } => (
                     PacketType::Puback,
@@ -77,6 +128,14 @@ impl Answers {
                 Answer::Pubrec { id, dup: true, .. } if resumed => {
                     refused.remove(id);
                     (PacketType::Pubrec, id, SUCCESS, None)
+                }
+                // mosquitto 2.0 does not return its send quota after a PUBREC with an error.
+                Answer::Pubrec { id, .. } if client.is_bridge => {
+                    refused.insert(id);
+                    (PacketType::Pubrec, id, SUCCESS, None)
+                }
+                Answer::Pubcomp { id } if client.is_bridge => {
+                    (PacketType::Pubcomp, id, SUCCESS, None)
                 }
                 Answer::Pubrec { id, oversize, .. } => {
                     refused.insert(id);
@@ -190,6 +249,9 @@ fn fitting(
     }
     Err(DoesNotFit)
 }
+
+/// How long answers wait for a broker that acknowledges nothing.
+const MAX_WAIT: Duration = Duration::from_secs(3);
 
 pub(super) const SUCCESS: u8 = 0x00;
 pub(super) const PACKET_IDENTIFIER_NOT_FOUND: u8 = 0x92;

@@ -36,10 +36,12 @@ impl MessageSize {
 ///
 /// MQTT has no links or channels, so `detach` is `close`. MQTT 3.x can only acknowledge a dropped
 /// message as a success, and that counts as a drop.
-pub(super) fn action(on_oversize: OnOversize, qos: QoS, v5: bool) -> Action {
+pub(super) fn action(on_oversize: OnOversize, qos: QoS, takes_error: bool) -> Action {
     match (on_oversize, qos) {
         (OnOversize::Detach | OnOversize::Close, _) => Action::Close,
-        (OnOversize::Reject, QoS::AtLeastOnce(_) | QoS::ExactlyOnce(_)) if v5 => Action::Reject,
+        (OnOversize::Reject, QoS::AtLeastOnce(_) | QoS::ExactlyOnce(_)) if takes_error => {
+            Action::Reject
+        }
         (OnOversize::Reject, _) => Action::Drop,
     }
 }

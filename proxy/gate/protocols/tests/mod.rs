@@ -1,124 +1,287 @@
-//! Rules that hold for every protocol.
+//! The principles of sizegate, each tested on every protocol with the vocabulary in `words`.
+//!
+//! | module | principle |
+//! | --- | --- |
+//! | `transparency` | Within the limits, no peer can tell that sizegate is there. |
+//! | `liveness`, `logins` | The broker keeps what it knew: signs of life, and which clients are local. |
+//! | `answers` | A refusal makes no peer hang and harms no other message. |
+//! | `judging` | Nothing passes that could be part of an uncounted message. |
+//! | `observing` | What only observes harms nobody. |
+//! | `traces` | No message vanishes without a trace. |
+//! | `rules` | A rule does what it looks like. |
+//! | `memory` | No peer chooses how much memory is used. |
 
 mod logins;
 mod words;
 
-use self::words::{
-    ALL, accepted, greeted, login, long_control, long_message, malformed, packet, sasl,
-};
+use self::words::*;
+use super::Advertise;
 use super::testing::Terms;
-use crate::contract::{Ending, Phase, Reason, Side};
-use crate::policy::Mode;
+use crate::contract::{Ending, Phase, Reason, Report, Side};
+use crate::policy::{Mode, OnOversize};
 
-#[test]
-fn a_connection_that_cannot_be_read_ends_when_limits_are_enforced() {
-    for (protocol, beginning, malformed) in [
-        (
-            "amqp10",
-            &b"AMQP\0\x01\0\0"[..],
-            &b"\0\0\0\x01\x02\0\0\0"[..],
-        ),
-        ("amqp091", b"AMQP\0\0\x09\x01", b"\x09 and more"),
-        (
-            "mqtt",
-            b"\x10\x0D\0\x04MQTT\x04\x02\0\0\0\x01c",
-            b"\x30\xFF\xFF\xFF\xFF\x01",
-        ),
-    ] {
-        let dry_run = Terms::DEFAULT.mode(Mode::DryRun).may_change(true);
-        let mut gate = dry_run.open(protocol);
-        gate.forwards(Side::Client, beginning);
-        gate.forwards(Side::Client, malformed);
-        gate.replace_settings(dry_run.limits([200, 200]));
-        gate.forwards(Side::Client, b"unread");
-        gate.replace_settings(Terms::DEFAULT.may_change(true));
-        gate.drops(Side::Client, b"unread");
-        gate.has_ended(Ending::ours(Reason::Malformed));
+const OBSERVING: [Terms; 2] = [
+    Terms::DEFAULT.limits([0, 0]),
+    Terms::DEFAULT.mode(Mode::DryRun),
+];
+const ACTIONS: [OnOversize; 3] = [OnOversize::Reject, OnOversize::Detach, OnOversize::Close];
+
+mod transparency {
+    use super::*;
+
+    #[test]
+    fn messages_within_the_limit_are_unchanged_however_they_are_cut() {
+        for (protocol, from) in cases() {
+            let input = [0, 1]
+                .map(|number| message(protocol, from, number, 50))
+                .concat();
+            for len in 1..=input.len() {
+                let mut gate = ready(Terms::DEFAULT, protocol, from);
+                input.chunks(len).for_each(|piece| gate.feed(from, piece));
+                gate.sends(from.other(), &input);
+                gate.sends_nothing();
+                assert_eq!(gate.meter.messages[from as usize], [2, 0, 0]);
+            }
+        }
+    }
+
+    #[test]
+    fn a_client_still_receives_after_a_half_close() {
+        for protocol in ALL {
+            let mut gate = ready(Terms::DEFAULT, protocol, Side::Broker);
+            gate.gate.client_left();
+            gate.forwards(Side::Broker, message(protocol, Side::Broker, 0, 50));
+        }
     }
 }
 
-#[test]
-fn observing_cuts_nobody() {
-    for terms in [
-        Terms::DEFAULT.limits([0, 0]),
-        Terms::DEFAULT.mode(Mode::DryRun),
-    ] {
+mod liveness {
+    use super::*;
+
+    #[test]
+    fn the_broker_gets_signs_of_life_while_a_dropped_frame_arrives() {
+        let signs: [&[u8]; 3] = [b"\xC0\0", b"\x08\0\0\0\0\0\0\xCE", b"\0\0\0\x08\x02\0\0\0"];
+        for (protocol, sign) in ALL.into_iter().zip(signs) {
+            let mut gate = ready(Terms::DEFAULT, protocol, Side::Client);
+            for piece in message(protocol, Side::Client, 0, 2_000)
+                .chunks(500)
+                .take(4)
+            {
+                gate.drops(Side::Client, piece);
+                assert!(
+                    gate.next_tick().is_some_and(|wait| wait.as_secs() <= 6),
+                    "{protocol}"
+                );
+                gate.tick();
+                gate.sends(Side::Broker, sign);
+                assert!(!gate.tick(), "a silent client is not kept alive");
+            }
+        }
+    }
+}
+
+mod answers {
+    use super::*;
+
+    #[test]
+    fn a_refused_message_is_answered_and_the_next_one_arrives() {
+        for (protocol, from) in cases() {
+            let mut gate = ready(Terms::DEFAULT, protocol, from);
+            gate.feed(from, &message(protocol, from, 0, 2_000));
+            assert!(is_answered(&mut gate, protocol, from));
+            gate.feed(from, &message(protocol, from, 1, 50));
+            assert_eq!(payload_sent(&mut gate, from.other()), 50);
+            assert_eq!(gate.endings(), [None, None]);
+        }
+    }
+
+    #[test]
+    fn detach_and_close_leave_a_delivery_with_the_broker() {
         for protocol in ALL {
-            let mut gate = accepted(terms, protocol, "alice");
-            gate.forwards(Side::Client, long_control(protocol));
-            assert_eq!(gate.meter.reports.len(), 1, "{protocol}");
-            for input in [&login(protocol, &"a".repeat(2_000)), malformed(protocol)] {
-                let mut gate = greeted(terms, protocol);
-                gate.forwards(Side::Client, input);
-                assert_ne!(
-                    gate.gate.phase(),
-                    Phase::Unidentified,
-                    "the handshake of {protocol} times out"
+            for action in [OnOversize::Detach, OnOversize::Close] {
+                let mut gate = ready(Terms::DEFAULT.on_oversize(action), protocol, Side::Broker);
+                gate.feed(Side::Broker, &message(protocol, Side::Broker, 0, 2_000));
+                assert_eq!(gate.refused().len(), 1);
+                assert!(
+                    !is_answered(&mut gate, protocol, Side::Broker),
+                    "{protocol} {action:?}"
                 );
             }
         }
-        greeted(terms, "amqp10").forwards(Side::Client, sasl("amqp10", "GSSAPI", b""));
     }
 }
 
-#[test]
-fn a_login_over_the_ceiling_ends_the_connection() {
-    for protocol in ALL {
-        let mut gate = greeted(Terms::DEFAULT, protocol);
-        gate.drops(Side::Client, login(protocol, &"a".repeat(2_000)));
-        gate.has_ended(Ending::by(Side::Client, Reason::Oversize));
-    }
-}
+mod judging {
+    use super::*;
 
-#[test]
-fn the_broker_gets_signs_of_life_while_a_dropped_frame_arrives() {
-    let signs: [&[u8]; 3] = [PINGREQ, b"\x08\0\0\0\0\0\0\xCE", b"\0\0\0\x08\x02\0\0\0"];
-    for (protocol, sign) in ALL.into_iter().zip(signs) {
-        let mut gate = accepted(Terms::DEFAULT, protocol, "alice");
-        for piece in long_message(&mut gate, protocol).chunks(500).take(4) {
-            gate.drops(Side::Client, piece);
-            assert!(
-                gate.next_tick().is_some_and(|wait| wait.as_secs() <= 6),
-                "{protocol}"
-            );
-            gate.tick();
-            gate.sends(Side::Broker, sign);
-            assert!(!gate.tick(), "a silent client is not kept alive");
+    #[test]
+    fn messages_pass_up_to_a_malformed_frame_and_not_after_it() {
+        for (protocol, from) in cases() {
+            let mut gate = ready(Terms::DEFAULT, protocol, from);
+            let [before, after] = [0, 1].map(|number| message(protocol, from, number, 50));
+            gate.feed(from, &[&before, malformed(protocol), &after].concat());
+            assert_eq!(payload_sent(&mut gate, from.other()), 50);
+            let ending = gate.gate.ending().or(gate.ending(from));
+            assert_eq!(ending, Some(Ending::by(from, Reason::Malformed)));
+        }
+    }
+
+    #[test]
+    fn a_connection_that_cannot_be_read_ends_when_limits_are_enforced() {
+        for (protocol, from) in cases() {
+            let dry_run = Terms::DEFAULT.mode(Mode::DryRun).may_change(true);
+            let mut gate = ready(dry_run, protocol, from);
+            gate.forwards(from, malformed(protocol));
+            gate.replace_settings(dry_run.limits([200, 200]));
+            gate.forwards(from, b"unread");
+            gate.replace_settings(Terms::DEFAULT.may_change(true));
+            gate.drops(from, b"unread");
+            gate.has_ended(Ending::ours(Reason::Malformed));
         }
     }
 }
 
-#[test]
-fn an_mqtt_client_gets_one_answer_for_each_of_its_own_pings() {
-    let mut gate = accepted(Terms::DEFAULT, "mqtt", "alice");
-    let message = long_message(&mut gate, "mqtt");
-    gate.drops(Side::Client, &message);
-    gate.tick();
-    gate.sends(Side::Broker, PINGREQ);
-    gate.drops(Side::Broker, PINGRESP);
-    gate.tick();
-    gate.sends_nothing();
-    // The broker's answer is behind a slow message.
-    gate.forwards(Side::Client, PINGREQ);
-    gate.drops(Side::Broker, &message[..500]);
-    gate.tick();
-    gate.sends(Side::Client, PINGRESP);
-    gate.drops(Side::Broker, [&message[500..], PINGRESP].concat());
-    gate.forwards(Side::Client, PINGREQ);
-    gate.forwards(Side::Broker, PINGRESP);
+mod observing {
+    use super::*;
+
+    #[test]
+    fn observing_cuts_nobody() {
+        for terms in OBSERVING {
+            for protocol in ALL {
+                let mut gate = accepted(terms, protocol, "alice");
+                gate.forwards(Side::Client, long_control(protocol));
+                assert_eq!(gate.meter.reports.len(), 1, "{protocol}");
+                for input in [&login(protocol, &"a".repeat(2_000)), malformed(protocol)] {
+                    let mut gate = greeted(terms, protocol);
+                    gate.forwards(Side::Client, input);
+                    assert_ne!(
+                        gate.gate.phase(),
+                        Phase::Unidentified,
+                        "the handshake of {protocol} times out"
+                    );
+                }
+            }
+            greeted(terms, "amqp10").forwards(Side::Client, sasl("amqp10", "GSSAPI", b""));
+        }
+    }
+
+    #[test]
+    fn a_dry_run_forwards_a_message_and_reports_what_would_happen() {
+        for (protocol, from) in cases() {
+            for action in ACTIONS {
+                let (terms, input) = (
+                    Terms::DEFAULT.on_oversize(action),
+                    message(protocol, from, 0, 2_000),
+                );
+                let mut enforcing = ready(terms, protocol, from);
+                enforcing.feed(from, &input);
+                let mut gate = ready(terms.mode(Mode::DryRun), protocol, from);
+                gate.forwards(from, &input);
+                gate.sends_nothing();
+                assert_eq!(gate.meter.messages[from as usize], [0, 0, 1]);
+                assert_eq!(gate.refused(), enforcing.refused());
+            }
+        }
+    }
+
+    #[test]
+    fn bytes_after_a_close_reach_the_broker() {
+        for terms in OBSERVING {
+            for protocol in ALL {
+                let mut gate = ready(terms, protocol, Side::Client);
+                gate.forwards(Side::Client, close(protocol));
+                gate.forwards(Side::Client, message(protocol, Side::Client, 0, 50));
+            }
+        }
+    }
 }
 
-#[test]
-fn the_keep_alive_of_an_mqtt_broker_replaces_that_of_its_client() {
-    let mut gate = Terms::DEFAULT.open("mqtt");
-    gate.forwards(Side::Client, packet(0x10, b"\0\x04MQTT\x05\x02\0\0\0\0\0"));
-    gate.forwards(Side::Broker, packet(0x20, b"\0\0\x03\x13\0\x08"));
-    gate.drops(
-        Side::Client,
-        packet(0x30, &[&b"\0\x01t"[..], &[0; 200]].concat()),
-    );
-    assert_eq!(gate.next_tick().map(|wait| wait.as_secs()), Some(2));
+mod traces {
+    use super::*;
+
+    #[test]
+    fn a_refused_message_is_reported_once_even_if_it_is_never_finished() {
+        for (protocol, from) in cases() {
+            for action in ACTIONS {
+                let mut gate = ready(Terms::DEFAULT.on_oversize(action), protocol, from);
+                gate.feed(from, &message(protocol, from, 0, 2_000)[..1_500]);
+                let [Report::Refused(refusal)] = &gate.meter.reports[..] else {
+                    panic!("{:?}", gate.meter.reports);
+                };
+                assert!((2_000..2_010).contains(&refusal.size));
+                assert!(refusal.address.as_ref().is_some_and(|it| it.ends_with('t')));
+                assert_eq!(
+                    &*refusal.rule,
+                    ["--max-message-size", "--max-receive-size"][from as usize]
+                );
+                assert_eq!(gate.meter.messages[from as usize], [0, 1, 0]);
+                assert_eq!(gate.gate.identity().user, Some("alice"));
+            }
+        }
+    }
 }
 
-const PINGREQ: &[u8] = &[0xC0, 0];
-const PINGRESP: &[u8] = &[0xD0, 0];
+mod rules {
+    use super::*;
+
+    #[test]
+    fn a_new_rule_applies_to_its_user_from_the_next_message_on() {
+        for (protocol, from) in cases() {
+            let terms = Terms::DEFAULT.limits([0, 0]).may_change(true);
+            let mut gate = ready(terms, protocol, from);
+            for (number, rules, sent) in [(0, &["user:bob=16"], 50), (1, &["user:alice=16"], 0)] {
+                gate.replace_settings(terms.rules(rules).receive_rules(rules));
+                gate.feed(from, &message(protocol, from, number, 50));
+                assert_eq!(payload_sent(&mut gate, from.other()), sent);
+            }
+        }
+    }
+
+    #[test]
+    fn no_limit_is_advertised_to_the_selected_clients() {
+        for (selectors, is_selected) in [
+            (&["user:al*"], true),
+            (&["user:alice,peer:10.9.0.0/16"], false),
+        ] {
+            let terms = Terms::DEFAULT
+                .advertise(Advertise::Largest)
+                .unadvertised(selectors);
+            assert_eq!(prepare(terms, "amqp10", Side::Client).1, is_selected);
+            let mut gate = terms.open("mqtt");
+            gate.forwards(
+                Side::Client,
+                packet(0x10, b"\0\x04MQTT\x05\x82\0\0\0\0\0\0\x05alice"),
+            );
+            gate.feed(Side::Broker, &packet(0x20, &[0; 3]));
+            assert_eq!(gate.gate.advertised().is_none(), is_selected);
+        }
+    }
+}
+
+mod memory {
+    use super::*;
+
+    #[test]
+    fn no_payload_is_kept() {
+        for (protocol, from) in cases() {
+            for (limit, sent) in [(100, 0), (20_000, 1_000)] {
+                let mut gate = ready(Terms::DEFAULT.limits([limit; 2]), protocol, from);
+                let input = message(protocol, from, 0, 10_000);
+                gate.feed(from, &input[..2_000]);
+                gate.sent_to(from.other());
+                gate.feed(from, &input[2_000..3_000]);
+                assert_eq!(gate.undecided(from), 0);
+                assert_eq!(payload_sent(&mut gate, from.other()), sent);
+            }
+        }
+    }
+
+    #[test]
+    fn a_login_over_the_ceiling_ends_the_connection() {
+        for protocol in ALL {
+            let mut gate = greeted(Terms::DEFAULT, protocol);
+            gate.drops(Side::Client, login(protocol, &"a".repeat(2_000)));
+            gate.has_ended(Ending::by(Side::Client, Reason::Oversize));
+        }
+    }
+}

@@ -3,13 +3,15 @@
 use parsers::amqp10::{self, Channel, Open};
 use parsers::amqp091::{self, ConnectionOpen, StartOk, Table, Tune};
 
-use crate::contract::Side::{Broker, Client};
+use crate::contract::Side::{self, Broker, Client};
 use crate::protocols::testing::{Terms, TestGate};
 
 pub(super) const ALL: [&str; 3] = ["mqtt", "amqp091", "amqp10"];
 pub(super) const AMQP: [&str; 2] = ["amqp091", "amqp10"];
 pub(super) const AMQP10_HEADER: &[u8] = b"AMQP\0\x01\0\0";
 pub(super) const SASL_HEADER: &[u8] = b"AMQP\x03\x01\0\0";
+/// A byte that only payloads contain.
+const FILL: u8 = 0xF7;
 
 /// The bytes that a function appends.
 pub(super) fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
@@ -139,36 +141,130 @@ pub(super) fn long_control(protocol: &str) -> Vec<u8> {
     }
 }
 
-/// Prepares a connection for messages of the client, and returns one that ends with 2,000 bytes of payload.
-pub(super) fn long_message(gate: &mut TestGate, protocol: &str) -> Vec<u8> {
-    let payload = [1; 2_000];
-    match protocol {
-        "mqtt" => packet(0x30, &[&b"\0\x01t"[..], &payload].concat()),
-        "amqp091" => written(|out| {
-            let channel = amqp091::Channel(1);
-            gate.forwards(
-                Client,
-                written(|out| amqp091::encode::channel_open(out, channel)),
-            );
-            out.extend(b"\x01\0\x01\0\0\0\x09\0\x3C\0\x28\0\0\0\0\0\xCE");
-            amqp091::encode::content_header(out, channel, 2_000, &[0, 0]);
-            amqp091::encode::body(out, channel, &payload);
-        }),
-        _ => {
-            // begin, attach and transfer.
-            gate.forwards(
+/// Every protocol with every sender. Each case is printed, so that a failure shows it.
+pub(super) fn cases() -> impl Iterator<Item = (&'static str, Side)> {
+    let cases = ALL
+        .into_iter()
+        .flat_map(|protocol| [(protocol, Client), (protocol, Broker)]);
+    cases.inspect(|case| println!("{case:?}"))
+}
+
+/// A connection of the user alice, on which a side can send messages. Also returns whether every frame
+/// for that was forwarded unchanged.
+pub(super) fn prepare(terms: Terms, protocol: &str, from: Side) -> (TestGate, bool) {
+    let mut gate = accepted(terms, protocol, "alice");
+    let attach = |role: &[u8]| {
+        let termini = b"\x40\x40\0\x53\x28\xC0\x04\x01\xA1\x01t\0\x53\x29\xC0\x04\x01\xA1\x01t";
+        frame(
+            &[
+                b"\0\x53\x12\xC0\x1D\x0A\xA1\x01l\x43",
+                role,
+                termini,
+                b"\x40\x40\x43",
+            ]
+            .concat(),
+        )
+    };
+    let frames = match protocol {
+        "mqtt" => vec![],
+        // channel.open and open-ok.
+        "amqp091" => vec![
+            (Client, on_channel(b"\0\x14\0\x0A\0")),
+            (Broker, on_channel(b"\0\x14\0\x0B\0\0\0\0")),
+        ],
+        // Two begins, two attaches, and a flow with credit for 9 messages.
+        _ => vec![
+            (
                 Client,
                 frame(b"\0\x53\x11\xC0\x07\x04\x40\x43\x52\x09\x52\x09"),
-            );
-            gate.forwards(
-                Client,
-                frame(b"\0\x53\x12\xC0\x0D\x0A\xA1\x01l\x43\x42\x40\x40\x40\x40\x40\x40\x43"),
-            );
-            let transfer =
-                b"\0\x53\x14\xC0\x07\x05\x43\x43\xA0\0\x43\x41\0\x53\x75\xB0\0\0\x07\xD0";
-            frame(&[&transfer[..], &payload].concat())
+            ),
+            (
+                Broker,
+                frame(b"\0\x53\x11\xC0\x09\x04\x60\0\0\x43\x52\x09\x52\x09"),
+            ),
+            (from, attach(b"\x42")),
+            (from.other(), attach(b"\x41")),
+            (
+                from.other(),
+                frame(b"\0\x53\x13\xC0\x0B\x07\x43\x52\x09\x43\x52\x09\x43\x43\x52\x09"),
+            ),
+        ],
+    };
+    let mut is_unchanged = true;
+    for (side, frame) in frames {
+        gate.feed(side, &frame);
+        is_unchanged &= gate.sent_to(side.other()) == frame;
+    }
+    (gate, is_unchanged)
+}
+
+/// The same, if no frame is changed.
+pub(super) fn ready(terms: Terms, protocol: &str, from: Side) -> TestGate {
+    let (gate, is_unchanged) = prepare(terms, protocol, from);
+    assert!(is_unchanged);
+    gate
+}
+
+/// A message for the address `t` that needs an answer, with `len` times [`FILL`]. Numbers begin at 0.
+pub(super) fn message(protocol: &str, from: Side, number: u8, len: usize) -> Vec<u8> {
+    let payload = vec![FILL; len];
+    match protocol {
+        "mqtt" => packet(0x32, &[&[0, 1, b't', 0, number + 1][..], &payload].concat()),
+        "amqp091" => written(|out| {
+            let tag = u64::from(number + 1).to_be_bytes();
+            out.extend(match from {
+                Client => on_channel(b"\0\x3C\0\x28\0\0\0\x01t\0"),
+                Broker => on_channel(&[b"\0\x3C\0\x3C\x01c", &tag[..], b"\0\0\x01t"].concat()),
+            });
+            amqp091::encode::content_header(out, amqp091::Channel(1), len as u64, &[0, 0]);
+            amqp091::encode::body(out, amqp091::Channel(1), &payload);
+        }),
+        _ => {
+            let transfer = [
+                0, 0x53, 0x14, 0xC0, 9, 5, 0x43, 0x52, number, 0xA0, 1, number, 0x43, 0x42,
+            ];
+            let len = (len as u32).to_be_bytes();
+            frame(&[&transfer[..], b"\0\x53\x75\xB0", &len, &payload].concat())
         }
     }
+}
+
+/// The number of payload bytes that a side was sent since the last check.
+pub(super) fn payload_sent(gate: &mut TestGate, to: Side) -> usize {
+    gate.sent_to(to)
+        .iter()
+        .filter(|&&byte| byte == FILL)
+        .count()
+}
+
+/// Whether a side was sent the answer to a refused message since the last check.
+pub(super) fn is_answered(gate: &mut TestGate, protocol: &str, to: Side) -> bool {
+    // PUBACK, basic.return, basic.reject, and the outcome rejected.
+    let answer: &[u8] = match (protocol, to) {
+        ("mqtt", _) => b"\x40\x02\0",
+        ("amqp091", Client) => b"\0\x3C\0\x32",
+        ("amqp091", Broker) => b"\0\x3C\0\x5A",
+        _ => b"\0\x53\x25",
+    };
+    gate.sent_to(to)
+        .windows(answer.len())
+        .any(|bytes| bytes == answer)
+}
+
+/// The frame with which a client closes its connection.
+pub(super) fn close(protocol: &str) -> Vec<u8> {
+    match protocol {
+        "mqtt" => packet(0xE0, b""),
+        "amqp091" => method(b"\0\x0A\0\x32\0\xC8\0\0\0\0\0"),
+        _ => frame(b"\0\x53\x18\x45"),
+    }
+}
+
+/// An AMQP 0-9-1 method on channel 1.
+fn on_channel(payload: &[u8]) -> Vec<u8> {
+    let mut frame = method(payload);
+    frame[2] = 1;
+    frame
 }
 
 /// An MQTT packet.

@@ -118,7 +118,7 @@ fn the_connection_with_the_broker_is_closed_when_the_client_leaves() {
     assert!(leave(&mut gate));
     gate.sends(Broker, close(200, "The client has left"));
     assert_eq!(gate.endings(), [None, None]);
-    gate.drops(Broker, [ack(1, 1, false), close_ok()].concat());
+    gate.drops(Broker, close_ok());
     gate.has_ended(left);
 
     let mut gate = opened(Terms::DEFAULT);
@@ -127,7 +127,7 @@ fn the_connection_with_the_broker_is_closed_when_the_client_leaves() {
         leave(&mut gate),
         "the broker has not answered the client's close"
     );
-    gate.drops(Broker, close_ok());
+    gate.forwards(Broker, close_ok());
     gate.has_ended(left);
 
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Close));
@@ -155,6 +155,7 @@ fn no_close_is_sent_when_the_client_leaves_and_the_broker_expects_none() {
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, HEADER);
     assert!(!leave(&mut gate), "the broker has not accepted the client");
+    gate.forwards(Broker, start());
     let mut gate = opened(Terms::DEFAULT);
     gate.forwards(Client, &publish(100)[..90]);
     assert!(
@@ -228,4 +229,20 @@ fn a_client_gets_no_answer_after_the_broker_has_closed_the_connection() {
         gate.drops(Client, publish(101));
         gate.sends_nothing();
     }
+}
+
+#[test]
+fn confirms_are_still_renumbered_after_a_half_close() {
+    let mut gate = confirming(Terms::DEFAULT);
+    gate.drops(Client, publish(101));
+    gate.sends(Client, nack(1, 1, false));
+    gate.forwards(Client, publish(100));
+    assert!(leave(&mut gate));
+    gate.drops(Broker, Message::on(1, 101).delivered("c", 1));
+    gate.turns(
+        Broker,
+        [ack(1, 1, false), close_ok()].concat(),
+        ack(1, 2, false),
+    );
+    gate.has_ended(Ending::by(Client, Reason::Closed));
 }

@@ -41,14 +41,7 @@ fn publishes_are_counted_from_the_first_confirm_select() {
 
 #[test]
 fn a_publisher_that_repeats_a_refused_message_ten_times_loses_its_channel() {
-    let settings = Terms::DEFAULT.settings();
-    let connect = || {
-        let mut gate = Terms::DEFAULT.open_with("amqp091", &settings);
-        connect(&mut gate, 4_096, 0);
-        gate.forwards(Client, [channel_open(1), confirm_select(1, true)].concat());
-        gate.forwards(Broker, channel_open_ok(1));
-        gate
-    };
+    let connect = connector();
     let mut gate = connect();
     for tag in [1, 2, 3, 4, 5, 1, 1, 1, 1, 1] {
         // Some clients open a new connection for each attempt.
@@ -115,4 +108,37 @@ fn a_publisher_that_repeats_several_refused_messages_in_turn_loses_its_channel()
         gate.sent_to(Client);
     }
     gate.turns(Client, publish(101), refused_for_broker(101));
+}
+
+/// Opens connections with confirms for one client of one sizegate.
+fn connector() -> impl Fn() -> TestGate {
+    let settings = Terms::DEFAULT.settings();
+    move || {
+        let mut gate = Terms::DEFAULT.open_with("amqp091", &settings);
+        connect(&mut gate, 4_096, 0);
+        gate.forwards(Client, [channel_open(1), confirm_select(1, true)].concat());
+        gate.forwards(Broker, channel_open_ok(1));
+        gate
+    }
+}
+
+#[test]
+fn refusals_are_not_consecutive_across_a_pause_a_good_message_or_connections() {
+    let connect = connector();
+    let is_nacked = |gate: &mut TestGate, size| {
+        gate.drops(Client, publish(size));
+        assert!(!gate.sent_to(Client).is_empty());
+    };
+    for round in 0..110 {
+        is_nacked(&mut connect(), 101 + round % 2);
+    }
+    for _ in 0..20 {
+        is_nacked(&mut connect(), 101);
+        connect().forwards(Client, publish(100));
+    }
+    let mut gate = connect();
+    for _ in 0..11 {
+        (0..10).for_each(|_| is_nacked(&mut gate, 101));
+        gate.tick();
+    }
 }

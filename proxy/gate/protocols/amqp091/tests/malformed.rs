@@ -219,14 +219,3 @@ fn a_side_that_was_sent_part_of_a_malformed_frame_is_sent_no_close() {
     gate.drops(Client, &message[..message.len() - 1]);
     assert_malformed(&mut gate, Client, b"\0", 108, Fault::BadFrameEnd(0));
 }
-
-#[test]
-fn the_frames_before_a_malformed_one_are_forwarded() {
-    let mut gate = opened(Terms::DEFAULT);
-    let text = format!(
-        "{} at byte 0 of the frame, sent by the client",
-        Fault::UnknownFrameType(9)
-    );
-    let input = [&publish(50)[..], b"\x09"].concat();
-    gate.turns(Client, input, [publish(50), close(320, &text)].concat());
-}

@@ -27,7 +27,7 @@ fn the_client_is_claimed_by_its_connect_and_accepted_by_the_connack() {
 #[test]
 fn refusals_follow_the_connack_and_are_dropped_if_the_broker_refuses_the_client() {
     let connect = connect(V5, &[], 2, &[]);
-    let small = publish(V5, 1, 2, 60);
+    let small = publish(V5, 0, 0, 60);
     for (code, refusals) in [
         (0, [refusal(0x40, 1, 101), refusal(0x50, 3, 102)].concat()),
         (0x87, vec![]),

@@ -7,6 +7,7 @@ mod closing;
 mod malformed;
 mod names;
 mod peer;
+mod pings;
 mod receiving;
 mod refusals;
 mod schedule;

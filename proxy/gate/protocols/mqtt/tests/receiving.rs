@@ -141,3 +141,9 @@ fn a_new_limit_applies_from_the_next_message_on() {
         gate.adds(Client, puback, ack_code(level, 0x40, 11, 0x97));
     }
 }
+
+#[test]
+fn a_dry_run_forwards_a_packet_over_the_clients_own_maximum() {
+    let terms = Terms::DEFAULT.limits([0, 0]).mode(Mode::DryRun);
+    connected_with(terms, V5, &maximum(200), false).forwards(Broker, publish(V5, 1, 2, 500));
+}

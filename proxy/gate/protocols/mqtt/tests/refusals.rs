@@ -148,22 +148,44 @@ fn the_receiver_answers_the_pubrel_of_a_repeated_message_in_a_resumed_session() 
 }
 
 #[test]
-fn a_dry_run_forwards_and_reports_the_action() {
-    for (on_oversize, action) in [
-        (OnOversize::Reject, Action::Reject),
-        (OnOversize::Detach, Action::Close),
-        (OnOversize::Close, Action::Close),
-    ] {
-        let terms = Terms::DEFAULT.mode(Mode::DryRun).on_oversize(on_oversize);
-        let mut gate = connected_with(terms, V5, &maximum(200), false);
-        for from in [Client, Broker] {
-            gate.forwards(
-                from,
-                [publish(V5, 1, 1, 50), publish(V5, 1, 2, 500)].concat(),
-            );
+fn a_refusal_keeps_its_place_among_the_acknowledgements_of_the_broker() {
+    for (qos, first) in [(1, 0x40), (2, 0x50)] {
+        let mut gate = connected(Terms::DEFAULT, V5);
+        for (id, len) in [(1, 50), (2, 101), (3, 50), (4, 50), (5, 101)] {
+            gate.feed(Client, &publish(V5, qos, id, len));
         }
-        gate.sends_nothing();
-        assert_eq!(gate.meter.messages, [[1, 0, 1]; 2]);
-        assert_eq!(gate.refused(), [(500, action); 2]);
+        gate.sends(Client, b"");
+        let ordered = [ack(first, 1), refusal(first, 2, 101), ack(first, 3)];
+        gate.turns(
+            Broker,
+            [ack(first, 1), ack(first, 3)].concat(),
+            ordered.concat(),
+        );
+        // The broker never answers 4.
+        gate.tick();
+        gate.sends(Client, refusal(first, 5, 101));
+        gate.feed(Client, &publish(V5, qos, 6, 101));
+        gate.sends(Client, refusal(first, 6, 101));
     }
+}
+
+#[test]
+fn a_mosquitto_bridge_is_sent_no_limit_and_no_error_in_pubrec() {
+    let mut gate = new(Terms::DEFAULT.advertise(Advertise::Largest));
+    let will = [
+        vec![0],
+        string("$SYS/broker/connection/c/state"),
+        string("0"),
+    ];
+    gate.forwards(Client, connect(V5, &[], 0x04, &will.concat()));
+    gate.forwards(Broker, connack(V5, 0));
+    for (input, answer) in [
+        (publish(V5, 1, 1, 101), refusal(0x40, 1, 101)),
+        (publish(V5, 2, 2, 101), ack(0x50, 2)),
+        (ack(0x62, 2), ack(0x70, 2)),
+    ] {
+        gate.drops(Client, input);
+        gate.sends(Client, answer);
+    }
+    assert_eq!(gate.refused(), [(101, Action::Reject), (101, Action::Drop)]);
 }
