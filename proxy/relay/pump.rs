@@ -140,12 +140,15 @@ where
     }
 
     /// Records the end of the connection.
-    pub(super) fn close(self, outcome: PumpOutcome) {
+    pub(super) fn close(mut self, outcome: PumpOutcome) {
         let is_whole = self.to_broker.has_ended() && self.to_client.has_ended();
         if outcome == PumpOutcome::Cut && self.stage >= ShutdownStage::Draining && !is_whole {
             self.lifecycle.record_cut();
         }
         let ending = self.closing.ending(&*self.gate);
+        let mut meter = self.record.meter();
+        self.gate.finish(&mut meter);
+        self.record.take(&mut meter, [0; 2], &*self.gate);
         self.record.close(ending, Some(&*self.gate));
     }
 

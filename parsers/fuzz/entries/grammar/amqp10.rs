@@ -3,9 +3,9 @@
 use parsers::Parsed;
 use parsers::amqp10::{
     Annotations, Channel, Close, Detach, Edit, End, Fault, FrameHeader, FrameType, Malformed,
-    Mechanism, Performative, Transfer, WholeDelivery, annotations, common_transfer, delivery_state,
-    encode, frame_header, identity, message_size, message_to, performative, protocol_header,
-    whole_delivery,
+    Mechanism, Performative, TransactionRequest, Transfer, WholeDelivery, annotations,
+    common_transfer, delivery_state, encode, frame_header, identity, message_size, message_to,
+    performative, protocol_header, transaction_request, whole_delivery,
 };
 
 use super::{cuts_do_not_matter, fast, stream, value};
@@ -180,6 +180,22 @@ fn is_patched(body: &Performative<'_>, input: &[u8]) {
 
 /// Checks the size, the address and the annotations of a message.
 fn message(payload: &[u8]) {
+    if let Some(TransactionRequest::Discharge {
+        txn_id,
+        to_rollback: Some(edit),
+    }) = transaction_request(payload)
+    {
+        let mut changed = payload.to_vec();
+        changed.splice(edit.at, edit.octets);
+        let Some(TransactionRequest::Discharge {
+            txn_id: same,
+            to_rollback: None,
+        }) = transaction_request(&changed)
+        else {
+            panic!("the changed commit is no rollback");
+        };
+        assert_eq!(same, txn_id);
+    }
     cuts_do_not_matter(payload, usize::MAX, |part| Ok::<_, ()>(message_size(part)));
     for ceiling in [usize::MAX, 30] {
         let end = payload.len().min(ceiling);

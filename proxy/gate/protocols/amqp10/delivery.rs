@@ -1,54 +1,45 @@
 //! One delivery: its size, and what happens to its frames.
 
-use parsers::amqp10::Transfer;
+use parsers::amqp10::{Edit, Transfer};
 
 use super::incoming::txn_id;
-use super::presettled::DeliveryChange;
-use super::refuse::Cause;
+use super::presettled::{DeliveryChange, How, RESTORED, Rewrite};
+use super::refuse::{Cause, OwnFrame, close_for};
 use super::reports::Precision;
-use crate::policy::{Action, Limit};
+use crate::contract::{Meter, Side};
+use crate::guard::{Excess, Guard};
+use crate::policy::{Action, Limit, OnOversize};
 
 /// A delivery whose last frame has not arrived.
 #[derive(Debug)]
 pub(super) struct Delivery {
     /// The sender's delivery-id.
-    pub(super) id: u32,
+    id: u32,
     /// The receiver's delivery-id, once the first frame has been forwarded.
-    pub(super) received_id: u32,
+    received_id: Option<u32>,
     /// Payload bytes of all frames so far.
     octets: u64,
     /// The size that the message announces; 0 if it announces none.
     announced: u64,
     /// Whether the sender has settled it. Once settled, it stays settled (AMQP 1.0 §2.7.5).
-    pub(super) settled: bool,
+    settled: bool,
     /// Whether the sender has aborted it. Some brokers ignore that and process the message, so it is
     /// counted like any other.
-    pub(super) is_aborted: bool,
+    is_aborted: bool,
     /// Whether the receiver settles it second (§2.8.3).
-    pub(super) second: bool,
+    second: bool,
     /// Its transaction.
-    pub(super) txn_id: Option<Box<[u8]>>,
+    txn_id: Option<Box<[u8]>>,
     /// The limit that applies to it; none for exempt and unlimited messages.
-    pub(super) limit: Option<Limit>,
+    limit: Option<Limit>,
     /// The action, once it is over its limit. A dry run only reports it.
-    pub(super) action: Option<Action>,
+    action: Option<Action>,
     /// The change to make to it.
-    pub(super) change: DeliveryChange,
+    change: DeliveryChange,
     /// Payload bytes that this change removes.
     shortening: u64,
-    /// What happens to its frames.
-    pub(super) fate: Fate,
-}
-
-/// What happens to the frames of a delivery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// They are forwarded.
-    Passing,
-    /// They are dropped. The receiver has been sent none.
-    Refused,
-    /// They are dropped. The receiver has been sent some.
-    CutOff,
+    /// Whether its frames are dropped.
+    is_refused: bool,
 }
 
 impl Delivery {
@@ -62,7 +53,7 @@ impl Delivery {
     ) -> Self {
         Self {
             id,
-            received_id: id,
+            received_id: None,
             octets: 0,
             announced,
             settled: transfer.settled == Some(true),
@@ -73,7 +64,7 @@ impl Delivery {
             action: None,
             change: DeliveryChange::Nothing,
             shortening: 0,
-            fate: Fate::Passing,
+            is_refused: false,
         }
     }
 
@@ -118,8 +109,142 @@ impl Delivery {
         }
     }
 
+    /// Chooses the action when the delivery first exceeds its limit.
+    pub(super) fn judge(&mut self, guard: &Guard) -> Option<(Excess, Action)> {
+        let limit = self.exceeded().filter(|_| self.action.is_none())?.clone();
+        let action = match (guard.settings().policy.on_oversize(), self.received_id) {
+            (OnOversize::Close, _) => Action::Close,
+            (OnOversize::Reject, None) if self.settled => Action::Drop,
+            (OnOversize::Reject, None) => Action::Reject,
+            // Only a detach makes all receivers discard the part that they already have.
+            (OnOversize::Detach | OnOversize::Reject, _) => Action::Detach,
+        };
+        self.action = Some(action);
+        let excess = Excess {
+            verdict: guard.verdict_on_excess(),
+            size: self.size(),
+            limit,
+        };
+        // In a dry run the rest of the message is forwarded.
+        self.limit.take_if(|_| !excess.is_denied());
+        Some((excess, action))
+    }
+
+    /// Drops its frames from now on.
+    pub(super) fn refuse(&mut self) {
+        self.is_refused = true;
+    }
+
+    /// The reason for its refusal, after its last frame.
+    pub(super) fn final_cause(&self) -> Option<Cause> {
+        let limit = self.limit.as_ref().filter(|_| self.is_refused)?;
+        Some(Cause::too_large(
+            self.size_so_far(),
+            Precision::Exact,
+            limit,
+        ))
+    }
+
+    /// The outcome for its sender, if that is sent one.
+    pub(super) fn rejection(&self, sender: Side, cause: &Cause) -> Option<OwnFrame> {
+        // Without an outcome, the broker keeps the message when the connection closes.
+        let stays_queued = sender == Side::Broker && self.action == Some(Action::Close);
+        (!(self.settled || self.is_aborted || stays_queued)).then(|| OwnFrame::Rejected {
+            id: self.id,
+            settled: !self.second,
+            txn_id: self.txn_id.clone(),
+            cause: cause.clone(),
+        })
+    }
+
+    /// The outcome for the broker, if the client receives the delivery settled.
+    pub(super) fn acceptance(&self) -> Option<OwnFrame> {
+        (self.change.restores() && !self.settled && !self.is_aborted).then_some(
+            OwnFrame::Accepted {
+                id: self.id,
+                settled: !self.second,
+            },
+        )
+    }
+
+    /// The close for the client, if the delivery is over its limit.
+    pub(super) fn close(&self) -> Option<Vec<u8>> {
+        Some(close_for(self.size(), self.exceeded()?))
+    }
+
+    /// Turns a commit into a rollback. Returns the outcome for the client.
+    pub(super) fn roll_back(&mut self, edit: Edit, cause: Cause) -> OwnFrame {
+        let (id, second) = (self.id, self.second);
+        let rewrite = Rewrite {
+            how: How::RolledBack,
+            second,
+            edit: Some(edit),
+            address: None,
+        };
+        self.set_change(DeliveryChange::Made(Box::new(rewrite)));
+        OwnFrame::Rejected {
+            id,
+            settled: !second,
+            txn_id: None,
+            cause,
+        }
+    }
+
+    /// The changes to the current frame.
+    pub(super) fn next_rewrite(&mut self) -> Option<Box<Rewrite>> {
+        self.change.for_frame()
+    }
+
+    /// Counts the complete message, unless it was aborted or has a report.
+    pub(super) fn record(&self, sender: Side, address: Option<&str>, meter: &mut Meter) {
+        if self.action.is_none() && !self.is_aborted {
+            meter.own[RESTORED] += i64::from(self.change.restores());
+            meter.allowed(sender.direction(), self.size_so_far(), || {
+                address.unwrap_or_default()
+            });
+        }
+    }
+
+    /// Records that its first frame is forwarded with this id.
+    pub(super) fn forward_as(&mut self, id: u32) {
+        self.received_id = Some(id);
+    }
+
+    pub(super) fn id(&self) -> u32 {
+        self.id
+    }
+
+    pub(super) fn received_id(&self) -> Option<u32> {
+        self.received_id
+    }
+
+    pub(super) fn txn_id(&self) -> Option<&[u8]> {
+        self.txn_id.as_deref()
+    }
+
+    pub(super) fn action(&self) -> Option<Action> {
+        self.action
+    }
+
+    pub(super) fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.settled
+    }
+
+    pub(super) fn is_aborted(&self) -> bool {
+        self.is_aborted
+    }
+
+    /// Whether it is pre-settled and sent to the broker unsettled.
+    pub(super) fn unsettles(&self) -> bool {
+        self.change.unsettles()
+    }
+
     /// The limit, if the delivery exceeds it.
-    pub(super) fn exceeded(&self) -> Option<&Limit> {
+    fn exceeded(&self) -> Option<&Limit> {
         self.limit
             .as_ref()
             .filter(|limit| !limit.allows(self.size()))

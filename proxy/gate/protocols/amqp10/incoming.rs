@@ -1,15 +1,13 @@
-//! A received transfer, with its session and link.
+//! A received transfer, with its frame.
 
 use parsers::amqp10::{DeliveryState, FrameHeader, Performative, Transfer, delivery_state};
 
 use crate::contract::Side;
 
-/// A received transfer, with its session and link.
+/// A received transfer, with its frame.
 #[derive(Clone, Copy)]
 pub(super) struct IncomingTransfer<'a> {
     pub(super) from: Side,
-    /// The indices of its session and link.
-    pub(super) at: (usize, usize),
     pub(super) header: &'a FrameHeader,
     pub(super) transfer: &'a Transfer<'a>,
     /// The performative, if it was parsed completely.

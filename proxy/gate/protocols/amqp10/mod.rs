@@ -4,38 +4,35 @@
 //! forwarded as they arrive. This module keeps track of connections, sessions, links and deliveries,
 //! with the same code for both directions. The peers interpret messages, settlements and transactions,
 //! and the policy holds the limits.
+//!
+//! A `connection` reads frames and passes each to its `session`, which owns windows and delivery-ids. A
+//! `link` owns its limit and its credit, and a `delivery` its size and its verdict.
 
 mod connection;
 mod credit;
 mod delivery;
-mod ending;
-mod fast_path;
-mod flow;
-mod frames;
-mod handshake;
 mod head;
 mod incoming;
 mod link;
-mod links;
-mod oversize;
+mod pending_close;
 mod presettled;
 mod refuse;
 mod reports;
 mod rewrite;
 mod session;
+mod store;
 #[cfg(test)]
 mod tests;
-mod timers;
 mod transactions;
-mod transfer;
 mod translate;
 mod windows;
 
 use parsers::Parsed;
-use parsers::amqp10::{Malformed, Protocol, protocol_header};
+use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 
 pub(super) use self::presettled::METRICS;
 pub use self::presettled::Presettled;
+use self::store::{LinkId, SessionKey};
 use super::{OnUnknown, Opening, Recognition};
 use crate::contract::Gate;
 use crate::walk::{self, Decision};
@@ -73,15 +70,23 @@ type Halt = walk::Halt<FollowUp, Malformed>;
 #[derive(Debug)]
 enum FollowUp {
     /// Send the outcome of a refused delivery on this link, after its last byte was dropped.
-    Answer((usize, usize)),
+    Answer(LinkId),
     /// Send the second half of a divided frame once the receiver's window has room.
-    SecondHalf(usize, Box<Decision<FollowUp>>),
+    SecondHalf(SessionKey, Box<Decision<FollowUp>>),
 }
 
 impl<T> From<Malformed> for walk::Halt<T, Malformed> {
     fn from(fault: Malformed) -> Self {
         Self::Malformed(fault)
     }
+}
+
+/// A frame that is not allowed at this point.
+fn unexpected(header: &FrameHeader) -> Halt {
+    Halt::Malformed(Malformed {
+        at: header.body_at(),
+        what: Fault::UnexpectedPerformative,
+    })
 }
 
 /// Makes the gate of a connection.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::store::LinkId;
 use crate::contract::{Meter, Refusal};
 use crate::timer::Timer;
 
@@ -13,7 +14,7 @@ use crate::timer::Timer;
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     /// The reports of unfinished messages; at most one for each link.
-    waiting: BTreeMap<(usize, usize), Refusal>,
+    waiting: BTreeMap<LinkId, Refusal>,
     /// Runs while reports wait.
     timer: Timer,
     /// Whether they have waited long enough.
@@ -31,20 +32,20 @@ pub(super) enum Precision {
 
 impl Reports {
     /// Keeps the report of the current message of a link.
-    pub(super) fn begin(&mut self, link: (usize, usize), refusal: Refusal, meter: &mut Meter) {
+    pub(super) fn begin(&mut self, link: LinkId, refusal: Refusal, meter: &mut Meter) {
         self.finish(link, Precision::LowerBound, meter);
         self.waiting.insert(link, refusal);
     }
 
     /// Updates the size in the waiting report of a link.
-    pub(super) fn grow(&mut self, link: (usize, usize), size: u64) {
+    pub(super) fn grow(&mut self, link: LinkId, size: u64) {
         if let Some(refusal) = self.waiting.get_mut(&link) {
             refusal.size = size;
         }
     }
 
     /// Records the waiting report of a link.
-    pub(super) fn finish(&mut self, link: (usize, usize), precision: Precision, meter: &mut Meter) {
+    pub(super) fn finish(&mut self, link: LinkId, precision: Precision, meter: &mut Meter) {
         let Some(refusal) = self.waiting.remove(&link) else {
             return;
         };

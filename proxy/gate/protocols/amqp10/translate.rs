@@ -16,6 +16,8 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use super::store::LinkKey;
+
 /// Translates between the sender's and the receiver's delivery-ids. Inside, ids have 64 bits and do not
 /// wrap.
 #[derive(Debug)]
@@ -41,8 +43,8 @@ struct Stretch {
     received: u64,
     /// The number of deliveries; at least 1.
     len: u64,
-    /// The index of their link, while the link exists.
-    link: Option<usize>,
+    /// Their link, while the link exists.
+    link: Option<LinkKey>,
 }
 
 /// Which side's delivery-ids a disposition contains.
@@ -59,7 +61,7 @@ pub(super) type Run = (u32, u32);
 
 impl Translator {
     /// The most stretches that may be unsettled at once.
-    const MOST_STRETCHES: usize = 1 << 16;
+    pub(super) const MOST_STRETCHES: usize = 1 << 16;
     /// The most stretches in a disposition that does not settle them. A peer can repeat such a
     /// disposition at will, and each time all of its stretches are read.
     pub(super) const MOST_NAMED: usize = 1 << 12;
@@ -100,7 +102,7 @@ impl Translator {
     ///
     /// `link` is none if each side settles the delivery separately, so that dispositions are not
     /// forwarded.
-    pub(super) fn forward(&mut self, id: u32, link: Option<usize>) -> Option<u32> {
+    pub(super) fn forward(&mut self, id: u32, link: Option<LinkKey>) -> Option<u32> {
         let (sent, received) = (self.sent(id), self.next);
         self.next += 1;
         self.differs |= sent != received || link.is_none();
@@ -153,12 +155,12 @@ impl Translator {
     }
 
     /// Removes the deliveries of a closed link.
-    pub(super) fn forget_link(&mut self, link: usize) {
+    pub(super) fn forget_link(&mut self, link: LinkKey) {
         self.stretches.retain(|stretch| stretch.link != Some(link));
     }
 
-    /// Keeps the deliveries of a link that may be resumed, although its index is used again.
-    pub(super) fn suspend_link(&mut self, link: usize) {
+    /// Keeps the deliveries of a link that may be resumed, although its key is used again.
+    pub(super) fn suspend_link(&mut self, link: LinkKey) {
         for stretch in &mut self.stretches {
             stretch.link.take_if(|of| *of == link);
         }
@@ -266,7 +268,7 @@ impl Stretch {
     }
 
     /// Whether a delivery continues the stretch.
-    fn is_followed_by(&self, sent: u64, received: u64, link: Option<usize>) -> bool {
+    fn is_followed_by(&self, sent: u64, received: u64, link: Option<LinkKey>) -> bool {
         self.link == link && self.sent + self.len == sent && self.received + self.len == received
     }
 }

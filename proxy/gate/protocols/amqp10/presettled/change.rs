@@ -104,7 +104,7 @@ fn candidate(from: Side, link: &Link, transfer: &Transfer<'_>) -> Option<How> {
         && !transfer.resume
         && !transfer.aborted
         && !link.keeps_settlement();
-    let modes = &link.snd_settle_mode;
+    let modes = link.snd_settle_modes();
     let is_settled = transfer.settled == Some(true)
         // Only the last frame has to contain `settled` (AMQP 1.0 §2.7.5).
         || modes.client == Some(SenderSettleMode::Settled);
@@ -167,25 +167,6 @@ pub(in super::super) fn change(
         edit,
         address: link.own_address(),
     }));
-    let outgrows = change.outgrows(announced.max(payload_len as u64), link.max_message_size);
+    let outgrows = change.outgrows(announced.max(payload_len as u64), link.max_message_size());
     Ok(Some(change).filter(|_| !outgrows))
-}
-
-impl Link {
-    /// Sets the change to the current delivery.
-    pub(in super::super) fn change(&mut self, change: DeliveryChange) {
-        let delivery = self.delivery();
-        let (was, is) = (delivery.change.unsettles(), change.unsettles());
-        delivery.set_change(change);
-        match (was, is) {
-            (false, true) => self.credit.unsettle(),
-            (true, false) => self.credit.settle(1),
-            _ => {}
-        }
-    }
-
-    /// Leaves the current delivery unchanged after all.
-    pub(in super::super) fn change_nothing(&mut self) {
-        self.change(DeliveryChange::Nothing);
-    }
 }

@@ -4,14 +4,13 @@
 //! is not forwarded. Deliveries that the broker has not settled reduce the client's credit, so the
 //! client sends no faster than the broker settles. On the way to a client, a marked delivery becomes
 //! settled again, and sizegate accepts it in the client's name. The bare message is never changed.
-//! `change` decides on the changes, `unsettled` keeps track of the deliveries, `outcomes` records
-//! outcomes and restores credit, and `wait_for_outcomes` delays a detach, an end or a close.
+//! `change` decides on the changes, `unsettled` keeps track of the deliveries, and `outcomes` records
+//! outcomes and delays a detach, an end or a close until they arrive.
 
 mod change;
 mod metrics;
 mod outcomes;
 mod unsettled;
-mod wait_for_outcomes;
 
 use parsers::amqp10::encode::binary;
 
@@ -19,7 +18,7 @@ pub(super) use change::{DeliveryChange, How, Rewrite, change};
 pub(crate) use metrics::{METRICS, RESTORED};
 #[cfg(test)]
 pub(super) use metrics::{PresettledOutcome, UNSETTLED};
-pub(super) use outcomes::PresettledState;
+pub(super) use outcomes::{PresettledState, note, outcome};
 pub(super) use unsettled::Unsettled;
 
 /// What is done with pre-settled deliveries of clients.

@@ -9,6 +9,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::super::store::LinkKey;
 use super::super::translate::{Run, near};
 use super::Rewrite;
 use super::metrics::PresettledOutcome;
@@ -30,8 +31,8 @@ pub(in super::super::super) struct Unsettled {
 struct UnsettledRun {
     /// The last id.
     last: u64,
-    /// The index of the link.
-    link: usize,
+    /// The link.
+    link: LinkKey,
     /// The address of the messages, if each has its own.
     address: Option<Arc<str>>,
     /// Whether the broker settles second: it waits for the sender to settle after the outcome.
@@ -43,8 +44,8 @@ struct UnsettledRun {
 /// Deliveries of a link that are settled now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super::super) struct Settled {
-    /// The index of the link.
-    pub(in super::super::super) link: usize,
+    /// The link.
+    pub(in super::super::super) link: LinkKey,
     /// The address of the messages, if each has its own.
     pub(in super::super::super) address: Option<Arc<str>>,
     /// Their outcome.
@@ -77,7 +78,7 @@ impl Unsettled {
     }
 
     /// Adds a delivery of a link, with the broker's id.
-    pub(in super::super::super) fn add(&mut self, id: u32, link: usize, rewrite: &Rewrite) {
+    pub(in super::super::super) fn add(&mut self, id: u32, link: LinkKey, rewrite: &Rewrite) {
         let id = if self.latest == 0 {
             // Start above 32 bits, so that earlier ids have a number too.
             (1 << 32) + u64::from(id)
@@ -98,15 +99,15 @@ impl Unsettled {
         );
     }
 
-    /// Removes a delivery that was aborted or refused. Returns the index of its link; none if the broker
+    /// Removes a delivery that was aborted or refused. Returns its link; none if the broker
     /// has settled the delivery.
-    pub(in super::super::super) fn remove(&mut self, id: u32) -> Option<usize> {
+    pub(in super::super::super) fn remove(&mut self, id: u32) -> Option<LinkKey> {
         let id = near(self.latest, id);
         self.take(id, id).first().map(|(_, run)| run.link)
     }
 
     /// Removes the deliveries of a removed link, which are lost.
-    pub(in super::super::super) fn remove_link(&mut self, link: usize) -> Vec<Settled> {
+    pub(in super::super::super) fn remove_link(&mut self, link: LinkKey) -> Vec<Settled> {
         let mut settlements = Settlements::default();
         self.runs.retain(|from, run| {
             if run.link == link {

@@ -139,6 +139,30 @@ fn too_many_failed_transactions_close_the_connection() {
         raw.is_kept(Side::Client, &within(&id.to_be_bytes(), first(id), 101));
     }
     raw.becomes(Side::Client, &message(2_000, 10), &close());
+    assert_eq!(
+        raw.gate.gate.exceeded().map(|it| it.name),
+        Some("failed transactions")
+    );
+}
+
+#[test]
+fn a_new_transaction_with_the_id_of_a_failed_one_commits() {
+    let mut raw = failed(OnOversize::Reject, first(1));
+    let [sent, received] =
+        [2, 1].map(|id| carries(on(CONTROL, first(id)), b"\0\x53\x77\0\x53\x31\x45"));
+    raw.becomes(Side::Client, &sent, &received);
+    let answer = accepted(1, None);
+    let mut declared = frame(&answer).disposition().expect("a disposition");
+    declared.state = Some(b"\0\x53\x33\xC0\x04\x01\xA0\x01t");
+    raw.sends(
+        Side::Broker,
+        &written(|out| encode::disposition(out, BROKER, &declared)),
+    );
+    raw.becomes(
+        Side::Client,
+        &discharge(first(3), b't', COMMIT),
+        &discharge(first(2), b't', COMMIT),
+    );
 }
 
 #[test]

@@ -6,10 +6,10 @@ use parsers::amqp10::{
     ProtocolHeader, encode, performative, protocol_header,
 };
 
-use super::Halt;
-use super::connection::{Connection, Layer};
-use super::frames::unexpected;
-use super::refuse::close;
+use super::super::Halt;
+use super::super::refuse::close;
+use super::super::unexpected;
+use super::{Connection, Layer};
 use crate::contract::{Ending, LoginRefusal, Meter, Reason, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;

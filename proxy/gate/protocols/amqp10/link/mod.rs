@@ -1,65 +1,52 @@
 //! One link: its sender, its limit, and its credit.
 
+mod limit;
+mod traffic;
+
 use std::sync::Arc;
 
-use parsers::amqp10::{
-    Attach, Handle, ReceiverSettleMode, Role, SenderSettleMode, Terminus, Transfer,
-};
+use parsers::amqp10::{Attach, Detach, Handle, ReceiverSettleMode, Role, SenderSettleMode};
 
+use self::limit::{LinkLimit, link_limit, named_limit};
 use super::credit::LinkCredit;
-use super::delivery::{Delivery, Fate};
+use super::delivery::Delivery;
 use super::refuse::Cause;
-use crate::contract::{Direction, Limits, PerSide, Side};
-use crate::policy::Limit;
+use crate::contract::{Limits, PerSide, Side};
 
 /// A link that at least one side has attached.
 #[derive(Debug)]
 pub(super) struct Link {
     /// Its name. Links of a session are identified by name and sender.
-    pub(super) name: Box<str>,
+    name: Box<str>,
     /// The side that sends on it.
-    pub(super) sender: Side,
+    sender: Side,
     /// The handle of each side; none before its attach and after its detach.
-    pub(super) handles: PerSide<Option<Handle>>,
+    handles: PerSide<Option<Handle>>,
     /// Whether each side has ever attached it.
-    pub(super) attached: PerSide<bool>,
+    attached: PerSide<bool>,
     /// Whether a side has closed it, so that it cannot be resumed.
-    pub(super) is_closed: bool,
+    is_closed: bool,
     /// The address of its messages, if it is known.
-    pub(super) address: Option<Arc<str>>,
+    address: Option<Arc<str>>,
     /// The limit of its messages.
-    pub(super) limit: LinkLimit,
+    limit: LinkLimit,
     /// Whether its receiver settles second (AMQP 1.0 §2.8.3).
-    pub(super) second: bool,
+    second: bool,
     /// The largest message that its receiver accepts.
-    pub(super) max_message_size: Option<u64>,
+    max_message_size: Option<u64>,
     /// The snd-settle-mode in the attach of each side.
-    pub(super) snd_settle_mode: PerSide<Option<SenderSettleMode>>,
+    snd_settle_mode: PerSide<Option<SenderSettleMode>>,
     /// The credit of its sender.
-    pub(super) credit: LinkCredit,
+    credit: LinkCredit,
     /// The delivery whose last frame has not arrived.
-    pub(super) current: Option<Delivery>,
+    current: Option<Delivery>,
     /// Whether its frames are forwarded.
-    pub(super) state: LinkState,
-}
-
-/// The limit of the messages of a link.
-#[derive(Clone, Debug)]
-pub(super) enum LinkLimit {
-    /// `--max-control-size`: the link controls transactions.
-    Control,
-    /// The same for all messages.
-    One(Limit),
-    /// By the address in each message.
-    ByMessage,
-    /// By the exchange of the link and the subject of each message, which RabbitMQ uses as the routing
-    /// key.
-    BySubject,
+    state: LinkState,
 }
 
 /// Whether the frames of a link are forwarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum LinkState {
+enum LinkState {
     /// They are.
     Attached,
     /// The receiver has an incomplete delivery, because it left or because the connection is about to be
@@ -121,22 +108,77 @@ impl Link {
         }
     }
 
-    /// The delivery whose last frame has not arrived.
-    pub(super) fn delivery(&mut self) -> &mut Delivery {
-        self.current.as_mut().expect("a delivery that has begun")
+    /// Whether an attach belongs to this link. After a refusal detached a link, one side may attach it
+    /// again before the other has answered the detach. That is another link.
+    pub(super) fn is_answered_by(&self, side: Side, attach: &Attach<'_>) -> bool {
+        self.sender == sender(side, attach.role)
+            && *self.name == *attach.name
+            && !self.attached.of(side)
     }
 
-    /// Whether a transfer begins another delivery because the sender has aborted the current one.
-    pub(super) fn is_next(&self, transfer: &Transfer<'_>) -> bool {
-        self.current.as_ref().is_some_and(|delivery| {
-            delivery.is_aborted && transfer.delivery_id.is_some_and(|id| id != delivery.id)
-        })
+    /// The max-message-size to advertise to its sender, if that is less than the receiver's.
+    pub(super) fn advertised_size(&self, limits: &Limits) -> Option<u64> {
+        self.limit
+            .largest(limits)
+            .filter(|&ours| self.max_message_size.is_none_or(|theirs| ours < theirs))
     }
 
-    /// Whether the receiver is sent nothing of the current delivery.
-    pub(super) fn is_refusing(&self) -> bool {
-        let current = self.current.as_ref();
-        current.is_some_and(|current| current.fate == Fate::Refused)
+    /// The snd-settle-mode to show to the other side, if it has to change because pre-settled deliveries are
+    /// sent to the broker unsettled and restored for clients.
+    ///
+    /// A link that allows only one mode would forbid the changed deliveries (AMQP 1.0 §2.8.2). If a client
+    /// asks for unsettled deliveries only, or a broker for settled ones only, the mode stays.
+    pub(super) fn shown_mode(&self, from: Side, attach: &Attach<'_>) -> Option<SenderSettleMode> {
+        use SenderSettleMode::{Mixed, Settled, Unsettled};
+        let client = self.snd_settle_mode.client;
+        let shown = match (self.sender, from, attach.snd_settle_mode) {
+            (Side::Client, Side::Client, Settled) => Some(Mixed),
+            (Side::Client, Side::Broker, Mixed | Unsettled) if client == Some(Settled) => {
+                Some(Settled)
+            }
+            (Side::Broker, Side::Broker, Unsettled) if client != Some(Unsettled) => Some(Mixed),
+            _ => None,
+        };
+        shown.filter(|_| !self.keeps_settlement())
+    }
+
+    /// Records the detach of a side. Returns the delivery that the side leaves unfinished.
+    pub(super) fn detach(&mut self, side: Side, detach: &Detach<'_>) -> Option<Delivery> {
+        self.is_closed |= detach.closed;
+        *self.handles.of_mut(side) = None;
+        self.current.take_if(|_| side == self.sender)
+    }
+
+    /// Records that sizegate closes the link on both sides.
+    pub(super) fn close_for(&mut self, cause: Cause) {
+        self.is_closed = true;
+        self.state = LinkState::Detached(cause);
+    }
+
+    /// Why sizegate has closed it.
+    pub(super) fn closed_for(&self) -> Option<&Cause> {
+        match &self.state {
+            LinkState::Detached(cause) => Some(cause),
+            _ => None,
+        }
+    }
+
+    /// Why all its frames are dropped.
+    pub(super) fn drops_for(&self) -> Option<&Cause> {
+        match &self.state {
+            LinkState::Left(cause) => Some(cause),
+            _ => self.closed_for(),
+        }
+    }
+
+    /// Whether it carries messages from this side.
+    pub(super) fn carries(&self, from: Side) -> bool {
+        self.sender == from && matches!(self.state, LinkState::Attached)
+    }
+
+    /// Whether it leads to the transaction coordinator.
+    pub(super) fn is_control(&self) -> bool {
+        matches!(self.limit, LinkLimit::Control)
     }
 
     /// The address of the current message if each message has its own, cut to the length that is kept.
@@ -153,12 +195,31 @@ impl Link {
     /// Whether `--presettled unsettled` leaves it unchanged. RabbitMQ 4 refuses a management link that is
     /// not settled.
     pub(super) fn keeps_settlement(&self) -> bool {
-        matches!(self.limit, LinkLimit::Control) || self.address.as_deref() == Some("/management")
+        self.is_control() || self.address.as_deref() == Some("/management")
     }
 
-    /// The direction of its messages.
-    pub(super) fn direction(&self) -> Direction {
-        self.sender.direction()
+    pub(super) fn sender(&self) -> Side {
+        self.sender
+    }
+
+    pub(super) fn handle(&self, side: Side) -> Option<Handle> {
+        *self.handles.of(side)
+    }
+
+    pub(super) fn address(&self) -> Option<&str> {
+        self.address.as_deref()
+    }
+
+    pub(super) fn max_message_size(&self) -> Option<u64> {
+        self.max_message_size
+    }
+
+    pub(super) fn snd_settle_modes(&self) -> &PerSide<Option<SenderSettleMode>> {
+        &self.snd_settle_mode
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed
     }
 
     /// Whether both sides have detached it.
@@ -168,39 +229,11 @@ impl Link {
 }
 
 /// The sender of a link that `side` has attached in this role.
-pub(super) fn sender(side: Side, role: Role) -> Side {
+fn sender(side: Side, role: Role) -> Side {
     match role {
         Role::Sender => side,
         Role::Receiver => side.other(),
     }
-}
-
-fn link_limit(sender: Side, terminus: &Terminus<'_>, limits: Option<&Limits>) -> LinkLimit {
-    match (terminus, limits) {
-        (Terminus::Coordinator, _) | (_, None) => LinkLimit::Control,
-        // The anonymous terminus (AMQP 1.0 §2.6.3, "Using the Anonymous Terminus").
-        (
-            Terminus::Node {
-                address: None,
-                dynamic: false,
-            },
-            Some(_),
-        ) if sender == Side::Client => LinkLimit::ByMessage,
-        (terminus, Some(limits)) => {
-            named_limit(sender, terminus.address().unwrap_or_default(), limits)
-        }
-    }
-}
-
-/// The limit of a link with this address.
-fn named_limit(sender: Side, address: &str, limits: &Limits) -> LinkLimit {
-    let direction = sender.direction();
-    let exchange = address.strip_prefix("/exchange/");
-    let has_no_key = exchange.is_some_and(|exchange| !exchange.contains('/'));
-    if has_no_key && sender == Side::Client && limits.heeds_addresses(direction) {
-        return LinkLimit::BySubject;
-    }
-    LinkLimit::One(limits.limit(direction, address.as_bytes()).clone())
 }
 
 /// Bytes of an address that are kept for a delivery. This is more than the log shows, so that the log

@@ -5,10 +5,10 @@ use parsers::amqp10::{
     Close, Descriptor, Malformed, condition, encode, frame_header, performative,
 };
 
-use super::Halt;
-use super::connection::{Connection, Layer};
-use super::refuse::close;
-use crate::contract::{Ending, Meter, Reason, Side, Step};
+use super::super::Halt;
+use super::super::refuse::close;
+use super::{Connection, Layer};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::FrameHandler;
 
@@ -57,6 +57,24 @@ impl Connection {
             self.sides.broker.is_closed = true;
         }
         self.ending = Some(ending);
+    }
+
+    /// Sends a waiting close if there is nothing left to wait for.
+    pub(super) fn close_if_settled(&mut self) {
+        if let Some(close) = &self.shared.pending_close
+            && let Some(from) = close.answered_sender()
+            && self.sessions.iter().all(|(_, it)| it.is_settled(from))
+        {
+            self.close_now();
+        }
+    }
+
+    /// Sends a waiting close.
+    pub(super) fn close_now(&mut self) {
+        if let Some(pending) = self.shared.pending_close.take() {
+            let (ending, close) = pending.into_ending();
+            self.end(ending, &close);
+        }
     }
 
     /// Whether the broker has to answer a close. If the stream ends earlier, RabbitMQ drops messages
@@ -110,11 +128,12 @@ impl Connection {
     }
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
-    pub(super) fn too_many(&mut self, what: &str) -> Halt {
-        if !self.forward_unread() {
-            let text = format!("Too many {what}");
-            let close = close(condition::RESOURCE_LIMIT_EXCEEDED, &text, &[]);
-            self.end(Ending::by(Side::Client, Reason::Oversize), &close);
+    pub(super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
+        if let Some(ending) = self.exceed(ceiling) {
+            self.end(
+                ending,
+                &close(condition::RESOURCE_LIMIT_EXCEEDED, &ceiling.text(), &[]),
+            );
         }
         Halt::Over
     }

@@ -3,82 +3,88 @@
 //! Each stream is read frame by frame. Most frames are forwarded unchanged, in runs. For any other frame
 //! there is a [`Decision`], which is carried out after the run before it.
 
+mod context;
+mod ending;
+mod frames;
+mod handshake;
+
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use parsers::amqp10::{Channel, Close, Malformed, encode};
 
-use super::handshake::Negotiation;
-use super::oversize::PendingClose;
+pub(super) use self::context::Context;
+use self::handshake::Negotiation;
+use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
-use super::refuse::OwnFrame;
 use super::reports::Reports;
 use super::session::Session;
+use super::store::{SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{
-    Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase, Reason, Side,
-    Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase,
+    Reason, Side, Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
-use crate::timer::Timer;
 use crate::walk::{self, Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 1.0 connection.
 #[derive(Debug)]
 pub(super) struct Connection {
     /// The state that all protocols share.
-    pub(super) guard: Guard,
+    guard: Guard,
     /// The state of each side.
-    pub(super) sides: PerSide<Peer>,
-    /// The sessions. The index of a session does not change. At most [`Connection::MOST_SESSIONS`].
-    pub(super) sessions: Vec<Option<Session>>,
+    sides: PerSide<Peer>,
+    sessions: Store<SessionKey, Session, MAX_SESSIONS>,
+    shared: Shared,
     /// The choices of the handshake.
-    pub(super) negotiation: Negotiation,
-    /// A refusal that closes the connection after the end of the message.
-    pub(super) pending_close: Option<PendingClose>,
-    /// Runs while that close waits.
-    pub(super) close_timer: Timer,
+    negotiation: Negotiation,
     /// How the connection ends, once that is decided.
-    pub(super) ending: Option<Ending>,
+    ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
-    pub(super) client_has_left: bool,
+    client_has_left: bool,
     /// Which side closed the connection first, and why.
-    pub(super) closed_by: Option<PeerClose>,
+    closed_by: Option<PeerClose>,
+}
+
+/// The state that all sessions of a connection share.
+#[derive(Debug, Default)]
+struct Shared {
+    /// A refusal that closes the connection after the end of the message.
+    pending_close: Option<PendingClose>,
     /// The max-message-size that was last sent to the client.
-    pub(super) advertised: Option<u64>,
+    advertised: Option<u64>,
     /// Whether the client's pre-settled deliveries are sent to the broker unsettled, and restored later.
-    pub(super) unsettles: bool,
+    unsettles: bool,
     /// What is waiting because of such deliveries.
-    pub(super) presettled: PresettledState,
-    /// The transactions that must not commit.
-    pub(super) transactions: FailedTransactions,
-    /// The reports of messages over their limit.
-    pub(super) reports: Reports,
+    presettled: PresettledState,
+    transactions: FailedTransactions,
+    reports: Reports,
 }
 
 /// One side of the connection.
 #[derive(Debug, Default)]
-pub(super) struct Peer {
+struct Peer {
     /// The layer that its stream has reached.
-    pub(super) layer: Layer,
+    layer: Layer,
     /// Its max-frame-size, once its open has been read.
-    pub(super) max_frame_size: Option<u32>,
-    /// Its channels, with the index of the session of each.
-    pub(super) channels: BTreeMap<Channel, usize>,
+    max_frame_size: Option<u32>,
+    /// Its channels, with the session of each.
+    channels: BTreeMap<Channel, SessionKey>,
     /// The decision on its next frames, and the frames to send to it.
-    pub(super) stream: Stream<FollowUp>,
+    stream: Stream<FollowUp>,
     /// The session whose window its next frame waits for.
-    pub(super) waits_on: Option<usize>,
+    waits_on: Option<SessionKey>,
     /// Whether it has been sent a close.
-    pub(super) is_closed: bool,
+    is_closed: bool,
 }
 
 /// The layer that the stream of a side has reached (AMQP 1.0 §2.2, §5.3).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Layer {
+enum Layer {
     /// Before its protocol header.
     #[default]
     Header,
@@ -94,10 +100,15 @@ pub(super) enum Layer {
     Opaque,
 }
 
-impl Connection {
-    /// The most sessions of a connection.
-    pub(super) const MOST_SESSIONS: usize = 1_024;
+impl Peer {
+    /// The largest frame that it accepts.
+    fn frame_ceiling(&self) -> usize {
+        let size = self.max_frame_size.unwrap_or(0);
+        usize::try_from(size.max(MIN_MAX_FRAME_SIZE)).unwrap_or(usize::MAX)
+    }
+}
 
+impl Connection {
     pub(super) fn new(opening: &Opening<'_>) -> Self {
         let mut guard = Guard::new(opening, GRAMMAR);
         if let Some(name) = opening.server_name {
@@ -106,55 +117,50 @@ impl Connection {
         Self {
             guard,
             sides: PerSide::default(),
-            sessions: Vec::new(),
+            sessions: Store::default(),
+            shared: Shared::default(),
             negotiation: Negotiation::default(),
-            pending_close: None,
-            close_timer: Timer::default(),
             ending: None,
             client_has_left: false,
             closed_by: None,
-            advertised: None,
-            unsettles: false,
-            transactions: FailedTransactions::default(),
-            reports: Reports::default(),
-            presettled: PresettledState::default(),
         }
     }
 
-    /// The session with this index.
-    pub(super) fn session_mut(&mut self, at: usize) -> Option<&mut Session> {
-        self.sessions.get_mut(at)?.as_mut()
+    /// Lets a session handle an event.
+    #[inline]
+    fn with_session<T>(
+        &mut self,
+        key: SessionKey,
+        handle: impl FnOnce(&mut Session, &mut Context<'_>) -> T,
+    ) -> T {
+        let mut cx = Context::new(key, &self.guard, &mut self.sides, &mut self.shared);
+        let result = handle(&mut self.sessions[key], &mut cx);
+        if let Some(ceiling) = cx.exceeded() {
+            self.too_many(ceiling);
+        }
+        result
     }
 
-    /// The session of a link.
-    pub(super) fn session_at(&mut self, at: usize) -> &mut Session {
-        self.session_mut(at).expect("a link is on a session")
+    /// Whether there is new credit to send after all frames of a side have been read.
+    fn has_credit_to_send(&self, from: Side) -> bool {
+        from == Side::Broker
+            && self.shared.presettled.has_new_credit()
+            && self.sides.broker.stream.to_send.len() <= walk::MAX_TO_SEND
     }
 
-    /// Sends a frame on a session to a side, or keeps it until the session has begun.
-    pub(super) fn send(&mut self, to: Side, at: usize, frame: OwnFrame) {
-        if self.sides.of(to).is_closed {
-            // Nothing may follow a close (AMQP 1.0 §2.4.3).
-            return;
-        }
-        let Some(session) = self.sessions.get_mut(at).and_then(Option::as_mut) else {
-            return;
-        };
-        match *session.channels.of(to.other()) {
-            Some(channel) => frame.write(channel, &mut self.sides.of_mut(to).stream.to_send),
-            None if !session.has_begun(to.other()) => {
-                session.waiting.of_mut(to.other()).push(frame);
-            }
-            // That side has ended the session.
-            None => {}
-        }
+    /// The number of pre-settled deliveries without an outcome.
+    fn unsettled_deliveries(&self) -> u64 {
+        self.sessions
+            .iter()
+            .map(|(_, session)| session.unsettled())
+            .sum()
     }
 
     /// Whether the stream of a side waits until the receiver of its next frame renews the window.
     ///
     /// If both streams wait, the flow that renews each window may be behind the frame of the other
     /// stream. Then one of the frames is sent although the window is full.
-    pub(super) fn waits_for_window(&self, from: Side) -> bool {
+    fn waits_for_window(&self, from: Side) -> bool {
         let peer = self.sides.of(from);
         let at = match &peer.stream.decision {
             Some(decision) if decision.is_done() => match &decision.then {
@@ -163,9 +169,8 @@ impl Connection {
             },
             _ => peer.waits_on,
         };
-        let session = at.and_then(|at| self.sessions.get(at)?.as_ref());
-        let room = session.and_then(|session| session.deliveries.of(from).window.room());
-        room.is_some_and(|room| room <= 0)
+        at.and_then(|at| self.sessions.find(at))
+            .is_some_and(|session| session.is_window_closed(from))
     }
 }
 
@@ -198,9 +203,8 @@ impl FrameHandler for Connection {
         let Some(limits) = self.guard.limits() else {
             return;
         };
-        let sessions = self.sessions.iter_mut().flatten();
-        for link in sessions.flat_map(|session| session.links.iter_mut().flatten()) {
-            link.update_limit(limits);
+        for session in self.sessions.values_mut() {
+            session.update_limits(limits);
         }
     }
 
@@ -250,7 +254,10 @@ impl FrameHandler for Connection {
 
     fn has_read_all(&mut self, from: Side) {
         if self.has_credit_to_send(from) && self.sides.client.stream.to_send.is_empty() {
-            self.send_new_credit();
+            self.shared.presettled.credit_sent();
+            for key in Vec::from_iter(self.sessions.iter().map(|(key, _)| key)) {
+                self.with_session(key, Session::send_new_credit);
+            }
         }
     }
 
@@ -269,12 +276,12 @@ impl FrameHandler for Connection {
     fn proceed(&mut self, from: Side, then: FollowUp) -> Option<Decision<FollowUp>> {
         match then {
             FollowUp::Answer(at) => {
-                self.answer(from, at);
+                self.with_session(at.session, |session, cx| session.answer(at.link, cx));
+                self.close_if_settled();
                 None
             }
             FollowUp::SecondHalf(at, second) => {
-                let deliveries = self.session_at(at).deliveries.of_mut(from);
-                deliveries.window.forward_second_half();
+                self.sessions[at].forward_second_half(from);
                 Some(*second)
             }
         }
@@ -283,26 +290,28 @@ impl FrameHandler for Connection {
 
 impl Gate for Connection {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        if self.reports.is_due() {
-            self.reports.finish_all(meter);
+        if self.shared.reports.is_due() {
+            self.shared.reports.finish_all(meter);
         }
         let step = walk::step(self, from, input, meter, inject);
-        if self.unsettles {
-            self.count_unsettled(meter);
+        if self.shared.unsettles {
+            self.shared
+                .presettled
+                .count(self.unsettled_deliveries(), meter);
         }
         step
     }
 
     fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from) || self.reports.is_due()
+        walk::is_pending(self, from) || self.shared.reports.is_due()
     }
 
     fn finish(&mut self, meter: &mut Meter) {
-        self.reports.finish_all(meter);
+        self.shared.reports.finish_all(meter);
     }
 
     fn is_lower_bound(&self, position: usize) -> bool {
-        self.reports.is_lower_bound(position)
+        self.shared.reports.is_lower_bound(position)
     }
 
     fn hang_up(&mut self) {
@@ -332,20 +341,43 @@ impl Gate for Connection {
         self.ending == Some(Ending::ours(Reason::Drain)) && !self.has_frames_for(Side::Client)
     }
 
+    fn exceeded(&self) -> Option<Ceiling> {
+        self.guard.exceeded()
+    }
+
     fn closed_by(&self) -> Option<&PeerClose> {
         self.closed_by.as_ref()
     }
 
     fn advertised(&self) -> Option<u64> {
-        self.advertised
+        self.shared.advertised
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        self.next_timer(now)
+        let timers = [
+            walk::next_tick(self, now),
+            self.shared.reports.next_tick(now),
+            self.shared
+                .pending_close
+                .as_mut()
+                .and_then(|it| it.next_tick(now)),
+            self.shared.presettled.next_tick(now),
+        ];
+        timers.into_iter().flatten().min()
     }
 
     fn tick(&mut self, now: Instant) {
-        self.end_timers(now);
+        if self
+            .shared
+            .pending_close
+            .as_mut()
+            .is_some_and(|it| it.is_due(now))
+        {
+            self.close_now();
+        }
+        self.shared.presettled.tick(now);
+        self.shared.reports.tick(now);
+        walk::tick(self, now);
     }
 
     fn phase(&self) -> Phase {
@@ -364,6 +396,11 @@ impl Gate for Connection {
         self.guard.limits()
     }
 }
+
+/// The most sessions of a connection.
+const MAX_SESSIONS: usize = 1_024;
+/// The largest frame that every peer has to accept (AMQP 1.0 §2.4.1).
+const MIN_MAX_FRAME_SIZE: u32 = 512;
 
 const GRAMMAR: Grammar = Grammar {
     addresses: AddressSyntax::Node,

@@ -3,17 +3,40 @@
 use parsers::Parsed;
 use parsers::amqp10::{
     Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, common_transfer,
-    frame_header, performative,
+    frame_header, performative, whole_delivery,
 };
 
-use super::Halt;
-use super::connection::{Connection, Layer};
-use super::presettled::Presettled;
-use super::session::Session;
-use crate::contract::{Meter, PeerClose, Side};
+use super::super::incoming::IncomingTransfer;
+use super::super::presettled::Presettled;
+use super::super::session::Session;
+use super::super::store::SessionKey;
+use super::super::{Halt, unexpected};
+use super::{Connection, Layer, MAX_SESSIONS};
+use crate::contract::{Ceiling, Meter, PeerClose, Side};
+use crate::policy::OnOversize;
 use crate::walk::FrameHandler;
 
 impl Connection {
+    /// Counts the deliveries at the front of `input` that can be forwarded. Returns their length.
+    pub(super) fn fast_path(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> usize {
+        let Some(first) = whole_delivery(input) else {
+            return 0;
+        };
+        // Before the broker accepts the client, the client's bytes are counted.
+        let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
+        // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
+        let is_remembered = self.shared.unsettles
+            || self.guard.settings().policy.on_oversize() == OnOversize::Close;
+        if is_open != [Layer::Opened; 2] || is_remembered {
+            return 0;
+        }
+        let ceiling = self.sides.of(from.other()).frame_ceiling();
+        match self.place(from, first.channel) {
+            Some(at) => self.sessions[at].pass_whole(from, first, input, ceiling, meter),
+            None => 0,
+        }
+    }
+
     /// Reads the first frame of `input`. Returns its length if it is forwarded unchanged.
     pub(super) fn next_frame(
         &mut self,
@@ -41,7 +64,7 @@ impl Connection {
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
         let len = header.frame_len();
-        let agreed = self.frame_ceiling(from.other());
+        let agreed = self.sides.of(from.other()).frame_ceiling();
         if self.sides.of(from.other()).max_frame_size.is_some() && len > agreed {
             let what = Fault::FrameTooLong { len, agreed };
             return Err(Halt::Malformed(Malformed { at: 0, what }));
@@ -58,12 +81,6 @@ impl Connection {
         Ok(passing)
     }
 
-    /// The largest frame that a side accepts.
-    pub(super) fn frame_ceiling(&self, side: Side) -> usize {
-        let size = self.sides.of(side).max_frame_size.unwrap_or(0);
-        usize::try_from(size.max(MIN_MAX_FRAME_SIZE)).unwrap_or(usize::MAX)
-    }
-
     fn amqp_frame(
         &mut self,
         from: Side,
@@ -77,7 +94,14 @@ impl Connection {
         }
         let opened = self.sides.of(from).layer == Layer::Opened;
         if opened && let Some(transfer) = common_transfer(header, input) {
-            return self.transfer(from, header, &transfer, None, input, meter);
+            let incoming = IncomingTransfer {
+                from,
+                header,
+                transfer: &transfer,
+                body: None,
+                input,
+            };
+            return self.transfer(&incoming, meter);
         }
         let ceiling = self.guard.ceiling();
         let body = match performative(header, input, ceiling) {
@@ -98,30 +122,50 @@ impl Connection {
         }
         if body.descriptor == Descriptor::Transfer {
             let transfer = body.transfer()?;
-            return self.transfer(from, header, &transfer, Some(&body), input, meter);
+            let incoming = IncomingTransfer {
+                from,
+                header,
+                transfer: &transfer,
+                body: Some(&body),
+                input,
+            };
+            return self.transfer(&incoming, meter);
         }
         self.guard.control(from, len, meter)?;
-        match body.descriptor {
-            Descriptor::Open => self.open(from, &body)?,
-            Descriptor::Begin => self.begin(from, &body, meter)?,
-            Descriptor::Attach => return self.attach(from, &body),
-            Descriptor::Flow => return self.flow(from, &body),
-            Descriptor::Disposition => return self.disposition(from, &body, meter),
-            Descriptor::Detach => return self.detach(from, &body, meter),
-            Descriptor::End => {
-                let at = self.place(from, header.channel);
-                let session = at.and_then(|at| self.session_mut(at));
-                let session = session.filter(|session| !session.is_ended(Side::Broker));
-                let outcomes =
-                    session.map_or(0, |session| session.deliveries.client.unsettled.len());
-                if self.waits_for_outcomes(from, outcomes) {
+        match (body.descriptor, self.place(from, header.channel)) {
+            (Descriptor::Open, _) => self.open(from, &body)?,
+            (Descriptor::Begin, _) => self.begin(from, &body, meter)?,
+            (Descriptor::Attach, Some(at)) => {
+                return self.with_session(at, |it, cx| it.attach(from, &body, cx));
+            }
+            (Descriptor::Flow, Some(at)) => {
+                return self.with_session(at, |it, cx| it.flow(from, &body, cx));
+            }
+            (Descriptor::Detach, Some(at)) => {
+                return self.with_session(at, |it, cx| it.detach(from, &body, cx, meter));
+            }
+            (Descriptor::Disposition, Some(at)) => {
+                let next = self.with_session(at, |it, cx| it.disposition(from, &body, cx, meter));
+                self.close_if_settled();
+                return next;
+            }
+            (Descriptor::End, Some(at)) => {
+                let session = Some(&self.sessions[at]).filter(|it| !it.is_ended(Side::Broker));
+                let outcomes = session.map_or(0, Session::unsettled);
+                if self
+                    .shared
+                    .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
+                {
                     return Err(Halt::Wait);
                 }
                 self.end_session(from, header.channel, meter);
             }
-            Descriptor::Close => {
+            (Descriptor::Close, _) => {
                 let outcomes = self.unsettled_deliveries();
-                if self.waits_for_outcomes(from, outcomes) {
+                if self
+                    .shared
+                    .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
+                {
                     return Err(Halt::Wait);
                 }
                 self.sides.of_mut(from).layer = Layer::Closed;
@@ -136,20 +180,26 @@ impl Connection {
                 }
             }
             // A broker might read it as part of a message.
-            Descriptor::Unknown => return self.unknown(from, header),
+            (Descriptor::Unknown, _) => return self.shared.unknown(from, header, &self.guard),
             _ => {}
         }
         Ok(len)
     }
 
-    /// A frame with an unknown link or descriptor. It is malformed if it comes from the client, because the
-    /// broker could read it as part of a message that was not counted.
-    pub(super) fn unknown(&self, from: Side, header: &FrameHeader) -> Result<usize, Halt> {
-        let must_pass = self.guard.only_observes() && self.unsettles;
-        if from == Side::Client && !must_pass {
-            return Err(unexpected(header));
+    fn transfer(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let IncomingTransfer { from, header, .. } = *incoming;
+        let Some(at) = self.place(from, header.channel) else {
+            return self.shared.unknown(from, header, &self.guard);
+        };
+        if self.sessions[at].exceeds_window(incoming) && !self.waits_for_window(from.other()) {
+            self.sides.of_mut(from).waits_on = Some(at);
+            return Err(Halt::Wait);
         }
-        Ok(header.frame_len())
+        self.with_session(at, |session, cx| session.transfer(incoming, cx, meter))
     }
 
     fn begin(
@@ -163,12 +213,11 @@ impl Connection {
             && self.guard.settings().amqp10.presettled == Presettled::Unsettled
         {
             // Up to here nothing was changed, so an unreadable handshake could be forwarded unread.
-            self.unsettles |= self.guard.begin_rewriting();
+            self.shared.unsettles |= self.guard.begin_rewriting();
         }
         let channel = body.header.channel;
         if let Some(&at) = self.sides.of(from).channels.get(&channel) {
-            let session = self.session_mut(at);
-            if !session.is_some_and(|session| session.is_ended(from.other())) {
+            if !self.sessions[at].is_ended(from.other()) {
                 return Err(unexpected(&body.header));
             }
             // The other side has ended that session. RabbitMQ 3 does not answer this end.
@@ -181,68 +230,31 @@ impl Connection {
                 .channels
                 .get(&theirs)
                 .ok_or_else(|| unexpected(&body.header))?,
-            None => self.place_for_session()?,
+            None => self
+                .sessions
+                .insert(Session::default())
+                .ok_or_else(|| self.too_many(Ceiling::new("sessions", MAX_SESSIONS)))?,
         };
-        if self.session_at(at).has_begun(from) {
+        if self.sessions[at].has_begun(from) {
             // Another session is the answer to that one.
             return Err(unexpected(&body.header));
         }
         self.sides.of_mut(from).channels.insert(channel, at);
-        let mut waiting = Vec::new();
-        if let Some(session) = self.session_mut(at) {
-            session.begin(from, channel, &begin);
-            waiting = std::mem::take(session.waiting.of_mut(from));
-        }
-        for frame in waiting {
-            self.send(from.other(), at, frame);
-        }
+        self.with_session(at, |session, cx| session.begin(from, channel, &begin, cx));
         Ok(())
     }
 
-    fn place_for_session(&mut self) -> Result<usize, Halt> {
-        let free = self.sessions.iter().position(Option::is_none);
-        let at = match free {
-            Some(at) => at,
-            None if self.sessions.len() < Self::MOST_SESSIONS => {
-                self.sessions.push(None);
-                self.sessions.len() - 1
-            }
-            None => return Err(self.too_many("sessions")),
-        };
-        if let Some(place) = self.sessions.get_mut(at) {
-            *place = Some(Session::default());
-        }
-        Ok(at)
-    }
-
     fn end_session(&mut self, from: Side, channel: Channel, meter: &mut Meter) {
-        let Some(at) = self.sides.of_mut(from).channels.remove(&channel) else {
-            return;
-        };
-        if let Some(session) = self.session_mut(at) {
-            *session.channels.of_mut(from) = None;
-            if session.is_ended(Side::Client) && session.is_ended(Side::Broker) {
-                session.lose_all(meter);
-                if let Some(place) = self.sessions.get_mut(at) {
-                    *place = None;
-                }
-            }
+        if let Some(at) = self.sides.of_mut(from).channels.remove(&channel)
+            && self.sessions[at].end(from, meter)
+        {
+            self.sessions.remove(at);
         }
     }
 
-    /// The index of the session on a side's channel.
-    pub(super) fn place(&self, from: Side, channel: Channel) -> Option<usize> {
+    /// The session on a side's channel.
+    #[inline]
+    fn place(&self, from: Side, channel: Channel) -> Option<SessionKey> {
         self.sides.of(from).channels.get(&channel).copied()
     }
 }
-
-/// A frame that is not allowed at this point.
-pub(super) fn unexpected(header: &FrameHeader) -> Halt {
-    Halt::Malformed(Malformed {
-        at: header.body_at(),
-        what: Fault::UnexpectedPerformative,
-    })
-}
-
-/// The largest frame that every peer has to accept (AMQP 1.0 §2.4.1).
-const MIN_MAX_FRAME_SIZE: u32 = 512;

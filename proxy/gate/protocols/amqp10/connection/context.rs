@@ -1,0 +1,154 @@
+//! The part of a connection that a session may use while it handles a frame.
+
+use parsers::amqp10::{Channel, FrameHeader};
+
+use super::super::pending_close::PendingClose;
+use super::super::refuse::OwnFrame;
+use super::super::reports::Reports;
+use super::super::store::{LinkId, LinkKey, SessionKey};
+use super::super::transactions::FailedTransactions;
+use super::super::{Halt, unexpected};
+use super::{Layer, Peer, Shared};
+use crate::contract::{Ceiling, PerSide, Side};
+use crate::guard::Guard;
+
+/// A connection as one of its sessions sees it.
+pub(in super::super) struct Context<'a> {
+    session: SessionKey,
+    guard: &'a Guard,
+    sides: &'a mut PerSide<Peer>,
+    shared: &'a mut Shared,
+    /// The table that the frame has overfilled.
+    exceeded: Option<Ceiling>,
+}
+
+impl<'a> Context<'a> {
+    pub(super) fn new(
+        session: SessionKey,
+        guard: &'a Guard,
+        sides: &'a mut PerSide<Peer>,
+        shared: &'a mut Shared,
+    ) -> Self {
+        Self {
+            session,
+            guard,
+            sides,
+            shared,
+            exceeded: None,
+        }
+    }
+
+    pub(super) fn exceeded(&self) -> Option<Ceiling> {
+        self.exceeded
+    }
+
+    /// Ends the connection after this call, because a table is full.
+    pub(in super::super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
+        self.exceeded = Some(ceiling);
+        Halt::Over
+    }
+
+    pub(in super::super) fn guard(&self) -> &'a Guard {
+        self.guard
+    }
+
+    pub(in super::super) fn reports(&mut self) -> &mut Reports {
+        &mut self.shared.reports
+    }
+
+    pub(in super::super) fn transactions(&mut self) -> &mut FailedTransactions {
+        &mut self.shared.transactions
+    }
+
+    /// Whether `--presettled unsettled` applies.
+    pub(in super::super) fn unsettles(&self) -> bool {
+        self.shared.unsettles
+    }
+
+    /// A link of this session within the connection.
+    pub(in super::super) fn link_id(&self, link: LinkKey) -> LinkId {
+        LinkId {
+            session: self.session,
+            link,
+        }
+    }
+
+    /// The largest frame that a side accepts.
+    pub(in super::super) fn frame_ceiling(&self, side: Side) -> usize {
+        self.sides.of(side).frame_ceiling()
+    }
+
+    /// Sends a frame to a side. Nothing may follow a close (AMQP 1.0 §2.4.3).
+    pub(in super::super) fn write(&mut self, to: Side, channel: Channel, frame: &OwnFrame) {
+        let peer = self.sides.of_mut(to);
+        if !peer.is_closed {
+            frame.write(channel, &mut peer.stream.to_send);
+        }
+    }
+
+    /// Records the max-message-size that the client is sent.
+    pub(in super::super) fn advertise(&mut self, size: Option<u64>) {
+        self.shared.advertised = size.or(self.shared.advertised);
+    }
+
+    /// Records that the session has new credit to send.
+    pub(in super::super) fn release_credit(&mut self) {
+        self.shared.presettled.release_credit();
+    }
+
+    /// Closes the connection after the current delivery of a link, unless an earlier close waits.
+    pub(in super::super) fn close_after(&mut self, from: Side, link: LinkKey, close: Vec<u8>) {
+        let close = PendingClose::new(from, self.link_id(link), close);
+        self.shared.pending_close.get_or_insert(close);
+    }
+
+    /// Records that a refused delivery of a link has been answered.
+    pub(in super::super) fn answered(&mut self, link: LinkKey) {
+        let link = self.link_id(link);
+        if let Some(close) = &mut self.shared.pending_close {
+            close.answered(link);
+        }
+    }
+
+    /// Whether a detach has to wait for this many outcomes.
+    pub(in super::super) fn waits_for_outcomes(&mut self, from: Side, outcomes: u64) -> bool {
+        self.shared
+            .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
+    }
+
+    /// Decides on a transfer with an unknown link.
+    pub(in super::super) fn unknown(
+        &self,
+        from: Side,
+        header: &FrameHeader,
+    ) -> Result<usize, Halt> {
+        self.shared.unknown(from, header, self.guard)
+    }
+}
+
+impl Shared {
+    /// Whether a detach, an end or a close has to wait for this many outcomes.
+    pub(super) fn waits_for_outcomes(&mut self, from: Side, outcomes: u64, broker: Layer) -> bool {
+        // A waiting close waits for outcomes itself, and the client's own outcomes for the broker may be
+        // behind this frame.
+        let may_come =
+            from == Side::Client && self.pending_close.is_none() && broker != Layer::Closed;
+        self.presettled
+            .waits_for(if may_come { outcomes } else { 0 })
+    }
+
+    /// A frame with an unknown link or descriptor. It is malformed if it comes from the client, because the
+    /// broker could read it as part of a message that was not counted.
+    pub(super) fn unknown(
+        &self,
+        from: Side,
+        header: &FrameHeader,
+        guard: &Guard,
+    ) -> Result<usize, Halt> {
+        let must_pass = guard.only_observes() && self.unsettles;
+        if from == Side::Client && !must_pass {
+            return Err(unexpected(header));
+        }
+        Ok(header.frame_len())
+    }
+}

@@ -1,0 +1,214 @@
+//! The deliveries of a link, and the credit that they use.
+
+use parsers::amqp10::encode::uint;
+use parsers::amqp10::{Flow, ReceiverSettleMode, Scalar, Transfer, WholeDelivery, whole_delivery};
+
+use super::super::Halt;
+use super::super::delivery::Delivery;
+use super::super::incoming::IncomingTransfer;
+use super::super::presettled::{DeliveryChange, change};
+use super::super::refuse::Cause;
+use super::{Link, LinkLimit, LinkState};
+use crate::contract::{Direction, Meter, Side, VerdictKind};
+use crate::guard::Guard;
+
+impl Link {
+    /// The fast path: counts the messages at the front of `input` that are on this link, in one frame of at
+    /// most `ceiling` bytes, and within the limit. Returns their length and their number.
+    #[inline]
+    pub(in super::super) fn pass_whole(
+        &mut self,
+        first: WholeDelivery,
+        input: &[u8],
+        ceiling: usize,
+        meter: &mut Meter,
+    ) -> (usize, u32) {
+        let (LinkLimit::One(limit), None) = (&self.limit, &self.current) else {
+            return (0, 0);
+        };
+        let direction = self.sender.direction();
+        // The address of a large message is noted.
+        let [to_broker, to_client] = meter.noted_from;
+        let noted_from = match direction {
+            Direction::ToBroker => to_broker,
+            Direction::ToClient => to_client,
+        };
+        let most = limit.ceiling().min(noted_from.wrapping_sub(1));
+        let (mut run, mut frames) = (0, 0);
+        let mut next = Some(first);
+        while let Some(delivery) = next
+            && (delivery.channel, delivery.handle) == (first.channel, first.handle)
+            && delivery.frame_len <= ceiling
+            && delivery.payload_len as u64 <= most
+        {
+            meter.message(direction, VerdictKind::Allowed, delivery.payload_len as u64);
+            run += delivery.frame_len;
+            frames += 1;
+            next = input.get(run..).and_then(whole_delivery);
+        }
+        self.credit.begin(frames);
+        (run, frames)
+    }
+
+    /// Reads the first frame of a delivery, and up to `frames` frames for its size.
+    pub(in super::super) fn read_delivery(
+        &mut self,
+        id: u32,
+        incoming: &IncomingTransfer<'_>,
+        guard: &Guard,
+        frames: i64,
+    ) -> Result<Delivery, Halt> {
+        let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
+        let (limit, announced) = match guard.limits() {
+            Some(limits) => {
+                self.limit
+                    .of_message(incoming, limits, &mut self.address, ceiling, frames)?
+            }
+            None => (None, 0),
+        };
+        Ok(Delivery::new(
+            id,
+            incoming.transfer,
+            self.is_second(incoming.transfer),
+            limit,
+            announced,
+        ))
+    }
+
+    /// Applies `--presettled unsettled` to a delivery that has not begun.
+    pub(in super::super) fn change_settlement(
+        &self,
+        delivery: &mut Delivery,
+        incoming: &IncomingTransfer<'_>,
+        guard: &Guard,
+    ) -> Result<(), Halt> {
+        let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
+        if let Some(change) = change(
+            incoming,
+            self,
+            self.is_second(incoming.transfer),
+            ceiling,
+            delivery.size(),
+        )? {
+            delivery.set_change(change);
+        }
+        Ok(())
+    }
+
+    fn is_second(&self, transfer: &Transfer<'_>) -> bool {
+        transfer
+            .rcv_settle_mode
+            .map_or(self.second, |mode| mode == ReceiverSettleMode::Second)
+    }
+
+    /// Makes a delivery the current one.
+    pub(in super::super) fn begin(&mut self, delivery: Delivery) {
+        if delivery.unsettles() {
+            self.credit.unsettle();
+        }
+        self.credit.begin(1);
+        self.current = Some(delivery);
+    }
+
+    /// The delivery whose last frame has not arrived.
+    pub(in super::super) fn current(&self) -> Option<&Delivery> {
+        self.current.as_ref()
+    }
+
+    /// The same, where there must be one.
+    pub(in super::super) fn delivery(&mut self) -> &mut Delivery {
+        self.current.as_mut().expect("a delivery that has begun")
+    }
+
+    /// Whether a transfer begins another delivery because the sender has aborted the current one.
+    pub(in super::super) fn is_next(&self, transfer: &Transfer<'_>) -> bool {
+        self.current.as_ref().is_some_and(|delivery| {
+            delivery.is_aborted() && transfer.delivery_id.is_some_and(|id| id != delivery.id())
+        })
+    }
+
+    /// Stops forwarding the current delivery.
+    pub(in super::super) fn refuse(&mut self) {
+        let delivery = self.delivery();
+        delivery.refuse();
+        if delivery.received_id().is_some() {
+            return;
+        }
+        if delivery.unsettles() {
+            delivery.set_change(DeliveryChange::Nothing);
+            self.credit.settle(1);
+        }
+        self.credit.refuse();
+    }
+
+    /// Ends and counts the current delivery, which was forwarded.
+    pub(in super::super) fn end_forwarded(&mut self, meter: &mut Meter) {
+        if let Some(delivery) = &self.current {
+            delivery.record(self.sender, self.address(), meter);
+        }
+        self.current = None;
+    }
+
+    /// Ends the current delivery. Returns it with the reason if it was refused.
+    pub(in super::super) fn end_refused(&mut self) -> Option<(Delivery, Cause)> {
+        let delivery = self.current.take()?;
+        let cause = delivery.final_cause()?;
+        if delivery.received_id().is_some() {
+            self.state = LinkState::Left(cause.clone());
+        }
+        Some((delivery, cause))
+    }
+
+    /// Records the link fields of a flow. Returns those that change on the way to the other side.
+    pub(in super::super) fn flow(&mut self, from: Side, flow: &Flow) -> Vec<(usize, Scalar)> {
+        if from != self.sender {
+            return self.credit.grant(flow);
+        }
+        let mut changes = Vec::new();
+        if let Some(count) = flow.delivery_count {
+            let is_refusing = self
+                .current()
+                .is_some_and(|it| it.is_refused() && it.received_id().is_none());
+            let seen = self.credit.seen(count, is_refusing);
+            if seen != count {
+                changes.push((Flow::DELIVERY_COUNT, uint(seen)));
+            }
+            let credit = self
+                .credit
+                .stated(seen)
+                .filter(|_| self.credit.is_withheld());
+            changes.extend(credit.map(|credit| (Flow::LINK_CREDIT, uint(credit))));
+        }
+        changes
+    }
+
+    /// The link fields of a flow that renews the sender's credit, in the name of the receiver.
+    pub(in super::super) fn renew_credit(&mut self) -> Option<Flow> {
+        let grant = self.credit.advertise()?;
+        Some(Flow {
+            handle: Some(self.handle(self.sender.other())?),
+            delivery_count: grant.delivery_count.or(self.credit.initial()),
+            link_credit: Some(grant.link_credit),
+            drain: grant.drain,
+            ..Flow::default()
+        })
+    }
+
+    /// Whether the client needs a flow now, because settlements have released credit.
+    pub(in super::super) fn is_credit_due(&self) -> bool {
+        self.carries(Side::Client) && self.handles.client.is_some() && self.credit.is_due()
+    }
+
+    /// Counts pre-settled deliveries that need no outcome any more.
+    pub(in super::super) fn settle(&mut self, deliveries: u64) {
+        self.credit.settle(deliveries);
+    }
+
+    /// The number of pre-settled deliveries whose outcomes can still arrive.
+    pub(in super::super) fn awaited_outcomes(&self) -> u64 {
+        match (self.closed_for(), self.handle(self.sender.other())) {
+            (None, Some(_)) => self.credit.unsettled().into(),
+            _ => 0,
+        }
+    }
+}

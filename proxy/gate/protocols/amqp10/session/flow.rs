@@ -1,0 +1,250 @@
+//! Flows and dispositions: translates numbers that the two sides count differently.
+
+use parsers::amqp10::encode::{null, uint};
+use parsers::amqp10::{Disposition, Flow, Performative, Role, Scalar};
+
+use super::super::Halt;
+use super::super::connection::Context;
+use super::super::link::Link;
+use super::super::presettled::{note, outcome};
+use super::super::refuse::OwnFrame;
+use super::super::store::LinkKey;
+use super::super::translate::{Origin, Translator};
+use super::Session;
+use crate::contract::{Ceiling, Meter, Side};
+
+impl Session {
+    /// A flow (AMQP 1.0 §2.5.6, §2.6.7).
+    pub(in super::super) fn flow(
+        &mut self,
+        from: Side,
+        body: &Performative<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<usize, Halt> {
+        let flow = body.flow()?;
+        self.note_flow(from, &flow);
+        let mut changes: Vec<(usize, Scalar)> = Vec::new();
+        // First the window for frames to this side, then the ids of the frames from it.
+        if let Some((expected, window)) = self.deliveries.of(from.other()).window.advertised() {
+            if flow.next_incoming_id.is_some_and(|id| id != expected) {
+                changes.push((Flow::NEXT_INCOMING_ID, uint(expected)));
+            }
+            if window != flow.incoming_window {
+                changes.push((Flow::INCOMING_WINDOW, uint(window)));
+            }
+        }
+        let behind = self.deliveries.of(from).window.behind();
+        if behind != 0 {
+            let next = uint(flow.next_outgoing_id.wrapping_sub(behind));
+            changes.push((Flow::NEXT_OUTGOING_ID, next));
+        }
+        if let Some(handle) = flow.handle {
+            match self.key(from, handle) {
+                Some(key) if self.links[key].drops_for().is_none() => {
+                    changes.extend(self.links[key].flow(from, &flow));
+                    if from == Side::Client {
+                        self.send_credit_if_due(key, cx);
+                    }
+                }
+                None if !self.retired.of(from).contains_key(&handle) => {}
+                // The fields of the session are valid. The other side no longer knows the link.
+                _ => changes.extend((Flow::HANDLE..=Flow::DRAIN).map(|field| (field, null()))),
+            }
+        }
+        changed(body, &changes)
+    }
+
+    /// Records the session fields of a side's flow.
+    fn note_flow(&mut self, side: Side, flow: &Flow) {
+        let sends = &mut self.deliveries.of_mut(side).window;
+        sends.set_outgoing(flow.outgoing_window);
+        let receives = &mut self.deliveries.of_mut(side.other()).window;
+        receives.set_incoming(flow.next_incoming_id, flow.incoming_window);
+    }
+
+    /// A flow with these link fields that renews the window of `from`, in the name of the other side.
+    fn flow_to(&mut self, from: Side, link: Flow) -> Option<Flow> {
+        let (next_incoming_id, incoming_window) =
+            self.deliveries.of_mut(from).window.advertise()?;
+        let (next_outgoing_id, outgoing_window) =
+            self.deliveries.of(from.other()).window.outgoing()?;
+        Some(Flow {
+            next_incoming_id: Some(next_incoming_id),
+            incoming_window,
+            next_outgoing_id,
+            outgoing_window,
+            ..link
+        })
+    }
+
+    /// Sends a flow to the sender of a link, which restores its credit and its window.
+    pub(super) fn restore_credit(&mut self, key: LinkKey, cx: &mut Context<'_>) {
+        let from = self.links[key].sender();
+        let Some(credit) = self.links[key].renew_credit() else {
+            return self.keep_window_open(from, cx);
+        };
+        if let Some(flow) = self.flow_to(from, credit) {
+            self.send(from, OwnFrame::Flow(flow), cx);
+        }
+    }
+
+    /// Sends the client the credit that settlements have released.
+    pub(in super::super) fn send_new_credit(&mut self, cx: &mut Context<'_>) {
+        for key in std::mem::take(&mut self.links_with_new_credit) {
+            self.send_credit_if_due(key, cx);
+        }
+    }
+
+    /// Sends the client its new credit on a link, if it needs a flow now.
+    pub(super) fn send_credit_if_due(&mut self, key: LinkKey, cx: &mut Context<'_>) {
+        if self.links.find(key).is_some_and(Link::is_credit_due) {
+            self.restore_credit(key, cx);
+        }
+    }
+
+    /// Renews the window of a sender once it has used half of the window for dropped frames. The
+    /// receiver does not see these frames and would not renew the window.
+    pub(super) fn keep_window_open(&mut self, from: Side, cx: &mut Context<'_>) {
+        if self.deliveries.of(from).window.needs_renewal()
+            && let Some(flow) = self.flow_to(from, Flow::default())
+        {
+            self.send(from, OwnFrame::Flow(flow), cx);
+        }
+    }
+
+    /// A disposition (AMQP 1.0 §2.7.6).
+    pub(in super::super) fn disposition(
+        &mut self,
+        from: Side,
+        body: &Performative<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let disposition = body.disposition()?;
+        let len = body.header.frame_len();
+        let (sender, origin) = match disposition.role {
+            Role::Sender => (from, Origin::Sender),
+            Role::Receiver => (from.other(), Origin::Receiver),
+        };
+        if (from, origin) == (Side::Broker, Origin::Receiver) {
+            if cx.unsettles() {
+                self.take_outcomes(&disposition, cx, meter);
+            }
+            cx.transactions().note_outcome(disposition.state);
+            if !self.rollbacks.is_empty() {
+                self.answer_rollbacks(&disposition, cx);
+            }
+        }
+        let Some(translator) = &mut self.deliveries.of_mut(sender).translator else {
+            return Ok(len);
+        };
+        let (first, last) = (
+            disposition.first,
+            disposition.last.unwrap_or(disposition.first),
+        );
+        let differs = translator.differs();
+        let runs = translator.disposition(origin, (first, last), disposition.settled);
+        let Some(runs) = runs else {
+            return Err(cx.too_many(Ceiling::new(
+                "deliveries of several links in a disposition",
+                Translator::MOST_NAMED,
+            )));
+        };
+        if !differs {
+            return Ok(len);
+        }
+        match *runs {
+            [] => Err(Halt::drop(len)),
+            [run] if run == (first, last) => Ok(len),
+            _ => {
+                let mut frames = Vec::new();
+                for (first, last) in runs {
+                    let (first, last) = (uint(first), uint(last));
+                    let changes = [(Disposition::FIRST, &*first), (Disposition::LAST, &*last)];
+                    if body
+                        .patch(body.header.channel, 0, &changes, &mut frames)
+                        .is_none()
+                    {
+                        return Ok(len);
+                    }
+                }
+                Err(Halt::replace(len, frames, 0))
+            }
+        }
+    }
+
+    /// Reads the outcomes of pre-settled deliveries from a disposition of the broker.
+    fn take_outcomes(
+        &mut self,
+        disposition: &Disposition<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) {
+        let run = (
+            disposition.first,
+            disposition.last.unwrap_or(disposition.first),
+        );
+        let outcome = disposition.state.and_then(outcome);
+        let unsettled = &mut self.deliveries.client.unsettled;
+        let answer = unsettled.disposition(run, disposition.settled, outcome);
+        for settled in &answer.settled {
+            note(meter, settled, self.links[settled.link].address());
+            self.release_credit(settled.link, settled.deliveries, cx);
+        }
+        for (first, last) in answer.to_settle {
+            self.send(Side::Broker, OwnFrame::Settled { first, last }, cx);
+        }
+    }
+
+    /// Removes a pre-settled delivery that will never be complete.
+    pub(super) fn forget_unsettled(&mut self, from: Side, received_id: u32, cx: &mut Context<'_>) {
+        if let Some(key) = self.deliveries.of_mut(from).unsettled.remove(received_id) {
+            self.release_credit(key, 1, cx);
+        }
+    }
+
+    fn release_credit(&mut self, key: LinkKey, deliveries: u64, cx: &mut Context<'_>) {
+        self.links[key].settle(deliveries);
+        self.links_with_new_credit.push(key);
+        cx.release_credit();
+    }
+
+    /// Rejects the commits whose rollbacks the broker answers with this disposition.
+    fn answer_rollbacks(&mut self, disposition: &Disposition<'_>, cx: &mut Context<'_>) {
+        let first = disposition.first;
+        let further = disposition.last.unwrap_or(first).wrapping_sub(first);
+        let answered = self
+            .rollbacks
+            .extract_if(.., |(id, _)| id.wrapping_sub(first) <= further);
+        for (id, answer) in Vec::from_iter(answered) {
+            self.send(Side::Client, answer, cx);
+            if !disposition.settled {
+                self.send(
+                    Side::Broker,
+                    OwnFrame::Settled {
+                        first: id,
+                        last: id,
+                    },
+                    cx,
+                );
+            }
+        }
+    }
+}
+
+/// The frame with these changes, or unchanged if there are none.
+fn changed(body: &Performative<'_>, changes: &[(usize, Scalar)]) -> Result<usize, Halt> {
+    let len = body.header.frame_len();
+    if changes.is_empty() {
+        return Ok(len);
+    }
+    let changes: Vec<_> = changes
+        .iter()
+        .map(|(field, value)| (*field, &**value))
+        .collect();
+    let mut head = Vec::new();
+    match body.patch(body.header.channel, 0, &changes, &mut head) {
+        Some(()) => Err(Halt::replace(len, head, 0)),
+        None => Ok(len),
+    }
+}

@@ -1,0 +1,116 @@
+//! Attach and detach. Limits are advertised in attach.
+
+use parsers::amqp10::{Attach, Performative, Role, encode};
+
+use super::super::connection::Context;
+use super::super::link::Link;
+use super::super::refuse::OwnFrame;
+use super::super::{Halt, unexpected};
+use super::{MAX_LINKS, RetiredLink, Session};
+use crate::contract::{Ceiling, Meter, Side};
+
+impl Session {
+    /// An attach (AMQP 1.0 §2.7.3).
+    pub(in super::super) fn attach(
+        &mut self,
+        from: Side,
+        body: &Performative<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<usize, Halt> {
+        let attach = body.attach()?;
+        let (len, handle) = (body.header.frame_len(), attach.handle);
+        if self.key(from, handle).is_some() {
+            return Err(unexpected(&body.header));
+        }
+        let known = self
+            .links
+            .iter()
+            .find_map(|(key, link)| link.is_answered_by(from, &attach).then_some(key));
+        let Some(key) = known.or_else(|| self.links.insert(Link::new(from, &attach))) else {
+            return Err(cx.too_many(Ceiling::new("links", MAX_LINKS)));
+        };
+        self.retired.of_mut(from).remove(&handle);
+        self.handles.of_mut(from).insert(handle, key);
+        let link = &mut self.links[key];
+        link.attach(from, &attach, cx.guard().limits());
+        if let Some(cause) = link.closed_for().cloned() {
+            // sizegate detached the link before this side answered the attach.
+            self.send(from.other(), OwnFrame::Detach { handle, cause }, cx);
+            return Ok(len);
+        }
+        let mode = link.shown_mode(from, &attach).filter(|_| cx.unsettles());
+        let mut size = None;
+        if from == Side::Broker && attach.role == Role::Receiver {
+            size = cx
+                .guard()
+                .advertised_limits()
+                .and_then(|limits| link.advertised_size(limits));
+            cx.advertise(size.or(link.max_message_size()));
+        }
+        let size = size.map(encode::ulong);
+        let mode = mode.map(|mode| encode::ubyte(mode as u8));
+        let changes = [
+            (Attach::SND_SETTLE_MODE, mode.as_deref()),
+            (Attach::MAX_MESSAGE_SIZE, size.as_deref()),
+        ];
+        let changes = changes.into_iter();
+        let changes: Vec<_> = changes
+            .filter_map(|(index, value)| Some((index, value?)))
+            .collect();
+        if changes.is_empty() {
+            return Ok(len);
+        }
+        let mut head = Vec::new();
+        let payload_len = body.payload_len();
+        let patched = body.patch(body.header.channel, payload_len, &changes, &mut head);
+        let fits = head.len() + payload_len <= cx.frame_ceiling(from.other());
+        match patched.filter(|()| fits) {
+            Some(()) => Err(Halt::replace(body.payload_at, head, payload_len)),
+            None => Ok(len),
+        }
+    }
+
+    /// A detach (AMQP 1.0 §2.7.7).
+    pub(in super::super) fn detach(
+        &mut self,
+        from: Side,
+        body: &Performative<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let detach = body.detach()?;
+        let len = body.header.frame_len();
+        let Some(key) = self.key(from, detach.handle) else {
+            return Ok(len);
+        };
+        let link = &mut self.links[key];
+        if link.sender() == from && cx.waits_for_outcomes(from, link.awaited_outcomes()) {
+            return Err(Halt::Wait);
+        }
+        self.handles.of_mut(from).remove(&detach.handle);
+        let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
+        let (sender, cause) = (link.sender(), link.closed_for().cloned());
+        if link.is_gone() {
+            let link = self.links.remove(key);
+            let deliveries = self.deliveries.of_mut(sender);
+            deliveries.lose(key, &link, meter);
+            match &mut deliveries.translator {
+                Some(translator) if link.is_closed() => translator.forget_link(key),
+                Some(translator) => translator.suspend_link(key),
+                None => {}
+            }
+        }
+        let Some(cause) = cause else {
+            return Ok(len);
+        };
+        if sender == from {
+            let retired = self.retired.of_mut(from);
+            if retired.len() >= MAX_LINKS {
+                retired.pop_first();
+            }
+            retired.insert(detach.handle, RetiredLink { cause, unfinished });
+        }
+        // This side answers sizegate's detach, so the other side is not sent it.
+        Err(Halt::drop(len))
+    }
+}

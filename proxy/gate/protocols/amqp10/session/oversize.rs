@@ -1,0 +1,161 @@
+//! Refuses a delivery over its limit, and also closes its link or connection if configured.
+//!
+//! Its frames are dropped as they arrive. This file decides which answer the sender gets, and when;
+//! `refuse` writes the answer.
+
+use super::super::connection::Context;
+use super::super::delivery::Delivery;
+use super::super::incoming::{IncomingTransfer, txn_id};
+use super::super::refuse::{Cause, OwnFrame};
+use super::super::reports::Precision;
+use super::super::store::LinkKey;
+use super::super::{FollowUp, Halt};
+use super::Session;
+use crate::contract::{Meter, Side};
+use crate::policy::{Action, OnOversize};
+use crate::walk::Decision;
+
+impl Session {
+    /// Decides on a frame of a delivery over its limit; `None` if the frame is forwarded.
+    #[cold]
+    pub(super) fn over_limit(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Option<Halt> {
+        let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
+        cx.reports().grow(link, delivery.size());
+        if incoming.is_last() {
+            let precision = match delivery.is_aborted() {
+                true => Precision::LowerBound,
+                false => Precision::Exact,
+            };
+            cx.reports().finish(link, precision, meter);
+        }
+        let cause = delivery.cause(incoming.transfer)?;
+        if let (Side::Client, Some(txn_id)) = (incoming.from, delivery.txn_id()) {
+            cx.transactions().add(txn_id, &cause);
+        }
+        if !delivery.is_refused() {
+            let has_outcome = cx.guard().settings().policy.on_oversize() == OnOversize::Reject
+                && !delivery.is_settled();
+            match delivery.action()? {
+                Action::Detach if !has_outcome => {
+                    cx.reports().finish(link, Precision::LowerBound, meter);
+                    return Some(self.refuse_link(key, incoming, &cause, cx));
+                }
+                // The receiver drops its incomplete part when the connection closes.
+                Action::Close => cx.close_after(incoming.from, key, delivery.close()?),
+                Action::Reject | Action::Drop | Action::Detach => {}
+            }
+            self.cut(key, cx);
+        }
+        Some(Halt::decided(Decision {
+            drop: incoming.len() as u64,
+            then: incoming.is_last().then_some(FollowUp::Answer(link)),
+            ..Decision::default()
+        }))
+    }
+
+    /// Stops forwarding the current delivery of a link.
+    fn cut(&mut self, key: LinkKey, cx: &mut Context<'_>) {
+        let link = &mut self.links[key];
+        link.refuse();
+        let (from, id) = (link.sender(), link.delivery().id());
+        let deliveries = self.deliveries.of_mut(from);
+        let Some(received_id) = link.delivery().received_id() else {
+            return deliveries.number_from(id).refuse(id);
+        };
+        if let Some(translator) = &mut deliveries.translator {
+            translator.refuse(id);
+        }
+        self.forget_unsettled(from, received_id, cx);
+    }
+
+    /// Sends the outcome of a refused delivery to its sender. This has to wait for the last frame: some
+    /// client libraries hang if it comes earlier.
+    pub(in super::super) fn answer(&mut self, key: LinkKey, cx: &mut Context<'_>) {
+        let link = &mut self.links[key];
+        let Some((delivery, cause)) = link.end_refused() else {
+            return;
+        };
+        let from = link.sender();
+        if let Some(rejection) = delivery.rejection(from, &cause) {
+            self.send(from, rejection, cx);
+        }
+        if delivery.action() == Some(Action::Detach) {
+            self.detach_both(key, &cause, cx);
+        } else {
+            self.restore_credit(key, cx);
+        }
+        cx.answered(key);
+    }
+
+    /// Drops a frame and closes its link at once.
+    pub(super) fn refuse_link(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cause: &Cause,
+        cx: &mut Context<'_>,
+    ) -> Halt {
+        self.cut(key, cx);
+        self.detach_both(key, cause, cx);
+        Halt::drop(incoming.len())
+    }
+
+    fn detach_both(&mut self, key: LinkKey, cause: &Cause, cx: &mut Context<'_>) {
+        self.links[key].close_for(cause.clone());
+        for side in [Side::Client, Side::Broker] {
+            if let Some(handle) = self.links[key].handle(side) {
+                let cause = cause.clone();
+                self.send(side.other(), OwnFrame::Detach { handle, cause }, cx);
+            }
+        }
+    }
+
+    /// Reads a transfer that is on no attached link. It is dropped if sizegate has ended the link.
+    #[cold]
+    pub(super) fn stray(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<usize, Halt> {
+        let IncomingTransfer { from, transfer, .. } = *incoming;
+        let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
+        let ended = match link.filter(|link| link.sender() == from) {
+            Some(link) => link
+                .drops_for()
+                .map(|cause| (cause, link.current().map(Delivery::id))),
+            None => self
+                .retired
+                .of(from)
+                .get(&transfer.handle)
+                .map(|it| (&it.cause, it.unfinished)),
+        };
+        let deliveries = self.deliveries.of_mut(from);
+        let Some((cause, unfinished)) = ended else {
+            deliveries.window.pass(1);
+            if let (Some(translator), Some(id)) = (&mut deliveries.translator, transfer.delivery_id)
+            {
+                translator.pass(id);
+                if transfer.settled == Some(true) {
+                    translator.forget(id);
+                }
+            }
+            return cx.unknown(from, incoming.header);
+        };
+        deliveries.window.receive();
+        // A delivery that was sent before the detach arrived has used up a delivery-id.
+        if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
+            deliveries.number_from(id).refuse(id);
+        }
+        if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
+            cx.transactions().add(txn_id, cause);
+        }
+        self.keep_window_open(from, cx);
+        Err(Halt::drop(incoming.len()))
+    }
+}

@@ -1,0 +1,270 @@
+//! Judges a message at its first transfer, then forwards or drops its frames as they arrive.
+//!
+//! Both directions share this code: `from` is the sender.
+
+use parsers::amqp10::WholeDelivery;
+
+use super::super::connection::Context;
+use super::super::delivery::Delivery;
+use super::super::incoming::IncomingTransfer;
+use super::super::presettled::How;
+use super::super::rewrite::{Wanted, front};
+use super::super::store::LinkKey;
+use super::super::transactions::{MAX_FAILED, Request};
+use super::super::translate::Translator;
+use super::super::{FollowUp, Halt, unexpected};
+use super::Session;
+use crate::contract::{Ceiling, Meter, Side};
+use crate::policy::OnOversize;
+use crate::walk::Decision;
+
+impl Session {
+    /// The fast path: counts a run of small messages on one link exactly as [`Session::transfer`] would.
+    /// Returns its length.
+    #[inline]
+    pub(in super::super) fn pass_whole(
+        &mut self,
+        from: Side,
+        first: WholeDelivery,
+        input: &[u8],
+        ceiling: usize,
+        meter: &mut Meter,
+    ) -> usize {
+        let deliveries = self.deliveries.of_mut(from);
+        // Both sides have the same ids and counts, because no frame was dropped or cut in two.
+        if !deliveries.window.is_even() || deliveries.translator.is_some() {
+            return 0;
+        }
+        let link = self
+            .handles
+            .of(from)
+            .get(&first.handle)
+            .map(|&key| &mut self.links[key]);
+        let Some(link) = link.filter(|link| link.carries(from)) else {
+            return 0;
+        };
+        let (run, frames) = link.pass_whole(first, input, ceiling, meter);
+        deliveries.window.pass(frames);
+        run
+    }
+
+    /// Whether a transfer would exceed the window of its receiver.
+    pub(in super::super) fn exceeds_window(&self, incoming: &IncomingTransfer<'_>) -> bool {
+        self.deliveries.of(incoming.from).window.is_full()
+            && self.link_of(incoming).is_some_and(|key| {
+                let link = &self.links[key];
+                link.is_next(incoming.transfer) || !link.current().is_some_and(Delivery::is_refused)
+            })
+    }
+
+    /// The link of a transfer, if it carries messages of this sender.
+    fn link_of(&self, incoming: &IncomingTransfer<'_>) -> Option<LinkKey> {
+        self.key(incoming.from, incoming.transfer.handle)
+            .filter(|&key| self.links[key].carries(incoming.from))
+    }
+
+    /// Reads a transfer. Returns its length if it is forwarded unchanged.
+    pub(in super::super) fn transfer(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let from = incoming.from;
+        if cx.transactions().overflows() || self.rollbacks.len() > MAX_FAILED {
+            return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
+        }
+        let Some(key) = self.link_of(incoming) else {
+            return self.stray(incoming, cx);
+        };
+        if self.links[key].is_next(incoming.transfer) {
+            self.answer(key, cx);
+            if !self.links[key].carries(from) {
+                return self.stray(incoming, cx);
+            }
+        }
+        let refusal = match self.links[key].is_control() {
+            true => self.judge_request(key, incoming, cx, meter)?,
+            false => self.judge_message(key, incoming, cx, meter)?,
+        };
+        let next = match refusal {
+            Some(halt) => Err(halt),
+            None => self.forward(key, incoming, cx, meter),
+        };
+        if cx.unsettles() {
+            self.send_credit_if_due(key, cx);
+        }
+        if self.deliveries.of(from).window.behind() != 0 {
+            self.keep_window_open(from, cx);
+        }
+        next
+    }
+
+    /// Counts a frame of a message. Returns the decision if the frame is dropped.
+    fn judge_message(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<Option<Halt>, Halt> {
+        let delivery = self.receive(key, incoming, cx)?;
+        if let Some((excess, action)) = delivery.judge(cx.guard()) {
+            let (link, address) = (
+                cx.link_id(key),
+                self.links[key].address().map(str::as_bytes),
+            );
+            cx.reports()
+                .begin(link, excess.report(incoming.from, action, address), meter);
+        } else if delivery.action().is_none() {
+            return Ok(None);
+        }
+        Ok(self.over_limit(key, incoming, cx, meter))
+    }
+
+    /// The same for a request to the transaction coordinator.
+    #[cold]
+    fn judge_request(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<Option<Halt>, Halt> {
+        let from = incoming.from;
+        let before = self.links[key].current().map(Delivery::size_so_far);
+        let size = before.unwrap_or(0) + incoming.payload_len() as u64;
+        cx.guard().check_control(from, size)?;
+        let is_whole =
+            before.is_none() && incoming.is_last() && incoming.len() <= cx.guard().ceiling();
+        let request = match from {
+            Side::Broker => Request::Forward,
+            Side::Client if is_whole => cx.transactions().judge(incoming)?,
+            Side::Client => cx.transactions().judge_unread(),
+        };
+        let delivery = self.receive(key, incoming, cx)?;
+        if incoming.is_last() {
+            cx.guard().observe_control(from, size, meter);
+        }
+        match request {
+            Request::Forward => {}
+            Request::Detach(cause) => return Ok(Some(self.refuse_link(key, incoming, &cause, cx))),
+            Request::RollBack(edit, cause) => {
+                let (id, answer) = (delivery.id(), delivery.roll_back(edit, cause));
+                let received_id = self.deliveries.of_mut(from).number_from(id).next_id();
+                self.rollbacks.push((received_id, answer));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Counts a frame, and returns its delivery. Nothing is counted before all needed bytes have arrived.
+    fn receive(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cx: &Context<'_>,
+    ) -> Result<&mut Delivery, Halt> {
+        let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(incoming.from));
+        if link.current().is_none() {
+            let Some(id) = incoming.transfer.delivery_id else {
+                return Err(unexpected(incoming.header));
+            };
+            let guard = cx.guard();
+            let refuses = guard.refuses(incoming.from);
+            // A message that cannot be refused does not wait for more frames.
+            let frames = if refuses { deliveries.window.left() } else { 0 };
+            let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
+            if cx.unsettles() && !deliveries.unsettled.is_full() {
+                link.change_settlement(&mut delivery, incoming, guard)?;
+            }
+            if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
+                return Err(unexpected(incoming.header));
+            }
+            if refuses && guard.settings().policy.on_oversize() == OnOversize::Close {
+                // The close has to wait until all earlier deliveries are settled, so they are remembered.
+                deliveries.number_from(id);
+            }
+            link.begin(delivery);
+        }
+        deliveries.window.receive();
+        let delivery = link.delivery();
+        delivery.count(incoming.transfer, incoming.payload_len());
+        Ok(delivery)
+    }
+
+    /// Forwards a frame with the receiver's delivery-id.
+    fn forward(
+        &mut self,
+        key: LinkKey,
+        incoming: &IncomingTransfer<'_>,
+        cx: &mut Context<'_>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let (from, len) = (incoming.from, incoming.len());
+        let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
+        let delivery = link.delivery();
+        let (id, is_aborted, known_id) =
+            (delivery.id(), delivery.is_aborted(), delivery.received_id());
+        let rewrite = delivery.next_rewrite();
+        let Some(received_id) = known_id.or_else(|| deliveries.number(id, key, rewrite.is_some()))
+        else {
+            return Err(cx.too_many(Ceiling::new(
+                "unsettled deliveries",
+                Translator::MOST_STRETCHES,
+            )));
+        };
+        delivery.forward_as(received_id);
+        deliveries.window.forward();
+        let Some(translator) = &mut deliveries.translator else {
+            if incoming.is_last() {
+                link.end_forwarded(meter);
+            }
+            return Ok(len);
+        };
+        let acceptance = delivery.acceptance().filter(|_| incoming.is_last());
+        if is_aborted || incoming.is_last() && delivery.is_settled() {
+            translator.forget(id);
+        }
+        if incoming.is_last() {
+            link.end_forwarded(meter);
+        }
+        let is_first = known_id.is_none();
+        let wanted = Wanted {
+            id: received_id,
+            rewrite: rewrite.as_deref(),
+            is_first,
+            ceiling: cx.frame_ceiling(from.other()),
+        };
+        let front = front(incoming, wanted);
+        if let Some(rewrite) = rewrite.filter(|it| is_first && it.how == How::Unsettled) {
+            deliveries.unsettled.add(received_id, key, &rewrite);
+        }
+        // A client that has detached does not accept the delivery. The broker may send it to another
+        // client.
+        if let Some(acceptance) = acceptance.filter(|_| link.handle(Side::Client).is_some()) {
+            self.send(Side::Broker, acceptance, cx);
+        }
+        if is_aborted {
+            self.forget_unsettled(from, received_id, cx);
+        }
+        let Some(front) = front else {
+            return Ok(len);
+        };
+        let then = front.second.map(|(inject, rest)| {
+            let second = Decision {
+                inject,
+                forward: rest as u64,
+                ..Decision::default()
+            };
+            FollowUp::SecondHalf(cx.link_id(key).session, Box::new(second))
+        });
+        Err(Halt::decided(Decision {
+            drop: front.taken as u64,
+            is_kept: false,
+            inject: front.octets,
+            forward: front.rest as u64,
+            then,
+        }))
+    }
+}
