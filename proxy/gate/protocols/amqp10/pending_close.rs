@@ -1,5 +1,5 @@
-//! The close for a message over its limit. It waits until the message has ended and all earlier
-//! deliveries are settled, for at most a second.
+//! The close for a message over its limit. It waits until the message has ended, all earlier deliveries
+//! are settled and the commit of its transaction has failed, for at most a second.
 
 use std::time::{Duration, Instant};
 

@@ -38,6 +38,10 @@ impl FailedTransactions {
             .or_insert_with(|| cause.rollback());
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.causes.is_empty()
+    }
+
     /// Whether there are too many.
     pub(super) fn overflows(&self) -> bool {
         self.causes.len() > MAX_FAILED

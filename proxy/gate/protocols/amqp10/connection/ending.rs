@@ -63,6 +63,7 @@ impl Connection {
     pub(super) fn close_if_settled(&mut self) {
         if let Some(close) = &self.shared.pending_close
             && let Some(from) = close.answered_sender()
+            && self.shared.transactions.is_empty()
             && self.sessions.iter().all(|(_, it)| it.is_settled(from))
         {
             self.close_now();

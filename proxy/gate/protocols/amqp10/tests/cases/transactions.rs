@@ -181,3 +181,16 @@ fn a_message_to_the_coordinator_is_control_data() {
         ));
     }
 }
+
+#[test]
+fn the_close_for_a_message_waits_for_the_commit_of_its_transaction() {
+    let mut raw = failed(OnOversize::Close, first(1));
+    raw.passes(Side::Broker, &accepted(0, None));
+    raw.becomes(
+        Side::Client,
+        &discharge(first(2), b't', COMMIT),
+        &discharge(first(1), b't', ROLLBACK),
+    );
+    raw.sends(Side::Broker, &accepted(1, None));
+    assert_eq!(raw.received(Side::Broker), close());
+}
