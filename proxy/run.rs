@@ -59,6 +59,13 @@ impl Sidecar {
         for (flag, hint) in config.deprecated_flags() {
             warn!(flag, hint, "flag deprecated");
         }
+        for warning in config.warnings() {
+            warn!(
+                flag = warning.flag,
+                hint = warning.hint,
+                "setting has side effects"
+            );
+        }
         descriptors::raise_limit();
         BUDGET.set_size(config.buffer_memory.unwrap_or_else(default_budget));
         let policy = &config.settings.policy;

@@ -77,7 +77,7 @@ fn a_check_warns_of_addresses_that_match_no_mqtt_topic() {
         let report = String::from_utf8(output.stdout).unwrap();
         let warnings = report
             .lines()
-            .filter(|line| line.starts_with("warning: --"));
+            .filter(|line| line.starts_with("warning: --") && line.contains("MQTT topic"));
         assert_eq!(warnings.count(), expected, "{protocol}: {report}");
     }
 }

@@ -38,6 +38,7 @@ fn a_client_over_the_maximum_never_reaches_the_broker() {
     let labels = [("reason", "too-many-connections")];
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes("sizegate_connections_closed_total", &labels, 1.0);
+    sidecar.log_line(|line| line["ceiling"] == "--max-connections" && line["limit"] == 2);
     expect_quiet(&mut second, &mut second_broker);
     drop(first);
     sidecar.metric_becomes("sizegate_connections_active", &[], 1.0);
@@ -53,6 +54,9 @@ fn a_new_client_replaces_a_silent_one() {
     slow.send(&Connect::new(Version::V5, "slow").encode()[..5]);
     let _second = conversation.client(Version::V5, "second");
     silent.expect_gone("the client that has been silent longest");
+    conversation
+        .sidecar
+        .log_line(|line| line["ceiling"] == "--max-connections");
     let _third = conversation.client(Version::V5, "third");
     slow.expect_gone("the other silent client");
     expect_quiet(&mut first, &mut first_broker);

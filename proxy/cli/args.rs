@@ -99,6 +99,9 @@ define_flags! {
 
         /// do not advertise limits to clients
         "--no-advertise" => no_advertise: bool = Switch;
+
+        /// do not advertise limits to the clients that match, such as user:shovel. Repeatable
+        "--no-advertise-to SELECTORS" => no_advertise_to: Vec<String> = Repeated(values::text);
     }
 
     "timeouts" in CommandLine {

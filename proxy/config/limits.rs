@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::iter::repeat;
 
-use gate::policy::{Limit, Mode, PolicySpec, group_spec, limit_spec};
+use gate::policy::{
+    Limit, Mode, Policy, PolicySpec, Selector, group_spec, limit_spec, unadvertised_spec,
+};
 
 use super::Problem;
-use crate::cli::CommandLine;
+use crate::cli::{Args, CommandLine};
 
 /// Reads all limits and groups, and adds any problems to `problems`.
 pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
@@ -39,6 +41,13 @@ pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> Po
                 .map_or(Ok(()), Err)
         });
     }
+    parse_each(
+        line,
+        "--no-advertise-to",
+        &args.no_advertise_to,
+        problems,
+        |text| check_unadvertised(text, &spec),
+    );
     spec
 }
 
@@ -58,4 +67,34 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
         }
     }
     values
+}
+
+/// Compiles the limits of a command line without problems.
+pub(super) fn policy(args: &Args, spec: &PolicySpec) -> Policy {
+    let rules = args
+        .no_advertise_to
+        .iter()
+        .flat_map(|text| unadvertised_spec(text));
+    Policy::compile(spec).with_unadvertised(rules.collect(), &spec.groups)
+}
+
+/// Checks a value of `--no-advertise-to`.
+fn check_unadvertised(text: &str, spec: &PolicySpec) -> Result<(), Problem> {
+    for selector in unadvertised_spec(text)?.selectors() {
+        let expected = match selector {
+            Selector::Address(_) => {
+                "selectors for clients: peer:, client:, user:, group: or vhost:"
+            }
+            Selector::Group(name) if spec.groups.iter().all(|it| it.name != *name) => {
+                "a group that --group declares"
+            }
+            _ => continue,
+        };
+        return Err(Problem::Setting {
+            flag: "--no-advertise-to",
+            value: text.to_owned(),
+            expected: expected.to_owned(),
+        });
+    }
+    Ok(())
 }

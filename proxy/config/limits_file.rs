@@ -6,10 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gate::policy::Policy;
 use gate::protocols::Settings;
 
-use super::{Problem, Problems, check_values, settings};
+use super::{Problem, Problems, check_values, limits, settings};
 use crate::cli::{CommandLine, typed_flags, with_limits_file};
 
 /// A file with limits that may change while sizegate runs.
@@ -159,7 +158,7 @@ fn merge(line: &CommandLine, seen: &Result<String, String>) -> (CommandLine, Vec
 fn make(merged: &CommandLine, mut problems: Vec<Problem>) -> Result<Settings, Problems> {
     let spec = check_values(merged, &mut problems);
     if problems.is_empty() {
-        Ok(settings(&merged.args, Policy::compile(&spec)))
+        Ok(settings(&merged.args, limits::policy(&merged.args, &spec)))
     } else {
         Err(Problems(problems))
     }

@@ -11,6 +11,7 @@ mod report;
 mod rules;
 mod setting;
 mod tls;
+mod warnings;
 
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
@@ -97,7 +98,7 @@ impl Config {
             max_connections: NonZeroUsize::new(args.max_connections),
             websocket_origins: args.websocket_origin.clone(),
             send_proxy_protocol: args.send_proxy_protocol,
-            settings: settings(args, Policy::compile(&limits)),
+            settings: settings(args, limits::policy(args, &limits)),
             limits_file,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits,

@@ -2,8 +2,7 @@
 
 use std::collections::HashSet;
 
-use gate::policy::{Mode, PolicySpec};
-use gate::protocols::ProtocolChoice;
+use gate::policy::Mode;
 
 use super::Config;
 use crate::cli::{in_effect, typed_flags};
@@ -30,7 +29,7 @@ impl Config {
         ]);
         let listing = self.limits.listing();
         lines.extend(listing.lines().map(|line| format!("  {line}")));
-        let mut warnings = self.warnings();
+        let mut warnings = Vec::from_iter(self.warnings().iter().map(ToString::to_string));
         let deprecated = self.deprecated_flags();
         warnings.extend(
             deprecated.map(|(flag, hint)| format!("warning: {flag} is deprecated: {hint}")),
@@ -46,32 +45,6 @@ impl Config {
     pub(crate) fn deprecated_flags(&self) -> impl Iterator<Item = (&str, &str)> {
         let typed = self.typed.iter();
         typed.filter_map(|typed| Some((typed.flag, typed.deprecation()?)))
-    }
-
-    /// Warnings about rules that are valid but never match.
-    fn warnings(&self) -> Vec<String> {
-        if !matches!(
-            self.protocol,
-            ProtocolChoice::Auto | ProtocolChoice::Only("mqtt")
-        ) {
-            return Vec::new();
-        }
-        let PolicySpec {
-            send_rules,
-            receive_rules,
-            ..
-        } = &self.limits;
-        let rules = send_rules.iter().chain(receive_rules);
-        let addresses = rules.filter_map(|rule| Some((&rule.limit().rule, rule.address()?)));
-        let matches_no_topic = addresses.filter(|(_, address)| !address.can_match_topics());
-        matches_no_topic
-            .map(|(rule, _)| {
-                format!(
-                    "warning: {rule}: the address matches no MQTT topic; MQTT has the wildcards + \
-                     for one whole level and # for all levels at the end, such as sensors/#"
-                )
-            })
-            .collect()
     }
 
     /// The limits as flags, for one field of a log line.

@@ -333,7 +333,7 @@ fn the_report_has_every_flag_and_is_the_configuration_again() {
 #[test]
 fn the_report_ends_with_the_table_of_limits() {
     let report = with(
-        "--max-message-size 1Mi --limit user:alice=0 --limit peer:10.8.0.0/16,user:bob=64Ki \
+        "--protocol mqtt --max-message-size 1Mi --limit user:alice=0 --limit peer:10.8.0.0/16,user:bob=64Ki \
          --receive-limit address:a/#=1Ki",
     )
     .expect("a good configuration")
@@ -401,4 +401,44 @@ fn rules_decide_before_the_default() {
         (limit.size, &*limit.rule),
         (ByteSize(65_536), "--limit user:alice=64Ki")
     );
+}
+
+#[test]
+fn settings_that_can_lose_messages_cause_warnings() {
+    for (flags, expected) in [
+        ("--max-message-size 1k --on-oversize close", &[][..]),
+        ("--max-receive-size 1k --dry-run", &[]),
+        ("--max-receive-size 1k --protocol mqtt", &[]),
+        ("--max-receive-size 2k --max-message-size 1k", &["auto-ack"]),
+        (
+            "--max-receive-size 1k --limit user:a=990",
+            &["auto-ack", "53 bytes"],
+        ),
+        (
+            "--receive-limit user:a=1k --on-oversize detach",
+            &["auto-ack", "quorum"],
+        ),
+        ("--presettled unsettled", &["prefetched"]),
+    ] {
+        let report = with(flags).unwrap().report();
+        assert_eq!(
+            report.matches("warning: ").count(),
+            expected.len(),
+            "{flags}"
+        );
+        assert!(expected.iter().all(|it| report.contains(it)), "{flags}");
+    }
+}
+
+#[test]
+fn no_advertise_to_takes_selectors_for_clients() {
+    assert!(with("--no-advertise-to group:v/g,client:a=b --group v/g=a").is_ok());
+    for (value, expected) in [
+        ("alice", "not a selector"),
+        ("address:a", "selectors for clients"),
+        ("group:v/g", "--group declares"),
+    ] {
+        let problems = problems(with(&format!("--no-advertise-to {value}")));
+        assert!(problems[0].contains(expected), "{problems:?}");
+    }
 }
