@@ -229,7 +229,7 @@ impl Flow {
 /// The batch of a connection without a loan.
 const MIN_BATCH: usize = 32 << 10;
 /// The largest batch: the size of a pipe.
-const MAX_BATCH: usize = 1 << 20;
+pub(super) const MAX_BATCH: usize = 1 << 20;
 /// The number of batches over which speed is measured.
 const SAMPLE: usize = 4;
 /// The batch grows if a sample takes less than this.

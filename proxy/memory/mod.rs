@@ -7,7 +7,7 @@
 mod allowance;
 mod budget;
 mod container;
-mod options;
+pub(crate) mod options;
 mod socket;
 
 pub(crate) use allowance::{Allowance, QUIET, Sockets};

@@ -1,16 +1,20 @@
-//! The socket options that size buffers, for Linux and for other systems.
+//! The socket calls that size and empty buffers, for Linux and for other systems.
 
+pub(crate) use system::{CAN_DISCARD, discard, wake_after};
 pub(super) use system::{limit_unsent, set_receive_size, set_send_size};
 
 #[cfg(all(target_os = "linux", not(portable)))]
 mod system {
+    use std::cell::RefCell;
     use std::io;
+    use std::mem::MaybeUninit;
 
     use nix::sys::socket::{getsockopt, setsockopt};
     use socket2::SockRef;
     use tokio::net::TcpStream;
 
     use self::names::{BufferLock, ReceiveLowMark, WindowClamp};
+    use crate::memory::allowance::MAX_BATCH;
 
     /// Lets a socket accept up to `bytes` that it cannot send yet. It has room while it holds less than half
     /// of them. Returns whether the system has such a limit.
@@ -42,6 +46,25 @@ mod system {
         Ok(setsockopt(socket, WindowClamp, &size)?)
     }
 
+    /// Discards up to `most` received bytes without copying them (tcp(7)).
+    pub(crate) fn discard(socket: &TcpStream, most: usize) -> io::Result<usize> {
+        thread_local! {
+            /// Only its length matters. Nothing is written into it, so it takes no memory.
+            static ROOM: RefCell<Box<[MaybeUninit<u8>]>> = RefCell::new(Box::new_uninit_slice(MAX_BATCH));
+        }
+        ROOM.with_borrow_mut(|room| {
+            let room = room.get_mut(..most).expect("at most one batch");
+            SockRef::from(socket).recv_with_flags(room, nix::libc::MSG_TRUNC)
+        })
+    }
+
+    /// Lets a socket count as readable only with this many bytes, a full buffer, or the end of its stream.
+    pub(crate) fn wake_after(socket: &TcpStream, bytes: usize) {
+        let _ = setsockopt(socket, ReceiveLowMark, &bytes);
+    }
+
+    pub(crate) const CAN_DISCARD: bool = true;
+
     /// SOCK_RCVBUF_LOCK of linux/socket.h.
     const RECEIVE_LOCK: usize = 2;
 
@@ -63,6 +86,14 @@ mod system {
 
     use socket2::SockRef;
     use tokio::net::TcpStream;
+
+    pub(crate) const CAN_DISCARD: bool = false;
+
+    pub(crate) fn discard(_: &TcpStream, _: usize) -> io::Result<usize> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub(crate) fn wake_after(_: &TcpStream, _: usize) {}
 
     /// Only the size of the send buffer limits the unsent bytes.
     pub(crate) fn limit_unsent(_: &TcpStream, _: usize) -> bool {

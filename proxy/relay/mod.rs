@@ -39,7 +39,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
 use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, UnidentifiedSlot};
-use self::pump::PumpEvent;
+use self::pump::{Pump, PumpEvent};
 use self::record::ConnectionRecord;
 use self::start::{StartedClient, StartedRelay, start_client};
 pub use crate::deprecated::relay::*;
@@ -143,30 +143,38 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
     let deadline = Instant::now() + shared.handshake_timeout;
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
-    // Boxed, so that the state of the start is freed once the relay runs.
-    let starting = Box::pin(start_client(
-        Arc::clone(shared),
-        Arc::clone(route),
-        client,
-        record,
-        handshake,
-        WithoutBroker::new(&shared.client_counts),
-    ));
-    let route = Arc::clone(route);
+    let without_broker = WithoutBroker::new(&shared.client_counts);
+    let (context, route) = (Arc::clone(shared), Arc::clone(route));
+    // Boxed, so that the state of the start is freed once the connection is established.
+    let starting = Box::pin(async move {
+        let (shared, own_route) = (Arc::clone(&context), Arc::clone(&route));
+        let StartedClient { started, hop } =
+            start_client(shared, own_route, client, record, handshake, without_broker).await?;
+        establish(&context, started, route.broker(&hop)).await
+    });
     shared.lifecycle.connections.spawn(async move {
-        contain(pin!(run_client(&slot.shared, &route, starting))).await;
+        contain(pin!(run_relay(starting))).await;
         drop(slot);
     });
 }
 
+/// A connection whose broker has answered.
+struct Established<C, B> {
+    /// Declared before the pump, so that it is dropped before the socket.
+    entry: Option<Box<OwnConnectionEntry>>,
+    pump: Box<Pump<C, B>>,
+}
+
 /// Starts the connection of a client and relays until it ends.
-async fn run_client<F>(shared: &RelayContext, route: &Route, starting: Pin<Box<F>>)
-where
-    F: Future<Output = Option<StartedClient>>,
-{
-    if let Some(StartedClient { started, hop }) = starting.await {
-        run_relay(shared, started, route.broker(&hop)).await;
-    }
+async fn run_relay<C: Duplex, B: Duplex>(
+    starting: impl Future<Output = Option<Established<C, B>>>,
+) {
+    let Some(mut connection) = starting.await else {
+        return;
+    };
+    let outcome = poll_fn(|cx| connection.pump.poll_to_end(cx)).await;
+    drop(connection.entry);
+    connection.pump.close(outcome);
 }
 
 /// Connects to the broker when polled.
@@ -228,12 +236,13 @@ fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<&T, &Co
     }
 }
 
-/// Carries bytes between a client and its broker until the connection is over.
-async fn run_relay<C, B>(
+/// Carries bytes between a client and its broker until the broker has answered; `None` if the connection ended.
+async fn establish<C, B>(
     shared: &RelayContext,
     started: StartedRelay<'_, C, B>,
     broker: &(dyn Display + Sync),
-) where
+) -> Option<Established<C, B>>
+where
     C: Duplex,
     B: Duplex,
 {
@@ -249,6 +258,7 @@ async fn run_relay<C, B>(
             Some(result) => *result,
             None => match (pump.run().await, dial.take()) {
                 (PumpEvent::Over(outcome), _) => break outcome,
+                (PumpEvent::Established, _) => return Some(Established { entry, pump }),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     pump.pause_handshake();
                     tokio::select! {
@@ -285,6 +295,7 @@ async fn run_relay<C, B>(
     };
     drop(entry);
     pump.close(outcome);
+    None
 }
 
 /// Counts a broker that closed its connection before it sent anything as unreachable.

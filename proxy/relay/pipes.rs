@@ -36,7 +36,7 @@ impl SplicePipe {
             if pool.lent >= MOST_LENT {
                 return None;
             }
-            let ends = pool.spare.pop().or_else(|| open().ok())?;
+            let ends = pool.spare.pop().or_else(|| pool.open())?;
             pool.lent += 1;
             Some(Self {
                 ends: Some(ends),
@@ -50,19 +50,25 @@ impl SplicePipe {
         self.held
     }
 
-    /// Moves up to `len` bytes from a socket into the empty pipe; 0 is the end of the stream.
+    /// Moves up to `len` bytes from a socket into the pipe; 0 is the end of the stream. If the pipe holds bytes,
+    /// pending means that it is to be emptied, and wakes no task.
     pub(super) fn poll_fill(
         &mut self,
         cx: &mut Context<'_>,
         source: &TcpStream,
         len: u64,
     ) -> Poll<io::Result<usize>> {
-        // With bytes in the pipe, EAGAIN could also mean that the pipe is full.
-        debug_assert_eq!(self.held, 0, "only an empty pipe is filled");
         let len = usize::try_from(len).map_or(CAPACITY, |len| len.min(CAPACITY));
         let Some(PipeEnds { into, .. }) = &self.ends else {
             return Poll::Ready(Ok(0));
         };
+        // EAGAIN may mean that the pipe is full, so it must not clear the socket's readiness.
+        if self.held > 0 {
+            return match splice(source, into, len) {
+                Err(error) if should_retry(&error) => Poll::Pending,
+                moved => Poll::Ready(moved.inspect(|moved| self.held += moved)),
+            };
+        }
         loop {
             ready!(source.poll_read_ready(cx))?;
             let moved = source.try_io(Interest::READABLE, || splice(source, into, len));
@@ -124,7 +130,7 @@ mod system {
     use std::os::fd::AsFd;
 
     use rustix::io::Errno;
-    use rustix::pipe::{PipeFlags, SpliceFlags, fcntl_setpipe_size, pipe_with};
+    use rustix::pipe::{PipeFlags, SpliceFlags, fcntl_getpipe_size, fcntl_setpipe_size, pipe_with};
 
     use super::{CAPACITY, PipeEnds};
     use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
@@ -135,10 +141,18 @@ mod system {
         if DescriptorReserve::read().includes(&into, DescriptorUse::Client { expected: 0 }) {
             return Err(Errno::MFILE.into());
         }
-        // The kernel limits the pipe memory of unprivileged users (pipe(7)). A small pipe also works.
-        let _ = fcntl_setpipe_size(&into, CAPACITY);
+        // The kernel limits the pipe memory of unprivileged users (pipe(7)). Beyond that, new pipes have two
+        // pages, and copying is several times cheaper.
+        if fcntl_setpipe_size(&into, CAPACITY).or_else(|_| fcntl_getpipe_size(&into))?
+            < MIN_CAPACITY
+        {
+            return Err(Errno::NOMEM.into());
+        }
         Ok(PipeEnds { out_of, into })
     }
+
+    /// The smallest pipe that is worth using: the default size.
+    const MIN_CAPACITY: usize = 64 << 10;
 
     /// Moves bytes between a socket and a pipe.
     pub(super) fn splice(from: impl AsFd, to: impl AsFd, len: usize) -> io::Result<usize> {
@@ -195,6 +209,18 @@ struct PipePool {
     spare: Vec<PipeEnds>,
     /// The number of pipes in use; at most [`MOST_LENT`].
     lent: usize,
+    /// The number of requests that get no new pipe, because the last attempt failed.
+    pause: u8,
+}
+
+impl PipePool {
+    fn open(&mut self) -> Option<PipeEnds> {
+        if self.pause > 0 {
+            self.pause -= 1;
+            return None;
+        }
+        open().inspect_err(|_| self.pause = u8::MAX).ok()
+    }
 }
 
 thread_local! {
@@ -202,6 +228,7 @@ thread_local! {
         RefCell::new(PipePool {
             spare: Vec::new(),
             lent: 0,
+            pause: 0,
         })
     };
 }

@@ -57,6 +57,8 @@ pub(super) enum PumpEvent {
     /// The broker ended TLS before it sent any data. With TLS 1.3, a broker may reject the client
     /// certificate after the handshake has succeeded on this side.
     TlsRefused(io::Error),
+    /// The broker has answered, so only the end is still to come.
+    Established,
     /// The connection is over.
     Over(PumpOutcome),
 }
@@ -134,9 +136,21 @@ where
         self.to_client.end(ending);
     }
 
-    /// Runs until a broker connection is needed or the connection has ended.
+    /// Runs until the next event.
     pub(super) async fn run(&mut self) -> PumpEvent {
-        poll_fn(|cx| self.poll(cx)).await
+        poll_fn(|cx| match self.poll(cx) {
+            Poll::Pending if self.to_client.has_received() => Poll::Ready(PumpEvent::Established),
+            event => event,
+        })
+        .await
+    }
+
+    /// Runs an established connection until it has ended.
+    pub(super) fn poll_to_end(&mut self, cx: &mut Context<'_>) -> Poll<PumpOutcome> {
+        self.poll(cx).map(|event| match event {
+            PumpEvent::Over(outcome) => outcome,
+            _ => unreachable!("the broker has answered"),
+        })
     }
 
     /// Records the end of the connection.

@@ -23,6 +23,10 @@ pub(crate) enum Pattern {
     Connections,
     /// One on each of this number of connections, which then stay idle.
     Idle(usize),
+    /// As many as possible, all over the limit. Answers are not read.
+    Refused,
+    /// From the broker to this number of subscribers.
+    Deliver(usize),
 }
 
 /// The clients of a measurement.
@@ -57,8 +61,8 @@ impl<'a> Load<'a> {
         let (connections, batch) = match self.pattern {
             Pattern::Flood(connections, batch) => (connections, batch),
             Pattern::Paced => (50, 1),
-            Pattern::RoundTrips => (1, 1),
-            Pattern::Connections => (0, 1),
+            Pattern::RoundTrips | Pattern::Refused => (1, 1),
+            Pattern::Connections | Pattern::Deliver(_) => (0, 1),
             Pattern::Idle(connections) => (connections, 1),
         };
         (0..connections).map(|_| self.client(batch)).collect()
@@ -80,8 +84,11 @@ impl<'a> Load<'a> {
                     std::thread::sleep(due.saturating_duration_since(before));
                     due += Duration::from_micros(50);
                 }
-                let is_flood = matches!(self.pattern, Pattern::Flood(..));
-                count += client.send(if is_flood { in_flight } else { 0 });
+                count += client.send(match self.pattern {
+                    Pattern::Flood(..) => in_flight,
+                    Pattern::Refused => u64::MAX,
+                    _ => 0,
+                });
                 if self.pattern == Pattern::RoundTrips {
                     round_trips.push(before.elapsed());
                 }

@@ -1,6 +1,7 @@
 //! Measures what sizegate costs, beside other proxies.
 //!
 //! `sizegate-bench [TEXT]` prints the table of docs/performance.md, or the rows that contain the text.
+//! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench start` measures the start of the program.
 
 #![allow(
@@ -11,6 +12,9 @@
     reason = "a measurement must fail on unexpected results, and prints its figures"
 )]
 
+mod deliver;
+mod discard;
+mod flood;
 mod load;
 mod proxies;
 mod sink;
@@ -24,8 +28,10 @@ fn main() {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     match words[..] {
         ["start"] => start::measure(),
+        ["flood"] => flood::print(),
+        ["discard", address] => discard::serve(address),
         [] => table::print(""),
         [text] => table::print(text),
-        _ => panic!("expected a text or `start`"),
+        _ => panic!("expected a text, `flood` or `start`"),
     }
 }

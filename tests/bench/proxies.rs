@@ -13,7 +13,12 @@ use rustls::{ClientConfig, RootCertStore};
 use tempfile::TempDir;
 
 /// The names of the proxies.
-pub(crate) const NAMES: [&str; 3] = ["sizegate", "HAProxy", "nginx"];
+pub(crate) const NAMES: [&str; 4] = ["sizegate", "HAProxy", "HAProxy, splicing", "nginx"];
+
+/// The name of the reader that refusing is compared with.
+pub(crate) const DISCARDING: &str = "kernel discards";
+
+const SPLICING: &str = " option splice-request\n option splice-response\n";
 
 /// A running proxy. Dropping it kills the process.
 pub(crate) struct Proxy {
@@ -27,16 +32,33 @@ pub(crate) struct Proxy {
 impl Proxy {
     /// Starts a proxy in front of this broker, and waits until it accepts clients.
     pub(crate) fn start(name: &str, broker: SocketAddr, uses_tls: bool) -> Self {
+        let mut tls = None;
+        let mut proxy = Self::spawn(|folder, address| {
+            tls = uses_tls.then(|| certificate(folder));
+            match name {
+                "HAProxy" => haproxy(folder, address, broker, uses_tls, ""),
+                "HAProxy, splicing" => haproxy(folder, address, broker, uses_tls, SPLICING),
+                "nginx" => nginx(folder, address, broker, uses_tls),
+                DISCARDING => {
+                    let mut command = Command::new(std::env::current_exe().unwrap());
+                    command.args(["discard", &address.to_string()]);
+                    command
+                }
+                _ => sizegate(folder, address, broker, uses_tls),
+            }
+        });
+        proxy.tls = tls;
+        proxy
+    }
+
+    /// Starts a server with a folder and a free address, and waits until it accepts clients.
+    pub(crate) fn spawn(command: impl FnOnce(&Path, SocketAddr) -> Command) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
         drop(listener);
-        let tls = uses_tls.then(|| certificate(folder.path()));
-        let mut command = match name {
-            "HAProxy" => haproxy(folder.path(), address, broker, uses_tls),
-            "nginx" => nginx(folder.path(), address, broker, uses_tls),
-            _ => sizegate(folder.path(), address, broker, uses_tls),
-        };
+        let mut command = command(folder.path(), address);
+        let name = command.get_program().display().to_string();
         let child = command.stdout(Stdio::null()).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name}: {error}"));
         let start = Instant::now();
@@ -50,7 +72,7 @@ impl Proxy {
         Self {
             child,
             address,
-            tls,
+            tls: None,
             _folder: folder,
         }
     }
@@ -67,10 +89,19 @@ impl Proxy {
 
     /// The resident memory of the proxy in bytes, without shared pages.
     pub(crate) fn memory(&self) -> f64 {
-        let text = fs::read_to_string(format!("/proc/{}/smaps_rollup", self.child.id())).unwrap();
+        self.bytes("smaps_rollup", "Pss:")
+    }
+
+    /// The most resident memory so far, in bytes.
+    pub(crate) fn peak_memory(&self) -> f64 {
+        self.bytes("status", "VmHWM:")
+    }
+
+    fn bytes(&self, file: &str, key: &str) -> f64 {
+        let text = fs::read_to_string(format!("/proc/{}/{file}", self.child.id())).unwrap();
         let line = text
             .lines()
-            .find_map(|line| line.strip_prefix("Pss:"))
+            .find_map(|line| line.strip_prefix(key))
             .unwrap();
         let kib: f64 = line.trim_end_matches("kB").trim().parse().unwrap();
         kib * 1024.0
@@ -107,7 +138,7 @@ fn sizegate(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: boo
             "--upstream",
             &broker.to_string(),
         ])
-        // All messages are within the limits.
+        // Only the messages of the rows for refusals are over the limits.
         .args([
             "--max-message-size",
             "2Mi",
@@ -115,7 +146,7 @@ fn sizegate(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: boo
             "2Mi",
             "--no-advertise",
         ])
-        .args(["--admin", "off", "--log-level", "warn"]);
+        .args(["--admin", "off", "--log-level", "error"]);
     if uses_tls {
         command.arg("--tls-cert").arg(folder.join("both.pem"));
         command.arg("--tls-key").arg(folder.join("both.pem"));
@@ -123,7 +154,13 @@ fn sizegate(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: boo
     command
 }
 
-fn haproxy(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) -> Command {
+fn haproxy(
+    folder: &Path,
+    listen: SocketAddr,
+    broker: SocketAddr,
+    uses_tls: bool,
+    options: &str,
+) -> Command {
     let both = folder.join("both.pem").display().to_string();
     let tls = if uses_tls {
         format!("ssl crt {both}")
@@ -131,9 +168,9 @@ fn haproxy(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool
         String::new()
     };
     let text = format!(
-        "global\n nbthread 1\n maxconn 6000\n\
+        "global\n nbthread 1\n maxconn 9100\n maxpipes 500\n\
          defaults\n mode tcp\n timeout connect 5s\n timeout client 1h\n timeout server 1h\n\
-         listen relay\n bind {listen} {tls}\n server broker {broker}\n"
+         listen relay\n bind {listen} {tls}\n server broker {broker}\n{options}"
     );
     let file = folder.join("haproxy.cfg");
     fs::write(&file, text).unwrap();
@@ -154,7 +191,7 @@ fn nginx(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) 
     let text = format!(
         "load_module /usr/lib/nginx/modules/ngx_stream_module.so;\n\
          daemon off;\nmaster_process off;\nerror_log stderr warn;\npid {folder}/nginx.pid;\n\
-         events {{ worker_connections 12000; }}\n\
+         events {{ worker_connections 19500; }}\n\
          stream {{ {tls} proxy_timeout 1h; server {{ listen {listen}{ssl}; proxy_pass {broker}; }} }}\n"
     );
     let file = format!("{folder}/nginx.conf");

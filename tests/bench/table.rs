@@ -8,16 +8,18 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity, set_current_timer_slack};
 
 use crate::load::{Load, Pattern};
-use crate::proxies::{NAMES, Proxy};
+use crate::proxies::{DISCARDING, NAMES, Proxy};
 use crate::sink::Sink;
 use crate::traffic::{Kind, Traffic};
 use crate::wire::mqtt::Version::V311;
 
 /// The number of measurements with each proxy. The result is their median.
-const ROUNDS: usize = 5;
+pub(crate) fn rounds() -> usize {
+    std::env::var("ROUNDS").map_or(15, |it| it.parse().unwrap())
+}
 
 /// The duration of a measurement.
-const SPAN: Duration = Duration::from_secs(2);
+const SPAN: Duration = Duration::from_millis(400);
 
 /// What a row contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,9 +67,13 @@ const MANY: Pattern = Pattern::Flood(1, 100);
 const TLS: &str = "TLS from clients: ";
 
 #[rustfmt::skip]
-const ROWS: [Row; 17] = [
+const ROWS: &[Row] = &[
+    row("refused MQTT, 100 MB, s/GB", QOS_0, 100_000_000, Pattern::Refused, Figure::Gigabyte),
+    row("refused AMQP 1.0, 100 MB, s/GB", Kind::Amqp10(true), 100_000_000, Pattern::Refused, Figure::Gigabyte),
+    row("refused AMQP 0-9-1, 100 MB, s/GB", Kind::Amqp091, 100_000_000, Pattern::Refused, Figure::Gigabyte),
     row("MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
     row("AMQP 1.0, 1 MiB in frames of 64 KiB, s/GB", Kind::Amqp10(false), 1 << 20, ONE, Figure::Gigabyte),
+    row("AMQP 0-9-1, 1 MiB in frames of 64 KiB, s/GB", Kind::Amqp091, 1 << 20, ONE, Figure::Gigabyte),
     row("MQTT, 64 bytes, one a write, µs", QOS_0, 64, ONE, Figure::Message),
     row("the same, 20,000 a second over 50 connections, µs", QOS_0, 64, Pattern::Paced, Figure::Message),
     row("the same, 100 a write, µs", QOS_0, 64, MANY, Figure::Message),
@@ -78,6 +84,8 @@ const ROWS: [Row; 17] = [
     row("the same, 100 a write, µs", Kind::Amqp10(true), 100, MANY, Figure::Message),
     row("AMQP 0-9-1, 100 bytes with confirms, one a write, µs", Kind::Amqp091, 100, ONE, Figure::Message),
     row("the same, 100 a write, µs", Kind::Amqp091, 100, MANY, Figure::Message),
+    row("1 KiB to each of 1,000 subscribers, µs", QOS_0, 1 << 10, Pattern::Deliver(1_000), Figure::Message),
+    row("the same to 9,000 subscribers, µs", QOS_0, 1 << 10, Pattern::Deliver(9_000), Figure::Message),
     row("a connection with one message, µs", QOS_1, 64, Pattern::Connections, Figure::Message),
     row("TLS from clients: MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
     row("TLS from clients: 64 bytes, 100 a write, µs", QOS_0, 64, MANY, Figure::Message),
@@ -91,25 +99,30 @@ pub(crate) fn print(text: &str) {
     let current = maximum;
     setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
     println!(
-        "| CPU of the proxy | {} |\n| --- | ---: | ---: | ---: |",
+        "| CPU of the proxy | {} | {DISCARDING} | ratio |",
         NAMES.join(" | ")
     );
+    println!("| --- |{}", " ---: |".repeat(NAMES.len() + 2));
     for row in ROWS.iter().filter(|row| row.title.contains(text)) {
-        let mut figures = NAMES.map(|_| Vec::new());
-        for _ in 0..ROUNDS {
-            for (name, figures) in NAMES.iter().zip(&mut figures) {
-                // A new thread, because the processors are chosen for each thread.
-                let measured =
-                    std::thread::scope(|scope| scope.spawn(|| measure(row, name)).join());
-                figures.push(measured.unwrap());
-            }
-        }
-        let [sizegate, haproxy, nginx] = figures.map(median);
-        let ratio = sizegate / haproxy;
-        let [sizegate, haproxy, nginx] = [sizegate, haproxy, nginx].map(three_digits);
+        let (names, before, after) = match row.pattern {
+            Pattern::Refused => (&[NAMES[0], DISCARDING][..], "| | | ", ""),
+            _ => (&NAMES[..], "", "| "),
+        };
+        // A new thread, because the processors are chosen for each thread.
+        let once =
+            |name: &&str| std::thread::scope(|it| it.spawn(|| measure(row, name)).join().unwrap());
+        let rounds: Vec<Vec<f64>> = (0..rounds())
+            .map(|_| names.iter().map(once).collect())
+            .collect();
+        let figure = |at: usize| three_digits(median(rounds.iter().map(|it| it[at]).collect()));
+        // The ratio to the cheapest peer, from the measurements of the same round.
+        let ratio = |at: usize| median(rounds.iter().map(|it| it[0] / it[at]).collect());
+        let ratio = (1..names.len()).map(ratio).fold(0.0, f64::max);
+        let peers = (1..names.len()).map(figure).collect::<Vec<_>>().join(" | ");
         println!(
-            "| {} | {sizegate} ({ratio:.2}) | {haproxy} | {nginx} |",
-            row.title
+            "| {} | {} | {before}{peers} | {after}{ratio:.2} |",
+            row.title,
+            figure(0)
         );
     }
 }
@@ -120,8 +133,17 @@ fn measure(row: &Row, name: &str) -> f64 {
     sched_setaffinity(None, &for_load).unwrap();
     // Otherwise, each pause of a paced load would take 50 µs longer.
     set_current_timer_slack(NonZeroU64::new(1)).unwrap();
-    let traffic = Arc::new(Traffic::new(row.kind, row.size));
-    let sink = Sink::start(&traffic);
+    let mut traffic = Traffic::new(row.kind, row.size);
+    if let Pattern::Deliver(subscribers) = row.pattern {
+        return crate::deliver::measure(name, &traffic, subscribers, SPAN) * 1e6;
+    }
+    if name == DISCARDING {
+        traffic.greeting.clear();
+    }
+    let is_refused = row.pattern == Pattern::Refused;
+    let arriving = |sent| if is_refused { 0 } else { sent };
+    // The sink stays until the end, so it gets no copy of a huge message.
+    let sink = Sink::start(&Arc::new(Traffic::new(row.kind, row.size.min(1 << 20))));
     sched_setaffinity(None, &for_proxy).unwrap();
     let proxy = Proxy::start(name, sink.address, row.title.starts_with(TLS));
     sched_setaffinity(None, &for_load).unwrap();
@@ -134,13 +156,13 @@ fn measure(row: &Row, name: &str) -> f64 {
     let memory = proxy.memory();
     let mut clients = load.connect();
     let (warm_up, _) = load.run(&mut clients, SPAN / 5);
-    sink.expect(warm_up);
+    sink.expect(arriving(warm_up));
     if let Pattern::Idle(connections) = row.pattern {
         return (proxy.memory() - memory) / connections as f64;
     }
     let before = proxy.cpu();
     let (messages, mut round_trips) = load.run(&mut clients, SPAN);
-    sink.expect(warm_up + messages);
+    sink.expect(arriving(warm_up + messages));
     let cpu = (proxy.cpu() - before).as_secs_f64() / messages as f64;
     match row.figure {
         Figure::Gigabyte => cpu * 1e9 / traffic.message.len() as f64,
@@ -155,7 +177,7 @@ fn measure(row: &Row, name: &str) -> f64 {
 /// The processors of the proxy and of the load.
 ///
 /// Both use the same one where each waits for the other: the scheduler's choice would be measured
-/// otherwise. A flood of small messages comes from others, because it would be read in large pieces
+/// otherwise. A flood comes from others, because it would be read in large pieces
 /// otherwise.
 fn processors(row: &Row) -> [CpuSet; 2] {
     let all = sched_getaffinity(None).unwrap();
@@ -164,13 +186,15 @@ fn processors(row: &Row) -> [CpuSet; 2] {
     one.set(first);
     others.unset(first);
     match row.pattern {
-        Pattern::Paced | Pattern::RoundTrips | Pattern::Connections => [one; 2],
-        Pattern::Flood(..) if row.size < 1 << 20 && others.count() > 0 => [one, others],
+        Pattern::Paced | Pattern::RoundTrips | Pattern::Connections | Pattern::Deliver(_) => {
+            [one; 2]
+        }
+        Pattern::Flood(..) | Pattern::Refused if others.count() > 0 => [one, others],
         _ => [all; 2],
     }
 }
 
-fn median(mut figures: Vec<f64>) -> f64 {
+pub(crate) fn median(mut figures: Vec<f64>) -> f64 {
     figures.sort_by(f64::total_cmp);
     figures[figures.len() / 2]
 }

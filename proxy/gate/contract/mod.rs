@@ -42,6 +42,13 @@ pub trait Gate: Send {
     /// or the end of the connection.
     fn pending(&self, from: Side) -> bool;
 
+    /// Accounts for `bytes` of a side that the relay has discarded without a step. Returns how many more it may
+    /// discard in this way.
+    #[doc(hidden)]
+    fn drop_unseen(&mut self, _from: Side, _bytes: u64) -> u64 {
+        0
+    }
+
     /// Begins the shutdown: the gate ends the connection between two frames. The client is sent no
     /// close, because many clients do not reconnect after one. An AMQP broker is sent a close, because
     /// it would otherwise drop messages.

@@ -166,9 +166,17 @@ fn drop_arrived<P: FrameHandler>(
     if arrived == 0 {
         return Step::More(1);
     }
-    protocol.stream_mut(from).dropping -= arrived;
-    protocol.stream_mut(to).keep_alive.dropped();
+    count_dropped(protocol, from, arrived);
     Step::Withhold(arrived)
+}
+
+/// Counts bytes of the frame that is being dropped, and returns how many are left.
+pub(crate) fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u64 {
+    if bytes > 0 {
+        protocol.stream_mut(from).dropping -= bytes;
+        protocol.stream_mut(from.other()).keep_alive.dropped();
+    }
+    protocol.stream(from).dropping
 }
 
 /// Sends sizegate's own frames to a side.

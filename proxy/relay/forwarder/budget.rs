@@ -6,7 +6,7 @@ use gate::{Gate, Phase};
 use tokio::task::coop;
 
 use super::sink::SinkState;
-use super::{Forwarder, ForwarderState, RunningStep};
+use super::{Forwarder, ForwarderState};
 use crate::memory::Sockets;
 use crate::relay::buffers::{LARGE, ReceiveBuffer, SMALL};
 use crate::relay::handshake::HandshakeMemory;
@@ -37,12 +37,8 @@ impl Forwarder {
         sink: Option<&W>,
     ) -> Poll<usize> {
         let is_forwarding = self.state == ForwarderState::Open && self.sink == SinkState::Open;
-        match (sockets(Some(source), sink), self.run) {
-            // Bytes that are dropped need no room.
-            (Some(_), RunningStep::Withhold(left)) if left > self.allowance.batch() as u64 => {
-                Poll::Ready(left.min(LARGE as u64) as usize)
-            }
-            (Some(sockets), _) if is_forwarding => self.allowance.poll_left(cx, sockets),
+        match sockets(Some(source), sink) {
+            Some(sockets) if is_forwarding => self.allowance.poll_left(cx, sockets),
             _ => Poll::Ready(LARGE),
         }
     }
@@ -80,6 +76,7 @@ impl Forwarder {
         source: Option<&R>,
         sink: Option<&W>,
     ) {
+        source.inspect(|source| self.wake_at_once(*source));
         let holds_batch = self.undecided().len() > SMALL || self.splicing.holds_bytes();
         if let Some(sockets) = sockets(source, sink).filter(|_| !holds_batch) {
             self.allowance.repay(sockets);
@@ -88,7 +85,7 @@ impl Forwarder {
 }
 
 /// The sockets below two streams; none if the source has no socket.
-fn sockets<'a>(
+pub(super) fn sockets<'a>(
     source: Option<&'a impl Duplex>,
     sink: Option<&'a impl Duplex>,
 ) -> Option<Sockets<'a>> {

@@ -94,9 +94,16 @@ impl Forwarder {
         self.discard();
     }
 
+    /// Stops forwarding, but still sends the earlier frames that wait in the pipe.
+    pub(super) fn end_after_pipe(&mut self, ending: Ending) {
+        let splicing = std::mem::take(&mut self.splicing);
+        self.end(ending);
+        self.splicing = splicing;
+    }
+
     /// Stops forwarding because the source has ended. Undecided bytes are discarded.
     pub(super) fn finish(&mut self, ending: Ending) {
-        self.end(ending);
+        self.end_after_pipe(ending);
         self.state = Finished(self.cause().unwrap_or(ending));
     }
 }

@@ -5,6 +5,7 @@
 //! more than one buffer.
 
 mod budget;
+mod discard;
 mod ending;
 mod sink;
 mod splice;
@@ -16,6 +17,7 @@ use std::task::{Context, Poll, ready};
 use gate::{Gate, Meter, Reason, Report, Side, Step};
 
 use self::budget::charge_time_slice;
+use self::discard::Dropping;
 use self::ending::ForwarderState;
 pub(super) use self::sink::SinkShutdown;
 use self::sink::SinkState;
@@ -40,6 +42,7 @@ pub(super) struct Forwarder {
     run: RunningStep,
     /// The part of the step that the kernel carries out.
     splicing: SpliceState,
+    dropping: Dropping,
     /// The gate's own bytes, which are sent before anything else.
     inject: Vec<u8>,
     /// The number of `inject` bytes that have been sent; at most the length of `inject`.
@@ -108,6 +111,7 @@ impl Forwarder {
             buffer: None,
             run: RunningStep::Idle,
             splicing: SpliceState::default(),
+            dropping: Dropping::No,
             inject: Vec::new(),
             injected: 0,
             state: ForwarderState::Open,
@@ -128,12 +132,18 @@ impl Forwarder {
 
     /// Whether a step or a partly received frame is unfinished.
     pub(super) fn has_pending_data(&self) -> bool {
-        self.run != RunningStep::Idle || !self.inject.is_empty() || !self.undecided().is_empty()
+        self.run != RunningStep::Idle
+            || !self.inject.is_empty()
+            || !self.undecided().is_empty()
+            || self.splicing.holds_bytes()
     }
 
     /// Whether the gate can be asked for a step now.
     pub(super) fn can_take_step(&self) -> bool {
-        !self.has_ended() && self.run == RunningStep::Idle && self.inject.is_empty()
+        !self.has_ended()
+            && self.run == RunningStep::Idle
+            && self.inject.is_empty()
+            && !self.splicing.holds_bytes()
     }
 
     /// Whether the gate took a step during the last [`Forwarder::poll`].
@@ -219,6 +229,11 @@ impl Forwarder {
             || self.state != ForwarderState::Open
             || gate.pending(self.from);
         loop {
+            // Bytes in the pipe precede all others.
+            if self.splicing.holds_bytes() && self.poll_empty_pipe(cx, sink.as_deref()).is_pending()
+            {
+                return ForwarderHalt::Blocked;
+            }
             if let Some(halt) = self.poll_carry_out(cx, sink.as_deref_mut()) {
                 return halt;
             }
@@ -255,9 +270,12 @@ impl Forwarder {
                 }
                 (ForwarderState::Open | ForwarderState::Settling(_), _) => {
                     if let Some(source) = source.as_deref() {
-                        match self.poll_splice(cx, source, sink.as_deref()) {
+                        match self.poll_splice(cx, source, sink.as_deref(), gate, meter) {
                             SpliceResult::Nothing => {}
-                            SpliceResult::Done => continue,
+                            SpliceResult::Done => {
+                                ask = true;
+                                continue;
+                            }
                             SpliceResult::Halted(halt) => return halt,
                         }
                     }
@@ -291,10 +309,24 @@ impl Forwarder {
                 }
                 return ForwarderHalt::Idle;
             };
-            match self.poll_fill_for(cx, source, sink.as_deref()) {
+            let discarded = match self.dropping {
+                Dropping::No => Poll::Ready(None),
+                _ => self.poll_discard(cx, source, sink.as_deref(), gate),
+            };
+            let read = match discarded {
+                Poll::Ready(None) => self.poll_fill_for(cx, source, sink.as_deref()),
+                Poll::Ready(Some(Ok(1..))) => {
+                    (ask, self.made_progress) = (true, true);
+                    continue;
+                }
+                Poll::Ready(Some(end)) => Poll::Ready(end),
+                Poll::Pending => Poll::Pending,
+            };
+            match read {
                 Poll::Ready(Ok(0)) => ask = self.handle_source_end(Reason::Closed, gate),
                 Poll::Ready(Ok(len)) => {
                     ask = true;
+                    self.dropping = Dropping::No;
                     charge_time_slice(cx, len);
                     if len >= MEASURED {
                         self.measure_window(sink.as_deref());
@@ -358,9 +390,14 @@ impl Forwarder {
             Step::More(_) => return StepStart::Short,
             Step::Wait => return StepStart::Waits,
             Step::Forward(bytes) => self.run = RunningStep::Forward(bytes),
-            Step::Withhold(bytes) => self.run = RunningStep::Withhold(bytes),
+            Step::Withhold(bytes) => {
+                self.run = RunningStep::Withhold(bytes);
+                if self.dropping == Dropping::No {
+                    self.dropping = Dropping::Read;
+                }
+            }
             Step::Inject => {}
-            Step::End(ending) => self.end(ending),
+            Step::End(ending) => self.end_after_pipe(ending),
         }
         self.made_progress = true;
         StepStart::Taken

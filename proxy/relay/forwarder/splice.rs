@@ -7,11 +7,12 @@
 
 use std::io;
 use std::num::NonZeroUsize;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use gate::{Ending, Reason};
+use gate::{Ending, Gate, Meter, Reason};
 use tokio::io::ReadBuf;
 
+use super::discard::Dropping;
 use super::sink::SinkState;
 use super::{Forwarder, ForwarderHalt, RunningStep};
 use crate::memory::Sockets;
@@ -42,82 +43,87 @@ impl SpliceState {
 pub(super) enum SpliceResult {
     /// Splicing is not possible or not worthwhile; the bytes are read instead.
     Nothing,
-    /// The step is complete, or the forwarder has ended.
+    /// Bytes wait in the pipe, or the forwarder has ended.
     Done,
     /// A socket is not ready.
     Halted(ForwarderHalt),
 }
 
 impl Forwarder {
-    /// Moves the rest of a step from socket to socket, if that is possible and worthwhile.
+    /// Moves the rest of a step into a pipe, if that is possible and worthwhile, and with it the further frames
+    /// that have already arrived. One write for all of them costs much less than one for each.
     pub(super) fn poll_splice<R: Duplex, W: Duplex>(
         &mut self,
         cx: &mut Context<'_>,
-        source: &R,
+        stream: &R,
         sink: Option<&W>,
+        gate: &mut dyn Gate,
+        meter: &mut Meter,
     ) -> SpliceResult {
-        let RunningStep::Forward(mut left) = self.run else {
-            return SpliceResult::Nothing;
+        let least = if self.splicing.peeks > 0 {
+            FIRST as u64
+        } else {
+            LEAST
         };
-        let started = self.splicing.pipe.take();
-        if started.is_none()
-            && (left < LEAST || self.splicing.is_refused || !self.undecided().is_empty())
-        {
+        let is_large = matches!(self.run, RunningStep::Forward(left) if left >= least);
+        if !is_large || self.splicing.is_refused || !self.undecided().is_empty() {
             return SpliceResult::Nothing;
         }
-        let (Some(source), Some(sink)) = (source.plain(), sink.and_then(Duplex::plain)) else {
+        let (Some(source), sink @ Some(_)) = (stream.plain(), sink.and_then(Duplex::plain)) else {
             return SpliceResult::Nothing;
         };
-        let Some(mut pipe) = started.or_else(SplicePipe::borrow) else {
+        let Poll::Ready(allowed) = self.allowance.poll_left(cx, Sockets { source, sink }) else {
+            return SpliceResult::Halted(ForwarderHalt::Blocked);
+        };
+        let Some(mut pipe) = SplicePipe::borrow() else {
+            self.splicing.peeks = 0;
             return SpliceResult::Nothing;
         };
         self.buffer = None;
-        let sockets = Sockets {
-            source,
-            sink: Some(sink),
-        };
-        loop {
-            if pipe.held() == 0 {
-                let Poll::Ready(allowed) = self.allowance.poll_left(cx, sockets) else {
-                    return SpliceResult::Halted(ForwarderHalt::Blocked);
-                };
-                match pipe.poll_fill(cx, source, left.min(allowed as u64)) {
-                    Poll::Ready(Ok(0)) => {
-                        self.finish(Ending::by(self.from, Reason::Closed));
-                        return SpliceResult::Done;
-                    }
-                    Poll::Ready(Ok(len)) => self.record_read(len),
-                    Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => {
-                        self.splicing.is_refused = true;
-                        return SpliceResult::Nothing;
-                    }
-                    Poll::Ready(Err(_)) => {
-                        self.finish(Ending::by(self.from, Reason::Reset));
-                        return SpliceResult::Done;
-                    }
-                    Poll::Pending => {
-                        return SpliceResult::Halted(ForwarderHalt::Idle);
-                    }
+        if matches!(self.run, RunningStep::Forward(LEAST..)) {
+            self.splicing.peeks = PEEKS;
+        }
+        while let RunningStep::Forward(left) = self.run {
+            match pipe.poll_fill(cx, source, left.min((allowed - pipe.held()) as u64)) {
+                Poll::Ready(Ok(0)) => self.finish(Ending::by(self.from, Reason::Closed)),
+                Poll::Ready(Ok(len)) => {
+                    self.record_read(len);
+                    self.record_written(len);
                 }
+                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => {
+                    self.splicing.is_refused = true;
+                }
+                Poll::Ready(Err(_)) => self.finish(Ending::by(self.from, Reason::Reset)),
+                Poll::Pending if pipe.held() == 0 => {
+                    return SpliceResult::Halted(ForwarderHalt::Idle);
+                }
+                Poll::Pending => {}
             }
-            match pipe.poll_empty(cx, sink) {
-                Poll::Ready(Ok(moved @ 1..)) => self.record_written(moved),
-                Poll::Ready(_) => {
-                    self.sink = SinkState::Failed;
-                    return SpliceResult::Done;
-                }
-                Poll::Pending => {
-                    self.splicing.pipe = Some(pipe);
-                    return SpliceResult::Halted(ForwarderHalt::Blocked);
-                }
+            if !self.can_take_step() || pipe.held() == allowed {
+                break;
             }
-            match self.run {
-                RunningStep::Forward(rest) => left = rest,
-                _ => break,
+            self.peek_and_step(cx, stream, gate, meter);
+        }
+        self.splicing.pipe = Some(pipe).filter(|pipe| pipe.held() > 0);
+        SpliceResult::Done
+    }
+
+    /// Writes the bytes in the pipe to the sink.
+    pub(super) fn poll_empty_pipe<W: Duplex>(
+        &mut self,
+        cx: &mut Context<'_>,
+        sink: Option<&W>,
+    ) -> Poll<()> {
+        while let (Some(pipe), Some(sink)) = (&mut self.splicing.pipe, sink.and_then(Duplex::plain))
+            && pipe.held() > 0
+        {
+            if !matches!(ready!(pipe.poll_empty(cx, sink)), Ok(1..)) {
+                self.sink = SinkState::Failed;
+                break;
             }
         }
-        self.splicing.peeks = PEEKS;
-        SpliceResult::Done
+        self.splicing.pipe = None;
+        Poll::Ready(())
     }
 
     /// Whether to peek at the next bytes before they are read.
@@ -157,6 +163,7 @@ impl Forwarder {
                 usize::try_from(left).map_or(window, |left| left.min(window))
             }
             RunningStep::Idle if self.splicing.peeks > 0 => FIRST,
+            RunningStep::Idle if self.dropping == Dropping::Unread => PEEK_LEN,
             _ => window,
         }
     }

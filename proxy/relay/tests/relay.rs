@@ -1,11 +1,11 @@
-//! Runs one connection over pipes, as [`super::super::run_client`] does over sockets.
+//! Runs one connection over pipes, as [`super::super::serve`] does over sockets.
 
 use gate::protocols::Opening;
 
 use crate::relay::handshake::Handshake;
 use crate::relay::record::ConnectionRecord;
 use crate::relay::start::start_relay;
-use crate::relay::{BrokerConnection, RelayContext, dial_again, run_relay};
+use crate::relay::{BrokerConnection, RelayContext, dial_again, establish, run_relay};
 use crate::transport::Duplex;
 use crate::upstream::ConnectError;
 
@@ -24,6 +24,6 @@ pub(super) async fn relay<C, B, D>(
 {
     let dial = Box::pin(dial_again(shared, "broker", dial));
     if let Some(started) = start_relay(shared, client, record, opening, handshake, dial).await {
-        run_relay(shared, started, &"broker").await;
+        run_relay(establish(shared, started, &"broker")).await;
     }
 }

@@ -332,6 +332,10 @@ impl Gate for Connection {
         walk::is_pending(self, from)
     }
 
+    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
+        walk::count_dropped(self, from, bytes)
+    }
+
     fn hang_up(&mut self) {
         self.end(
             Ending::ours(Reason::Drain),

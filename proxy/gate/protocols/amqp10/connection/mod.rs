@@ -314,6 +314,10 @@ impl Gate for Connection {
         self.shared.reports.is_lower_bound(position)
     }
 
+    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
+        walk::count_dropped(self, from, bytes)
+    }
+
     fn hang_up(&mut self) {
         self.end(Ending::ours(Reason::Drain), &[]);
     }

@@ -1,0 +1,43 @@
+//! A broker that delivers each message to many subscribers.
+
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::time::{Duration, Instant};
+
+use crate::proxies::Proxy;
+use crate::traffic::Traffic;
+
+/// The processor time of a proxy for each delivery, in seconds.
+pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: Duration) -> f64 {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let proxy = Proxy::start(name, listener.local_addr().unwrap(), false);
+    let [connect, connack] = &traffic.greeting[0];
+    let subscribe = |_| {
+        let mut client = TcpStream::connect(proxy.address).unwrap();
+        client.write_all(connect).unwrap();
+        // Some proxies pass on the empty connection that found them listening.
+        let has_greeted = |mut it: &TcpStream| it.read_exact(&mut connect.clone()).is_ok();
+        let mut broker = listener.incoming().flatten().find(has_greeted).unwrap();
+        broker.set_nodelay(true).unwrap();
+        broker.write_all(connack).unwrap();
+        client.read_exact(&mut connack.clone()).unwrap();
+        (broker, client)
+    };
+    let mut pairs: Vec<_> = (0..subscribers).map(subscribe).collect();
+    let mut deliver = || {
+        let mut received = traffic.message.clone();
+        for (broker, _) in &mut pairs {
+            broker.write_all(&traffic.message).unwrap();
+        }
+        for (_, client) in &mut pairs {
+            client.read_exact(&mut received).unwrap();
+        }
+    };
+    deliver();
+    let (before, start, mut deliveries) = (proxy.cpu(), Instant::now(), 0);
+    while start.elapsed() < span {
+        deliver();
+        deliveries += subscribers;
+    }
+    (proxy.cpu() - before).as_secs_f64() / deliveries as f64
+}
