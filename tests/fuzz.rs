@@ -45,7 +45,7 @@ fn corpus(target: &str) -> Vec<Vec<u8>> {
 fn every_target_runs_its_entry_and_has_a_small_corpus() {
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("parsers/fuzz");
     let manifest = fs::read_to_string(fuzz.join("Cargo.toml")).unwrap();
-    assert_eq!(manifest.matches("[[bin]]").count(), ENTRIES.len());
+    assert_eq!(manifest.matches("[[example]]").count(), ENTRIES.len());
     let mut bytes = 0;
     for (target, _) in ENTRIES {
         let path = format!("fuzz_targets/{target}.rs");

@@ -19,6 +19,7 @@ mod generate;
 mod support;
 
 mod admin;
+mod bulk;
 mod cli;
 mod connection;
 mod docs;
