@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::ReloadSignal;
-use crate::config::{LimitsFile, LimitsReload, Problems};
+use crate::config::{LimitsFile, LimitsReload, Problem, Problems};
 use crate::telemetry::Metrics;
 
 /// The files that may change.
@@ -92,6 +92,12 @@ impl FileReloader {
         let is_usable = |reload| matches!(reload, &Reload::Unchanged | &Reload::Reloaded);
         let are_usable = reloads.iter().all(is_usable);
         metrics.certificates_usable.set(are_usable.into());
+        let errors = reloads.iter().filter_map(|reload| match reload {
+            Reload::Failed(error) | Reload::StillFailing(error) => Some(error.to_string()),
+            Reload::Unchanged | Reload::Reloaded => None,
+        });
+        let problems = metrics.traffic().problems();
+        problems.replace("certificates not reloaded", errors);
         for reload in reloads {
             match reload {
                 Reload::Unchanged => {}
@@ -149,6 +155,13 @@ impl LiveLimits {
     /// Logs and counts the result of a check.
     fn log(&self, reload: LimitsReload, trigger: ReloadTrigger, metrics: &Metrics) {
         let file = self.file.path().display();
+        let list_problems = |problems: &[Problem]| {
+            let errors = problems.iter().map(ToString::to_string);
+            metrics
+                .traffic()
+                .problems()
+                .replace("limits not reloaded", errors);
+        };
         match reload {
             LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
                 info!(signal = "SIGHUP", %file, "limits unchanged");
@@ -165,12 +178,14 @@ impl LiveLimits {
                 });
                 metrics.add_labels(&vhosts, &groups);
                 metrics.limits_reloaded();
+                list_problems(&[]);
                 let (added, removed) = (listed(&added), listed(&removed));
                 info!(%file, added, removed, "limits reloaded");
                 self.log_if_empty();
             }
             LimitsReload::Failed(problems) => {
                 metrics.limits_not_reloaded();
+                list_problems(&problems.0);
                 log_problems(&problems);
             }
             LimitsReload::StillFailing(problems) if trigger == ReloadTrigger::Signal => {

@@ -10,7 +10,8 @@ use gate::protocols::Settings;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, RemoteGuestReport, Sums};
+use crate::telemetry::traffic::{ProblemReport, RemoteGuestReport};
+use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,6 +50,8 @@ pub(super) struct FullReport {
     /// The remote clients that a loopback broker accepted as `guest`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) remote_guest: Option<RemoteGuestReport>,
+    #[serde(default)]
+    pub(super) problems: Vec<ProblemReport>,
 }
 
 /// A value for the last hour and one for the last day.
@@ -208,6 +211,7 @@ impl LiveFacts {
     pub(super) fn full_report(&self) -> FullReport {
         FullReport {
             report: self.report(),
+            problems: self.metrics.traffic().problems().report(),
             remote_guest: self.metrics.traffic().remote_guests().report(),
         }
     }

@@ -123,6 +123,7 @@ impl View {
         let FullReport {
             report,
             remote_guest,
+            ..
         } = full;
         let [short, _] = self.rows;
         let short = short - usize::from(remote_guest.is_some());

@@ -167,7 +167,10 @@ impl ConnectionRecord {
             && gate.closed_by().is_none_or(|it| it.side == Side::Client);
         let fields = self.details.fields(gate.identity(), gate.limits());
         match outcome {
-            LoginOutcome::Refused(why) => telemetry::login_refused(&fields, why),
+            LoginOutcome::Refused(why) => {
+                telemetry::login_refused(&fields, why);
+                self.problem("login refused", &why.to_string(), Some(gate));
+            }
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
                 let guests = self.metrics.traffic().remote_guests();
                 if guests.add(fields.peer.ip(), Instant::now()) {
@@ -190,10 +193,20 @@ impl ConnectionRecord {
         self.details.connection
     }
 
+    /// Lists a problem of this client in `sizegate top`.
+    #[cold]
+    pub(super) fn problem(&self, kind: &'static str, text: &str, gate: Option<&dyn Gate>) {
+        let identity = gate.map(Gate::identity).unwrap_or_default();
+        let fields = self.details.fields(identity, None);
+        self.metrics.traffic().problems().add(kind, &fields, text);
+    }
+
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
         let fields = self.details.fields(gate.identity(), gate.limits());
         telemetry::tls_failed(&fields, side, fault);
+        let text = format!("{}: {fault}", side.as_str());
+        self.problem("TLS failed", &text, Some(gate));
     }
 
     /// Logs the ceiling that ends the connection, if there is one.
@@ -203,6 +216,7 @@ impl ConnectionRecord {
             let identity = gate.map(Gate::identity).unwrap_or_default();
             let fields = self.details.fields(identity, gate.and_then(Gate::limits));
             telemetry::ceiling_exceeded(&fields, ceiling);
+            self.problem("ceiling exceeded", ceiling.name, gate);
         }
     }
 
@@ -265,7 +279,10 @@ impl ConnectionRecord {
                 verdict,
                 size,
                 limit,
-            } => telemetry::control_oversize(&fields, side, verdict, size, limit),
+            } => {
+                telemetry::control_oversize(&fields, side, verdict, size, limit);
+                self.problem("control packet too large", "--max-control-size", Some(gate));
+            }
             Report::NotAccepted(messages) => {
                 self.metrics
                     .refusals()
@@ -274,6 +291,8 @@ impl ConnectionRecord {
             Report::Malformed { side, what } => {
                 self.protocol.malformed(side);
                 telemetry::malformed(&fields, side, &what);
+                let text = format!("{}: {what}", side.as_str());
+                self.problem("malformed data received", &text, Some(gate));
             }
         }
     }

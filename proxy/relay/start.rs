@@ -118,6 +118,7 @@ async fn reject(
         let (connection, peer) = (record.connection(), record.peer());
         let looks_like = rejection.looks_like();
         warn!(connection, %peer, looks_like, error = %rejection, "client rejected");
+        record.problem("client rejected", &rejection.to_string(), None);
     }
     record.close(ending, None);
     handshake.set_deadline(Instant::now() + shared.linger);
@@ -165,6 +166,7 @@ where
                     let (connection, peer) = (record.connection(), record.peer());
                     let error = "malformed WebSocket frame, or a text frame";
                     warn!(connection, %peer, error, "client rejected");
+                    record.problem("client rejected", error, None);
                 }
                 Reason::ProxyProtocol => {
                     let rejection = Rejection::UntrustedHeader;
@@ -217,6 +219,8 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8]) {
         _ => None,
     };
     warn!(connection, %peer, looks_like, hint, "unknown protocol");
+    let text = format!("unknown protocol: {}", hint.unwrap_or(looks_like));
+    record.problem("client rejected", &text, None);
 }
 
 /// Waits until the broker sends a greeting or cannot be reached (`--on-unknown forward`).

@@ -14,7 +14,7 @@ mod queue;
 mod refusals;
 mod report;
 mod sizes;
-mod traffic;
+pub(crate) mod traffic;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
 pub use crate::deprecated::telemetry::*;
@@ -28,7 +28,6 @@ pub use report::{
     ConnectionFields, ConnectionSummary, closed, control_oversize, malformed, panicked, tls_failed,
 };
 pub(crate) use report::{ceiling_exceeded, login_refused, remote_guest};
-pub(crate) use traffic::RemoteGuestReport;
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ mod clients;
 mod guests;
 mod history;
 mod latest;
+mod problems;
 #[cfg(test)]
 mod tests;
 
@@ -22,11 +23,13 @@ pub use clients::ClientSums;
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
+pub(crate) use problems::ProblemReport;
 
 use clients::{KnownCounters, ListedClients};
 use guests::RemoteGuests;
 use history::{History, Period};
 use latest::NotedMessages;
+use problems::ProblemList;
 
 use super::report::ConnectionFields;
 
@@ -35,6 +38,7 @@ use super::report::ConnectionFields;
 pub struct Traffic {
     clients: ListedClients,
     remote_guests: RemoteGuests,
+    problems: ProblemList,
     noted: Mutex<NotedMessages>,
     /// The size that a message must exceed to be among the largest.
     large: AtomicU64,
@@ -63,6 +67,7 @@ impl Traffic {
         Self {
             clients: ListedClients::default(),
             remote_guests: RemoteGuests::default(),
+            problems: ProblemList::default(),
             noted: Mutex::default(),
             large: AtomicU64::new(0),
             started: now,
@@ -154,6 +159,11 @@ impl Traffic {
     /// The remote clients that a loopback broker accepted as `guest`.
     pub(crate) fn remote_guests(&self) -> &RemoteGuests {
         &self.remote_guests
+    }
+
+    /// The problems other than oversized messages.
+    pub(crate) fn problems(&self) -> &ProblemList {
+        &self.problems
     }
 
     /// The time since the start.
