@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
+use gate::policy::Mode;
 use gate::{
     Direction, Ending, Gate, Identity, Limits, Meter, OwnChanges, Reason, Refusal, Report, Side,
     VerdictKind,
@@ -119,6 +120,9 @@ impl ConnectionRecord {
             self.take_login(outcome, gate);
         }
         self.protocol.add_turn(meter);
+        if let Some(limits) = gate.limits() {
+            limits.renew_samples(|| self.since.elapsed().as_secs());
+        }
         self.metrics.traffic().add(&mut self.traffic, meter, || {
             self.details.fields(gate.identity(), gate.limits())
         });
@@ -259,8 +263,14 @@ impl ConnectionRecord {
         let fields = self.details.fields(gate.identity(), gate.limits());
         match report {
             Report::Refused(refusal) => {
-                if refusal.verdict == VerdictKind::Denied {
+                let mode = if refusal.verdict == VerdictKind::Denied {
                     self.count_denied(&refusal, gate.limits());
+                    Mode::Enforce
+                } else {
+                    Mode::DryRun
+                };
+                if let Some(policy) = gate.limits().map(Limits::policy) {
+                    policy.count_excess(refusal.direction, &refusal.rule, mode, refusal.size);
                 }
                 self.metrics.traffic().refused(&fields, &refusal);
                 let log = self.metrics.refusals();
@@ -329,6 +339,7 @@ const OTHER: &str = "other";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gate::policy::Mode;
     use gate::{PeerClose, Phase, Step};
 
     /// A gate on which a side has closed the connection.

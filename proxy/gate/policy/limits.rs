@@ -6,6 +6,7 @@ use super::clients::Labels;
 use super::pattern::{as_delivered, destination};
 use super::subject::Both;
 use super::table::{Position, Reach, RuleTable};
+use super::usage::Samples;
 use super::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
 
 /// The limits that apply to one connection.
@@ -24,6 +25,8 @@ pub struct Limits {
     other: Option<Box<Both<Reach>>>,
     /// The labels under which the client is counted.
     labels: Labels,
+    /// The lookups that only find out which rules apply.
+    samples: Samples,
 }
 
 impl Limits {
@@ -31,7 +34,7 @@ impl Limits {
     pub(super) fn new(policy: &Arc<Policy>, who: &Identity<'_>, syntax: AddressSyntax) -> Self {
         let (scopes, labels) = policy.clients.find(who);
         let reach = |direction| policy.table(direction, syntax).reach(&scopes);
-        Self {
+        let limits = Self {
             policy: Arc::clone(policy),
             syntax,
             reach: Both {
@@ -40,7 +43,9 @@ impl Limits {
             },
             other: None,
             labels,
-        }
+            samples: Samples::default(),
+        };
+        limits.with_samples()
     }
 
     /// Also applies the rules for other names under which the broker may know the client. For each
@@ -51,19 +56,53 @@ impl Limits {
         lower(&mut self.reach.to_broker, &other.to_broker);
         lower(&mut self.reach.to_client, &other.to_client);
         self.other = Some(Box::new(other));
+        self.with_samples()
+    }
+
+    fn with_samples(self) -> Self {
+        for direction in Direction::ALL {
+            let messages = if self.needs_samples(direction) {
+                Samples::PER_SECOND
+            } else {
+                1
+            };
+            self.samples.grant(direction, messages);
+        }
         self
+    }
+
+    #[inline]
+    fn needs_samples(&self, direction: Direction) -> bool {
+        self.heeds_addresses(direction) && self.policy.usage.get(direction).has_unapplied()
+    }
+
+    /// Allows some more lookups for small messages in each `second`, while a rule has not applied.
+    #[doc(hidden)]
+    #[inline]
+    pub fn renew_samples(&self, second: impl Fn() -> u64) {
+        for direction in Direction::ALL {
+            if self.needs_samples(direction) && !self.is_sampling(direction) {
+                self.samples.renew(direction, second());
+            }
+        }
+    }
+
+    /// Whether the next message has to be judged even if it is small.
+    #[inline]
+    pub(crate) fn is_sampling(&self, direction: Direction) -> bool {
+        self.samples.are_left(direction)
     }
 
     /// Judges a message of `size` bytes to or from `address`.
     ///
     /// This neither allocates memory nor locks anything. The address is looked up only if the message
-    /// is larger than the smallest limit of the client.
+    /// is larger than the smallest limit of the client, or is a sample for the usage of the rules.
     #[inline]
     pub fn judge(&self, direction: Direction, address: &[u8], size: u64) -> Verdict<'_> {
-        if self.allow_anywhere(direction, size) {
+        if self.allow_anywhere(direction, size) && !self.is_sampling(direction) {
             return Verdict::Allowed;
         }
-        self.weigh(self.limit(direction, address), size)
+        self.weigh(self.apply(direction, address), size)
     }
 
     /// Whether a message of `size` bytes is within every limit that can apply to this client.
@@ -87,6 +126,26 @@ impl Limits {
     /// For protocols in which many messages share an address. [`Limits::weigh`] then compares each
     /// message with this limit.
     pub fn limit(&self, direction: Direction, address: &[u8]) -> &Limit {
+        self.table(direction)
+            .limit(self.position(direction, address))
+    }
+
+    /// The same, and records that the rule has applied.
+    pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
+        self.applied(direction, self.position(direction, address))
+    }
+
+    fn applied(&self, direction: Direction, position: Position) -> &Limit {
+        let table = self.table(direction);
+        self.samples.take(direction);
+        self.policy
+            .usage
+            .get(direction)
+            .mark_applied(table.given(position));
+        table.limit(position)
+    }
+
+    fn position(&self, direction: Direction, address: &[u8]) -> Position {
         let table = self.table(direction);
         let decide = |reach: &Both<Reach>| {
             let find = |address: &[u8]| table.decide(reach.get(direction), address);
@@ -99,10 +158,10 @@ impl Limits {
                 AddressSyntax::Name | AddressSyntax::Topic => find(address),
             }
         };
-        let own = table.limit(decide(&self.reach));
+        let own = decide(&self.reach);
         let other = self.other.as_deref().map(decide);
         match other.filter(|&other| other != Position::DEFAULT) {
-            Some(other) if table.limit(other).ceiling() < own.ceiling() => table.limit(other),
+            Some(other) if table.limit(other).ceiling() < table.limit(own).ceiling() => other,
             _ => own,
         }
     }

@@ -24,6 +24,7 @@ mod subject;
 mod table;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -37,11 +38,14 @@ pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
 pub use size::SizeError;
 pub use spec::{PolicySpec, UndeclaredGroup};
 pub use subject::{AddressSyntax, Direction, Identity};
+#[doc(hidden)]
+pub use usage::{RuleUsage, Volume};
 
 use clients::Clients;
 use limits::OTHER;
 use subject::Both;
 use table::RuleTable;
+use usage::Usage;
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]
@@ -52,6 +56,8 @@ pub struct Policy {
     names: Both<RuleTable>,
     /// The rules for connections with topics as addresses.
     topics: Both<RuleTable>,
+    /// What each rule has done.
+    usage: Both<Usage>,
     /// The action on a message over its limit.
     on_oversize: OnOversize,
     /// Whether limits are enforced.
@@ -83,6 +89,10 @@ impl Policy {
             names: tables(AddressSyntax::Name),
             topics: tables(AddressSyntax::Topic),
             clients,
+            usage: Both {
+                to_broker: Usage::new(&spec.send_rules, &spec.send),
+                to_client: Usage::new(&spec.receive_rules, &spec.receive),
+            },
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             local_users: Vec::new(),

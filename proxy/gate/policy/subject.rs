@@ -58,7 +58,7 @@ pub struct Identity<'a> {
 }
 
 /// One value for each direction.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Both<T> {
     /// The value for messages to the broker.
     pub(crate) to_broker: T,

@@ -16,6 +16,8 @@ use super::{AddressSyntax, Limit};
 pub(crate) struct RuleTable {
     /// The limits of the rules, by position.
     limits: Vec<Limit>,
+    /// The index of each rule in the configured order, by position.
+    given: Vec<usize>,
     /// The limit if no rule matches.
     default: Limit,
     /// For each scope, its first rule that applies to every address.
@@ -70,6 +72,7 @@ impl RuleTable {
         rules.sort_by_cached_key(|it| Precedence::of(it.rule, it.given, it.member, syntax));
         let mut table = Self {
             limits: rules.iter().map(|it| it.rule.limit().clone()).collect(),
+            given: rules.iter().map(|it| it.given).collect(),
             default: default.clone(),
             everywhere: HashMap::new(),
             addresses: HashMap::new(),
@@ -136,6 +139,11 @@ impl RuleTable {
         self.limits
             .get(position.0 as usize)
             .unwrap_or(&self.default)
+    }
+
+    /// The index in the configured order of the rule at a position; `usize::MAX` for the default.
+    pub(crate) fn given(&self, position: Position) -> usize {
+        *self.given.get(position.0 as usize).unwrap_or(&usize::MAX)
     }
 
     /// Whether there is no limit at all.

@@ -66,6 +66,8 @@ impl Settings {
     /// Replaces these settings and all that have replaced them. Each connection uses the new ones from its
     /// next step on.
     pub fn replace(&self, next: Self) {
+        next.policy
+            .inherit_usage(&self.replacement().as_deref().unwrap_or(self).policy);
         let latest = &self.version.latest;
         let mut settings = latest.lock();
         let number = latest.number.load(Acquire) + 1;

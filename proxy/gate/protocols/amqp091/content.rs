@@ -46,7 +46,7 @@ impl Connection {
             return false;
         }
         let size = common.message_size();
-        if !limits.allow_anywhere(direction, size)
+        if (!limits.allow_anywhere(direction, size) || limits.is_sampling(direction))
             && method.judge(limits, common.properties, size, &mut self.address) != Verdict::Allowed
         {
             return false;

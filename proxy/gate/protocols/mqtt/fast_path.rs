@@ -26,6 +26,9 @@ impl Connection {
             Side::Client => Direction::ToBroker,
             Side::Broker => Direction::ToClient,
         };
+        if limits.is_sampling(direction) {
+            return 0;
+        }
         let counts = self.guard.settings().mqtt.message_size;
         let mut run = 0;
         while let Some(packet) = input

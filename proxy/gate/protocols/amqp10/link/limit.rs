@@ -57,14 +57,14 @@ impl LinkLimit {
             Self::BySubject => {
                 let subject = arrived(message_subject(&head.payload, head.len, ceiling))?;
                 let exchange = address.as_deref().unwrap_or_default();
-                limits.limit(direction, format!("{exchange}/{subject}").as_bytes())
+                limits.apply(direction, format!("{exchange}/{subject}").as_bytes())
             }
             Self::ByMessage | Self::Control => {
                 let to = arrived(message_to(&head.payload, head.len, ceiling))?;
                 if address.as_deref() != Some(to) {
                     *address = Some(to.into());
                 }
-                limits.limit(direction, to.as_bytes())
+                limits.apply(direction, to.as_bytes())
             }
         };
         Ok(((limit.size.0 != 0).then(|| limit.clone()), head.size))
@@ -111,5 +111,5 @@ pub(super) fn named_limit(sender: Side, address: &str, limits: &Limits) -> LinkL
     if has_no_key && sender == Side::Client && limits.heeds_addresses(direction) {
         return LinkLimit::BySubject;
     }
-    LinkLimit::One(limits.limit(direction, address.as_bytes()).clone())
+    LinkLimit::One(limits.apply(direction, address.as_bytes()).clone())
 }

@@ -1,0 +1,53 @@
+//! Whether rules have applied, and how much they have refused.
+
+use super::Direction::ToBroker;
+use super::*;
+use crate::protocols::Settings;
+
+fn applied(policy: &Policy) -> Vec<&str> {
+    let applied = policy.usage().filter(|it| it.has_applied);
+    applied.map(|it| &*it.limit.rule).collect()
+}
+
+#[test]
+fn small_messages_are_sampled_in_each_second() {
+    let policy = policy(100, &["address:#=99", "address:b=99", "user:alice=99"], &[]);
+    let limits = policy.identify(&alice(), AddressSyntax::Topic);
+    limits.limit(ToBroker, b"b");
+    for _ in 0..1_000 {
+        limits.judge(ToBroker, b"a", 20);
+    }
+    for (second, rules) in [(0, 1), (1, 2)] {
+        limits.renew_samples(|| second);
+        limits.judge(ToBroker, b"b", 20);
+        assert_eq!(
+            applied(&policy),
+            ["--limit address:#=99", "--limit address:b=99"][..rules]
+        );
+    }
+}
+
+#[test]
+fn unchanged_rules_keep_their_usage_across_reloads() {
+    let settings = |rules| Settings::new(Policy::compile(&spec(100, rules, &[])));
+    let first = settings(&[]);
+    first.replace(settings(&["user:alice=16"]));
+    let (second, rule) = (first.replacement().unwrap(), "--limit user:alice=16");
+    second
+        .policy
+        .identify(&alice(), AddressSyntax::Name)
+        .judge(ToBroker, b"a", 1);
+    second.policy.count_excess(ToBroker, rule, Mode::DryRun, 20);
+    first.replace(settings(&["user:bob=16", "user:alice=16"]));
+    let third = first.replacement().unwrap();
+    second
+        .policy
+        .count_excess(ToBroker, rule, Mode::Enforce, 30);
+    third
+        .policy
+        .count_excess(ToBroker, rule, Mode::Enforce, u64::MAX);
+    assert_eq!(applied(&third.policy), [rule]);
+    let usage = third.policy.usage().nth(1).unwrap();
+    let volumes = [usage.refused, usage.would_refuse].map(|it| (it.messages, it.bytes));
+    assert_eq!(volumes, [(2, u64::MAX), (1, 20)]);
+}
