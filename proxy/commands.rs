@@ -21,6 +21,9 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
     let (name, words) = match words[..] {
+        // `explain` takes the flags of the proxy, which argh does not know.
+        ["explain", ..] => return Err(EarlyExit::done(config::explain(argv.split_at(2).1)?)),
+        ["help", "explain"] => return Err(EarlyExit::done(config::EXPLAIN_HELP)),
         ["help", name] if is_command(name) => (name, &["--help"][..]),
         [name, ref rest @ ..] if is_command(name) => (name, rest),
         _ => return configure(argv).map(Some),

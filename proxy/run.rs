@@ -59,13 +59,7 @@ impl Sidecar {
         for (flag, hint) in config.deprecated_flags() {
             warn!(flag, hint, "flag deprecated");
         }
-        for warning in config.warnings() {
-            warn!(
-                flag = warning.flag,
-                hint = warning.hint,
-                "setting has side effects"
-            );
-        }
+        crate::config::Warning::log(config.warnings());
         descriptors::raise_limit();
         BUDGET.set_size(config.buffer_memory.unwrap_or_else(default_budget));
         let policy = &config.settings.policy;

@@ -67,11 +67,11 @@ fn help_into_a_closed_pipe_succeeds() {
 #[test]
 fn a_check_warns_of_addresses_that_match_no_mqtt_topic() {
     let rules = [
-        "--limit=address:sensors/*=1Ki",
+        "--limit=address:a+b=1Ki",
         "--receive-limit=user:alice,address:a/#/b=1Ki",
         "--limit=address:sensors/#=1Ki",
     ];
-    for (protocol, expected) in [("mqtt", 2), ("amqp091", 0)] {
+    for (protocol, expected) in [("mqtt", 2), ("amqp091", 1)] {
         let protocol = format!("--protocol={protocol}");
         let output = run(&[&ADDRESSES[..], &rules, &["--check", &protocol]].concat());
         let report = String::from_utf8(output.stdout).unwrap();

@@ -36,6 +36,7 @@ mod memory;
 mod presettled;
 mod proxy_protocol;
 mod released;
+mod rules;
 mod tls;
 mod unread_log;
 mod websocket;

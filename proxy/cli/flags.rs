@@ -154,6 +154,8 @@ pub(super) const USAGE: &str =
 pub(super) const NOTES: &str = "\
 sizegate top shows who sends what through a running sizegate; see
 sizegate top --help.
+sizegate explain shows which rule applies to a message; see
+sizegate explain --help.
 
 A flag and its value may also be joined: --flag=value.
 A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G

@@ -6,6 +6,7 @@ use std::iter::repeat;
 use gate::policy::{
     Limit, Mode, Policy, PolicySpec, Selector, group_spec, limit_spec, unadvertised_spec,
 };
+use gate::protocols::mqtt::VhostSource;
 
 use super::Problem;
 use crate::cli::{Args, CommandLine};
@@ -75,7 +76,11 @@ pub(super) fn policy(args: &Args, spec: &PolicySpec) -> Policy {
         .no_advertise_to
         .iter()
         .flat_map(|text| unadvertised_spec(text));
-    Policy::compile(spec).with_unadvertised(rules.collect(), &spec.groups)
+    let policy = match args.mqtt_vhost {
+        VhostSource::ServerName => Policy::compile(spec).with_server_names(),
+        VhostSource::UserName | VhostSource::Nowhere => Policy::compile(spec),
+    };
+    policy.with_unadvertised(rules.collect(), &spec.groups)
 }
 
 /// Checks a value of `--no-advertise-to`.

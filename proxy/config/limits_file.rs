@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use gate::protocols::Settings;
 
-use super::{Problem, Problems, check_values, limits, settings};
+use super::{Problem, Problems, Warning, check_values, limits, settings, warnings};
 use crate::cli::{CommandLine, typed_flags, with_limits_file};
 
 /// A file with limits that may change while sizegate runs.
@@ -22,6 +22,8 @@ pub struct LimitsFile {
     problems: Option<Problems>,
     /// The flags in force, to tell what has changed.
     flags: Vec<String>,
+    /// The warnings about these flags.
+    warnings: Vec<Warning>,
     /// New contents that may still be being written, and when they were first read.
     changing: Option<(Result<String, String>, Instant)>,
 }
@@ -60,9 +62,19 @@ impl LimitsFile {
             seen,
             problems: None,
             changing: None,
+            warnings: Vec::new(),
             flags: typed_flags(&merged.typed),
         };
         (Some(file), merged, problems)
+    }
+
+    pub(super) fn with_warnings(self, warnings: Vec<Warning>) -> Self {
+        Self { warnings, ..self }
+    }
+
+    /// The warnings about the flags in force.
+    pub(crate) fn warnings(&self) -> &[Warning] {
+        &self.warnings
     }
 
     /// The name of the file.
@@ -121,7 +133,8 @@ impl LimitsFile {
         self.problems = made.as_ref().err().cloned();
         match made {
             Err(problems) => LimitsReload::Failed(problems),
-            Ok(settings) => {
+            Ok((settings, warnings)) => {
+                self.warnings = warnings;
                 let labels = [
                     settings.policy.vhost_labels(),
                     settings.policy.group_labels(),
@@ -154,11 +167,16 @@ fn merge(line: &CommandLine, seen: &Result<String, String>) -> (CommandLine, Vec
     (merged, faults.into_iter().map(problem).collect())
 }
 
-/// The settings of gates for a command line, unless there are problems.
-fn make(merged: &CommandLine, mut problems: Vec<Problem>) -> Result<Settings, Problems> {
+/// The settings of gates and the warnings for a command line, unless there are problems.
+fn make(
+    merged: &CommandLine,
+    mut problems: Vec<Problem>,
+) -> Result<(Settings, Vec<Warning>), Problems> {
     let spec = check_values(merged, &mut problems);
     if problems.is_empty() {
-        Ok(settings(&merged.args, limits::policy(&merged.args, &spec)))
+        let policy = limits::policy(&merged.args, &spec);
+        let warnings = warnings::find(&merged.args, &spec, &policy);
+        Ok((settings(&merged.args, policy), warnings))
     } else {
         Err(Problems(problems))
     }

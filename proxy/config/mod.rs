@@ -4,6 +4,7 @@
 //! the rules between flags, and reports all violations at once. Whether a port is free or the broker
 //! answers becomes known only at run time.
 
+mod explain;
 mod limits;
 mod limits_file;
 mod problem;
@@ -22,10 +23,12 @@ use gate::protocols::{Advertise, Settings, amqp10, mqtt};
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
 use parsers::proxy_protocol::Version;
 
+pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub use limits_file::{LimitsFile, LimitsReload};
 pub use problem::{Problem, Problems};
 pub use setting::{Destination, Listener};
 pub use tls::UpstreamTls;
+pub(crate) use warnings::Warning;
 
 use crate::cli::{Args, CommandLine, TypedFlag};
 pub use crate::cli::{Upstream, server_name};
@@ -54,6 +57,8 @@ pub struct Config {
     pub reload_interval: Option<Duration>,
     /// The limits and groups from which the policy was compiled.
     limits: PolicySpec,
+    /// The warnings about these settings.
+    warnings: Vec<Warning>,
     /// The flags as they were typed.
     typed: Vec<TypedFlag>,
     /// The time from accepting a client until it identifies itself; above 0.
@@ -91,6 +96,8 @@ impl Config {
             Some(threads) if problems.is_empty() => threads,
             _ => return Err(Problems(problems)),
         };
+        let policy = limits::policy(args, &limits);
+        let warnings = warnings::find(args, &limits, &policy);
         Ok(Self {
             listeners,
             protocol: args.protocol,
@@ -98,8 +105,9 @@ impl Config {
             max_connections: NonZeroUsize::new(args.max_connections),
             websocket_origins: args.websocket_origin.clone(),
             send_proxy_protocol: args.send_proxy_protocol,
-            settings: settings(args, limits::policy(args, &limits)),
-            limits_file,
+            settings: settings(args, policy),
+            limits_file: limits_file.map(|file| file.with_warnings(warnings.clone())),
+            warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits,
             typed: typed.clone(),
@@ -162,3 +170,5 @@ mod input_tests;
 mod redirect_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod warnings_tests;

@@ -1,25 +1,70 @@
 //! Warnings about valid settings with effects that an operator may not expect.
 //!
-//! They are logged at the start and printed by `--check`. Each function finds one kind.
+//! They are logged at the start and at each reload, and printed by `--check`. Each function finds one kind.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use gate::policy::{Limit, Mode, OnOversize, Rule};
+use gate::policy::{
+    AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
+};
 use gate::protocols::amqp10::Presettled;
+use gate::protocols::mqtt::VhostSource;
+use tracing::warn;
 
 use super::{Config, ProtocolChoice};
+use crate::cli::Args;
 
 /// An effect of a setting.
-#[derive(Debug)]
-pub(crate) struct Warning<'a> {
+#[derive(Clone, Debug)]
+pub(crate) struct Warning {
     /// The flag that causes it.
-    pub(crate) flag: &'a str,
+    flag: String,
     /// The effect, and how to avoid it.
-    pub(crate) hint: &'static str,
+    hint: String,
+    /// The message in the log.
+    message: &'static str,
 }
 
-impl fmt::Display for Warning<'_> {
+impl Warning {
+    fn effect(flag: &str, hint: &str) -> Self {
+        Self {
+            flag: flag.to_owned(),
+            hint: hint.to_owned(),
+            message: SIDE_EFFECTS,
+        }
+    }
+
+    fn rule(flag: &str, hint: String) -> Self {
+        Self {
+            flag: flag.to_owned(),
+            hint,
+            message: NO_EFFECT,
+        }
+    }
+
+    pub(super) fn is_about_rule(&self) -> bool {
+        self.message == NO_EFFECT
+    }
+
+    /// Logs each warning in a line of its own, up to a maximum.
+    pub(crate) fn log(warnings: &[Self]) {
+        for Self {
+            flag,
+            hint,
+            message,
+        } in warnings.iter().take(MAX_LOGGED)
+        {
+            warn!(flag, hint, "{message}");
+        }
+        if warnings.len() > MAX_LOGGED {
+            let flag = format!("{} more rules", warnings.len() - MAX_LOGGED);
+            warn!(flag, hint = "--check lists them all", "{NO_EFFECT}");
+        }
+    }
+}
+
+impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "warning: {}: {}", self.flag, self.hint)
     }
@@ -27,73 +72,120 @@ impl fmt::Display for Warning<'_> {
 
 impl Config {
     /// All warnings.
-    pub(crate) fn warnings(&self) -> Vec<Warning<'_>> {
-        let mut warnings = Vec::from_iter(self.unmatched_topics());
-        if self.limits.mode == Mode::Enforce {
-            warnings.extend(self.auto_ack());
-            warnings.extend(self.delivery_limit());
-            warnings.extend(self.equal_limits());
-            warnings.extend(self.prefetched());
-        }
-        warnings
+    pub(crate) fn warnings(&self) -> &[Warning] {
+        &self.warnings
     }
+}
 
-    fn unmatched_topics(&self) -> impl Iterator<Item = Warning<'_>> {
-        let rules = self
-            .limits
-            .send_rules
+/// Finds the warnings for valid flags, their limits, and the policy compiled from these.
+pub(super) fn find(args: &Args, limits: &PolicySpec, policy: &Policy) -> Vec<Warning> {
+    let review = Review { args, limits };
+    let mut warnings = Vec::new();
+    if limits.mode == Mode::Enforce {
+        warnings.extend(review.auto_ack());
+        warnings.extend(review.delivery_limit());
+        warnings.extend(review.equal_limits());
+        warnings.extend(review.prefetched());
+    }
+    let syntaxes = Vec::from_iter(
+        SYNTAXES
             .iter()
-            .chain(&self.limits.receive_rules);
-        rules
-            .filter(|rule| {
-                self.allows("mqtt") && rule.address().is_some_and(|it| !it.can_match_topics())
-            })
-            .map(|rule| Warning {
-                flag: &rule.limit().rule,
-                hint: "the address matches no MQTT topic; MQTT has the wildcards + for one whole \
-                       level and # for all levels at the end, such as sensors/#",
-            })
+            .filter(|(name, _)| review.allows(name))
+            .map(|&(_, it)| it),
+    );
+    let mistaken = limits
+        .send_rules
+        .iter()
+        .chain(&limits.receive_rules)
+        .filter_map(|rule| {
+            let unmatched = || {
+                rule.selectors()
+                    .iter()
+                    .find_map(|it| review.unmatched(it))
+                    .map(str::to_owned)
+            };
+            Some((rule, rule.mistake(&syntaxes).or_else(unmatched)?))
+        });
+    let rules = mistaken.chain(policy.shadowed(limits, &syntaxes));
+    warnings.extend(rules.map(|(rule, hint)| Warning::rule(&rule.limit().rule, hint)));
+    for (group, text) in limits.groups.iter().zip(&args.group) {
+        warnings.extend(
+            group
+                .mistake()
+                .map(|hint| Warning::rule(&format!("--group {text}"), hint)),
+        );
+    }
+    warnings
+}
+
+/// The settings that are searched for warnings.
+struct Review<'a> {
+    args: &'a Args,
+    limits: &'a PolicySpec,
+}
+
+impl Review<'_> {
+    /// Why a selector cannot match under the other flags. Without a listener, TLS is unknown.
+    fn unmatched(&self, selector: &Selector) -> Option<&'static str> {
+        let args = self.args;
+        let knows_tls = !args.listen.is_empty() && args.proxy_protocol_from.is_empty();
+        let vhost = match selector {
+            Selector::User(_) if knows_tls && args.tls_client_ca.is_empty() => {
+                return selector.to_string().starts_with("user:CN=").then_some("no listener asks for a client certificate; add --tls-client-ca, or write the login name");
+            }
+            Selector::Vhost(pattern) => pattern,
+            Selector::Group(name) => name.vhost()?,
+            _ => return None,
+        };
+        let has_vhosts = match args.mqtt_vhost {
+            _ if args.protocol != ProtocolChoice::Only("mqtt") => true,
+            VhostSource::UserName => true,
+            VhostSource::ServerName => !knows_tls || args.tls_cert.is_some(),
+            VhostSource::Nowhere => false,
+        };
+        (!has_vhosts && VhostPattern::new("/").as_ref() != Ok(vhost)).then_some(
+            "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \
+             such as VHOST:USER; use --mqtt-vhost username, or --mqtt-vhost sni with TLS")
     }
 
-    fn auto_ack(&self) -> Option<Warning<'_>> {
-        Some(Warning {
-            flag: &self.amqp_receive_limits().next()?.rule,
-            hint: "an AMQP consumer with auto-ack loses a refused delivery without \
+    fn auto_ack(&self) -> Option<Warning> {
+        Some(Warning::effect(
+            &self.amqp_receive_limits().next()?.rule,
+            "an AMQP consumer with auto-ack loses a refused delivery without \
                    dead-lettering; use manual acknowledgements",
-        })
+        ))
     }
 
-    fn delivery_limit(&self) -> Option<Warning<'_>> {
+    fn delivery_limit(&self) -> Option<Warning> {
         self.amqp_receive_limits().next()?;
-        (self.limits.on_oversize != OnOversize::Reject).then_some(Warning {
-            flag: "--on-oversize",
-            hint: "with a receive limit, detach and close use up the delivery limit of a quorum \
+        (self.limits.on_oversize != OnOversize::Reject).then_some(Warning::effect(
+            "--on-oversize",
+            "with a receive limit, detach and close use up the delivery limit of a quorum \
                    queue, also for messages within the limit; use reject",
-        })
+        ))
     }
 
-    fn equal_limits(&self) -> Option<Warning<'_>> {
+    fn equal_limits(&self) -> Option<Warning> {
         let send = limits(&self.limits.send, &self.limits.send_rules);
         let send: BTreeSet<u64> = send.map(|limit| limit.size.0).collect();
         let receive = self.amqp_receive_limits().find(|limit| {
             let below = send.range(..=limit.size.0).next_back();
             below.is_some_and(|send| limit.size.0 - send < ADDED_BY_RABBITMQ)
         })?;
-        self.allows("amqp10").then_some(Warning {
-            flag: &receive.rule,
-            hint: "RabbitMQ adds about 53 bytes to an AMQP 1.0 message, so equal limits discard \
+        self.allows("amqp10").then_some(Warning::effect(
+            &receive.rule,
+            "RabbitMQ adds about 53 bytes to an AMQP 1.0 message, so equal limits discard \
                    accepted messages; make the receive limit 1Ki larger than the send limit",
-        })
+        ))
     }
 
-    fn prefetched(&self) -> Option<Warning<'_>> {
-        let applies =
-            self.allows("amqp10") && self.settings.amqp10.presettled == Presettled::Unsettled;
-        applies.then_some(Warning {
-            flag: "--presettled unsettled",
-            hint: "a consumer that leaves loses the pre-settled messages that it has prefetched; \
+    fn prefetched(&self) -> Option<Warning> {
+        let applies = self.allows("amqp10") && self.args.presettled == Presettled::Unsettled;
+        applies.then_some(Warning::effect(
+            "--presettled unsettled",
+            "a consumer that leaves loses the pre-settled messages that it has prefetched; \
                    use a small prefetch",
-        })
+        ))
     }
 
     /// The limits that can apply to an AMQP consumer.
@@ -103,7 +195,7 @@ impl Config {
     }
 
     fn allows(&self, protocol: &'static str) -> bool {
-        [ProtocolChoice::Auto, ProtocolChoice::Only(protocol)].contains(&self.protocol)
+        [ProtocolChoice::Auto, ProtocolChoice::Only(protocol)].contains(&self.args.protocol)
     }
 }
 
@@ -113,5 +205,15 @@ fn limits<'a>(default: &'a Limit, rules: &'a [Rule]) -> impl Iterator<Item = &'a
     all.filter(|limit| limit.size.0 > 0)
 }
 
+/// How each protocol writes addresses.
+const SYNTAXES: [(&str, AddressSyntax); 3] = [
+    ("mqtt", AddressSyntax::Topic),
+    ("amqp091", AddressSyntax::Name),
+    ("amqp10", AddressSyntax::Node),
+];
+const SIDE_EFFECTS: &str = "setting has side effects";
+const NO_EFFECT: &str = "rule may not apply";
+/// The most warnings in the log for one configuration.
+const MAX_LOGGED: usize = 50;
 /// The bytes that RabbitMQ adds to an AMQP 1.0 message with a short address.
 const ADDED_BY_RABBITMQ: u64 = 53;

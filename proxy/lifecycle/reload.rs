@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::ReloadSignal;
-use crate::config::{LimitsFile, LimitsReload, Problem, Problems};
+use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
 use crate::telemetry::Metrics;
 
 /// The files that may change.
@@ -165,6 +165,7 @@ impl LiveLimits {
         match reload {
             LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
                 info!(signal = "SIGHUP", %file, "limits unchanged");
+                Warning::log(self.file.warnings());
             }
             LimitsReload::Unchanged => {}
             LimitsReload::Reloaded {
@@ -181,6 +182,7 @@ impl LiveLimits {
                 list_problems(&[]);
                 let (added, removed) = (listed(&added), listed(&removed));
                 info!(%file, added, removed, "limits reloaded");
+                Warning::log(self.file.warnings());
                 self.log_if_empty();
             }
             LimitsReload::Failed(problems) => {

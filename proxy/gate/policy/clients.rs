@@ -7,21 +7,24 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::pattern::{Glob, Pattern, PatternMap, VhostPattern};
+use super::pattern::{Pattern, PatternMap, UserMap, VhostPattern, matches_user};
 use super::precedence::Fit;
 use super::rule::{Group, GroupName, Rule, Selector};
+use super::scope_index::ScopeIndex;
 use super::subject::Both;
-use super::{Identity, PolicySpec};
+use super::{AddressSyntax, Identity, PolicySpec};
 
 /// The scopes of all rules, and the labels for clients in metrics.
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
     /// All scopes, by id.
     scopes: Vec<ClientScope>,
-    /// The scopes by the name in one of their selectors. If all of them are patterns, the key is empty.
-    by_name: HashMap<String, Vec<ScopeId>>,
+    /// The scopes by one of their selectors.
+    index: ScopeIndex,
+    /// Whether the vhost of an MQTT client is the server name of TLS.
+    pub(super) has_server_names: bool,
     /// The users of all groups.
-    members: PatternMap<Glob, Member>,
+    members: UserMap<Member>,
     /// The names of the groups, in the order of their declaration.
     groups: Vec<GroupName>,
     /// The virtual hosts in rules and groups, each with its index in `vhost_texts`.
@@ -40,7 +43,7 @@ struct ClientScope {
 }
 
 /// The number of a scope.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ScopeId(usize);
 
 /// Membership in a group through one kind of entry in its list of users. The greatest value is the most
@@ -80,7 +83,7 @@ impl Clients {
         let mut clients = Self::default();
         clients.add_vhosts(spec);
         let members = clients.add_groups(&spec.groups);
-        let mut ids = HashMap::new();
+        let (mut ids, mut filed) = (HashMap::new(), HashMap::new());
         let mut scoped = |rules| {
             let mut all = Vec::new();
             for (given, rule) in <[Rule]>::iter(rules).enumerate() {
@@ -88,7 +91,7 @@ impl Clients {
                     let member = scope.member.map_or(Fit::NAME, |member| member.user);
                     let id = *ids
                         .entry(scope)
-                        .or_insert_with_key(|scope| clients.add_scope(scope));
+                        .or_insert_with_key(|scope| clients.add_scope(scope, rule, &mut filed));
                     all.push(ScopedRule {
                         rule,
                         given,
@@ -106,36 +109,43 @@ impl Clients {
         (clients, rules)
     }
 
-    /// Finds the scopes and the labels of a client.
-    pub(crate) fn find(&self, who: &Identity<'_>) -> (Vec<ScopeId>, Labels) {
-        let mut members = Vec::new();
+    /// Finds the vhost and the groups of a client.
+    pub(crate) fn know<'a>(&'a self, who: &Identity<'a>, syntax: AddressSyntax) -> KnownClient<'a> {
+        let mut client = KnownClient {
+            clients: self,
+            who: *who,
+            is_vhost_implied: false,
+            members: Vec::new(),
+        };
+        // RabbitMQ puts an MQTT client into its default vhost, unless the user name has another one.
+        if syntax == AddressSyntax::Topic
+            && who
+                .user
+                .and_then(|user| user.rsplit_once(':'))
+                .is_none_or(|(vhost, _)| vhost == DEFAULT_VHOST)
+            && (who.vhost.is_none() || self.has_server_names && client.labels().vhost.is_none())
+        {
+            client.who.vhost = Some(DEFAULT_VHOST);
+            client.is_vhost_implied = true;
+        }
         if let Some(user) = who.user {
-            let add = |member| members.push(member);
-            self.members.find(user.as_bytes(), add);
+            self.members.find(user, |member| {
+                if client
+                    .group(&member)
+                    .and_then(GroupName::vhost)
+                    .is_none_or(|it| client.is_in(it))
+                {
+                    client.members.push(member);
+                }
+            });
         }
-        members.retain(|member: &Member| {
-            let group = self.groups.get(member.group.0).and_then(GroupName::vhost);
-            group.is_none_or(|group| is_match(group, who.vhost))
-        });
-        let mut most_specific = None;
-        if let Some(vhost) = who.vhost {
-            let compare = |place| most_specific = most_specific.max(Some(place));
-            self.vhosts.find(vhost.as_bytes(), compare);
-        }
+        client.members.sort_unstable();
+        client
+    }
 
-        let peer = who.peer.map(|peer| peer.to_canonical().to_string());
-        let names = [Some(""), peer.as_deref(), who.client, who.user, who.vhost];
-        let names = names.iter().flatten();
-        let scopes = names.filter_map(|&name| self.by_name.get(name)).flatten();
-        let takes = |id: &&ScopeId| {
-            let scope = self.scopes.get(id.0);
-            scope.is_some_and(|scope| scope.takes(who, &members))
-        };
-        let labels = Labels {
-            vhost: most_specific.map(|(_, Reverse(at))| at),
-            group: members.iter().max().map(|member| member.group.0),
-        };
-        (scopes.filter(takes).copied().collect(), labels)
+    /// The most scopes and patterns that a search looks at.
+    pub(crate) fn cost(&self) -> usize {
+        self.index.cost() + self.members.cost()
     }
 
     /// The text of the virtual host label, if there is one.
@@ -199,11 +209,23 @@ impl Clients {
         kinds
     }
 
-    fn add_scope(&mut self, scope: &ClientScope) -> ScopeId {
+    /// Files a scope under its selector with the fewest scopes so far, which `filed` counts.
+    fn add_scope<'a>(
+        &mut self,
+        scope: &ClientScope,
+        rule: &'a Rule,
+        filed: &mut HashMap<&'a Selector, usize>,
+    ) -> ScopeId {
         let id = ScopeId(self.scopes.len());
-        let mut names = scope.selectors.iter().filter_map(Selector::exact_name);
-        let name = names.next().unwrap_or_default();
-        self.by_name.entry(name).or_default().push(id);
+        let selectors = rule
+            .selectors()
+            .iter()
+            .filter(|it| !matches!(it, Selector::Address(_)));
+        let rarest = selectors.min_by_key(|it| filed.get(it).copied());
+        if let Some(selector) = rarest {
+            *filed.entry(selector).or_default() += 1;
+        }
+        self.index.insert(rarest.cloned(), id);
         self.scopes.push(scope.clone());
         id
     }
@@ -227,21 +249,81 @@ impl ClientScope {
         let kinds = members.get(group).into_iter().flat_map(|(_, kinds)| kinds);
         kinds.map(|&member| scope(Some(member))).collect()
     }
+}
 
-    /// Whether a client with these memberships is in the scope.
-    fn takes(&self, who: &Identity<'_>, members: &[Member]) -> bool {
-        let peer = who.peer.map(|peer| peer.to_canonical());
-        let fits = |selector: &Selector| match selector {
-            Selector::Peer(network) => peer.is_some_and(|peer| network.contains(&peer)),
-            Selector::Client(glob) => is_match(glob, who.client),
-            Selector::User(glob) => is_match(glob, who.user),
-            Selector::Vhost(pattern) => is_match(pattern, who.vhost),
-            Selector::Address(_) | Selector::Group(_) => true,
-        };
-        let is_member = |member| members.contains(member);
-        self.member.as_ref().is_none_or(is_member) && self.selectors.iter().all(fits)
+/// A client with its vhost and its groups.
+pub(crate) struct KnownClient<'a> {
+    clients: &'a Clients,
+    who: Identity<'a>,
+    /// Whether the client has not named its vhost. Then no wildcard matches the vhost.
+    is_vhost_implied: bool,
+    /// Its memberships, the most specific one last.
+    members: Vec<Member>,
+}
+
+impl KnownClient<'_> {
+    pub(crate) fn scopes(&self) -> Vec<ScopeId> {
+        let groups = self.members.iter().filter_map(|it| self.group(it));
+        let mut ids = self.clients.index.find(&self.who, groups);
+        ids.retain(|id| {
+            self.clients.scopes.get(id.0).is_some_and(|scope| {
+                scope
+                    .member
+                    .is_none_or(|it| self.members.binary_search(&it).is_ok())
+                    && scope.selectors.iter().all(|it| self.matches(it))
+            })
+        });
+        ids
+    }
+
+    pub(crate) fn labels(&self) -> Labels {
+        let mut best = None;
+        if let Some(vhost) = self.who.vhost {
+            self.clients
+                .vhosts
+                .find(vhost.as_bytes(), |place| best = best.max(Some(place)));
+        }
+        let best = best.filter(|&(fit, _)| fit == Fit::NAME || !self.is_vhost_implied);
+        Labels {
+            vhost: best.map(|(_, Reverse(at))| at),
+            group: self.members.last().map(|member| member.group.0),
+        }
+    }
+
+    /// Whether a selector matches. Any address does.
+    pub(crate) fn matches(&self, selector: &Selector) -> bool {
+        match selector {
+            Selector::Peer(network) => self
+                .who
+                .peer
+                .is_some_and(|it| network.contains(&it.to_canonical())),
+            Selector::Client(glob) => is_match(glob, self.who.client),
+            Selector::User(glob) => self.who.user.is_some_and(|user| matches_user(glob, user)),
+            Selector::Group(name) => self.fit_in(name).is_some(),
+            Selector::Vhost(pattern) => self.is_in(pattern),
+            Selector::Address(_) => true,
+        }
+    }
+
+    /// How specific its entry in a group is; `None` if it is not a member.
+    pub(crate) fn fit_in(&self, group: &GroupName) -> Option<Fit> {
+        self.members
+            .iter()
+            .rfind(|it| self.group(it) == Some(group))
+            .map(|it| it.user)
+    }
+
+    fn is_in(&self, vhost: &VhostPattern) -> bool {
+        is_match(vhost, self.who.vhost) && (!self.is_vhost_implied || vhost.wildcard().is_none())
+    }
+
+    fn group(&self, member: &Member) -> Option<&GroupName> {
+        self.clients.groups.get(member.group.0)
     }
 }
+
+/// RabbitMQ's default vhost.
+const DEFAULT_VHOST: &str = "/";
 
 /// Whether a selector matches a name of the client. A name that the client has not sent matches no
 /// pattern.

@@ -3,7 +3,8 @@
 //!
 //! The size of a rule follows the last `=`, because addresses and certificate subjects can contain `=`.
 //! The users of a group follow the first `=`. A comma is always a separator, so a name that contains a
-//! comma needs a pattern. Spaces are significant. Whether the group of a rule exists is checked later.
+//! comma needs a pattern. Spaces around names are ignored.
+//! Whether the group of a rule exists is checked later.
 
 use std::net::IpAddr;
 
@@ -154,9 +155,9 @@ fn narrowed(mut rule: Rule, selectors: &str) -> Result<Rule, Fault> {
 
 fn group(text: &str) -> Result<Group, Fault> {
     let (name, users) = text.split_once('=').ok_or(Fault::NoUsers)?;
-    let name = GroupName::new(name).map_err(Fault::Group)?;
+    let name = trimmed(name, group_name).map_err(Fault::Group)?;
     let users = users.split(',').map(|user| {
-        Glob::new(user).map_err(|error| Fault::Pattern {
+        trimmed(user, Glob::new).map_err(|error| Fault::Pattern {
             part: user.to_owned(),
             error,
         })
@@ -172,22 +173,39 @@ fn selector(part: &str, before: Option<&str>) -> Result<Selector, Fault> {
     let Some((name, value)) = part.split_once(':') else {
         return Err(unknown(part, before));
     };
-    let pattern = match name {
-        "peer" => return network(value).map(Selector::Peer),
+    let pattern = match name.trim() {
+        "peer" => return network(value.trim()).map(Selector::Peer),
         "group" => {
-            let name = GroupName::new(value).map_err(Fault::Group)?;
+            let name = trimmed(value, group_name).map_err(Fault::Group)?;
             return Ok(Selector::Group(name));
         }
-        "address" => AddressPattern::new(value).map(Selector::Address),
-        "client" => Glob::new(value).map(Selector::Client),
-        "user" => Glob::new(value).map(Selector::User),
-        "vhost" => VhostPattern::new(value).map(Selector::Vhost),
+        "address" => trimmed(value, AddressPattern::new).map(Selector::Address),
+        "client" => trimmed(value, Glob::new).map(Selector::Client),
+        "user" => trimmed(value, Glob::new).map(Selector::User),
+        "vhost" => trimmed(value, |it| VhostPattern::new(with_slashes(it))).map(Selector::Vhost),
         _ => return Err(unknown(part, before)),
     };
     pattern.map_err(|error| Fault::Pattern {
         part: part.to_owned(),
         error,
     })
+}
+
+/// Parses a name without the spaces around it, unless it is valid only with them.
+fn trimmed<'a, T, E>(text: &'a str, parse: impl Fn(&'a str) -> Result<T, E>) -> Result<T, E> {
+    parse(text.trim()).or_else(|_| parse(text))
+}
+
+fn group_name(text: &str) -> Result<GroupName, GroupNameError> {
+    match text.rsplit_once('/') {
+        Some((vhost, name)) => GroupName::new(format!("{}/{name}", with_slashes(vhost))),
+        None => Err(GroupNameError::NoSlash),
+    }
+}
+
+/// Decodes the slashes of a vhost that was copied from a URL.
+fn with_slashes(vhost: &str) -> String {
+    vhost.replace("%2F", "/").replace("%2f", "/")
 }
 
 /// The fault in a text that is not a selector.
@@ -279,11 +297,7 @@ mod tests {
                 "such as user:CN=älice*",
             ),
             ("--limit", "user:CN=a*,O=b:c=1Ki", "such as user:CN=a*"),
-            (
-                "--limit",
-                "user:a, vhost:b=1Ki",
-                "` vhost:b` is not a selector",
-            ),
+            ("--limit", "user:a,host:b=1Ki", "`host:b` is not a selector"),
             (
                 "--limit",
                 "vhost:a,user:=1Ki",

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::clients::Labels;
-use super::pattern::{as_delivered, destination};
+use super::clients::{KnownClient, Labels};
 use super::subject::Both;
 use super::table::{Position, Reach, RuleTable};
 use super::usage::Samples;
@@ -32,7 +31,11 @@ pub struct Limits {
 impl Limits {
     /// Finds the rules that apply to a client.
     pub(super) fn new(policy: &Arc<Policy>, who: &Identity<'_>, syntax: AddressSyntax) -> Self {
-        let (scopes, labels) = policy.clients.find(who);
+        Self::of(policy, &policy.clients.know(who, syntax), syntax)
+    }
+
+    fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
+        let (scopes, labels) = (client.scopes(), client.labels());
         let reach = |direction| policy.table(direction, syntax).reach(&scopes);
         let limits = Self {
             policy: Arc::clone(policy),
@@ -51,7 +54,9 @@ impl Limits {
     /// Also applies the rules for other names under which the broker may know the client. For each
     /// message, the smaller of the two limits applies.
     pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
-        let other = Self::new(&self.policy, who, self.syntax).reach;
+        // These names are complete, so no vhost is implied.
+        let client = self.policy.clients.know(who, AddressSyntax::Name);
+        let other = Self::of(&self.policy, &client, self.syntax).reach;
         let lower = |own: &mut Reach, other: &Reach| own.floor = own.floor.min(other.floor);
         lower(&mut self.reach.to_broker, &other.to_broker);
         lower(&mut self.reach.to_client, &other.to_client);
@@ -127,12 +132,18 @@ impl Limits {
     /// message with this limit.
     pub fn limit(&self, direction: Direction, address: &[u8]) -> &Limit {
         self.table(direction)
-            .limit(self.position(direction, address))
+            .limit(self.position(direction, &[address]))
     }
 
     /// The same, and records that the rule has applied.
     pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
-        self.applied(direction, self.position(direction, address))
+        self.applied(direction, self.position(direction, &[address]))
+    }
+
+    /// Judges a message to a client by the first rule for its address or for its queue.
+    pub(crate) fn judge_delivery(&self, address: &[u8], queue: &[u8], size: u64) -> Verdict<'_> {
+        let position = self.position(Direction::ToClient, &[address, queue]);
+        self.weigh(self.applied(Direction::ToClient, position), size)
     }
 
     fn applied(&self, direction: Direction, position: Position) -> &Limit {
@@ -145,19 +156,11 @@ impl Limits {
         table.limit(position)
     }
 
-    fn position(&self, direction: Direction, address: &[u8]) -> Position {
+    /// The first rule for any of the addresses of a message.
+    pub(super) fn position(&self, direction: Direction, addresses: &[&[u8]]) -> Position {
         let table = self.table(direction);
-        let decide = |reach: &Both<Reach>| {
-            let find = |address: &[u8]| table.decide(reach.get(direction), address);
-            match self.syntax {
-                _ if !self.heeds_addresses(direction) => find(address),
-                AddressSyntax::Node => find(&destination(address)),
-                AddressSyntax::Topic if address.contains(&b'.') => {
-                    find(address).min(as_delivered(address, find))
-                }
-                AddressSyntax::Name | AddressSyntax::Topic => find(address),
-            }
-        };
+        let decide =
+            |reach: &Both<Reach>| table.decide(reach.get(direction), addresses, self.syntax);
         let own = decide(&self.reach);
         let other = self.other.as_deref().map(decide);
         match other.filter(|&other| other != Position::DEFAULT) {

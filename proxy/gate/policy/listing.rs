@@ -1,31 +1,23 @@
 //! The table of limits that `--check` prints.
 
+use std::collections::HashMap;
 use std::fmt::Write;
 
 use super::pattern::Pattern;
 use super::precedence::{Fit, Precedence};
 use super::rule::{Rule, Selector};
-use super::{AddressSyntax, Direction, Limit, PolicySpec};
+use super::{Direction, GroupName, Limit, PolicySpec};
 
 impl PolicySpec {
     /// All limits in order of precedence: one line for each rule, then the defaults.
-    ///
-    /// If the order depends on how addresses are interpreted, there are two tables.
     pub fn listing(&self) -> String {
-        let names = self.rows(AddressSyntax::Name);
-        let topics = self.rows(AddressSyntax::Topic);
-        if names == topics {
-            return columns(&names);
-        }
-        format!(
-            "Order for AMQP addresses:\n{}\nOrder for MQTT topics:\n{}",
-            columns(&names),
-            columns(&topics)
-        )
+        columns(&self.rows())
     }
 
     /// The cells of the table, including the header.
-    fn rows(&self, syntax: AddressSyntax) -> Vec<[String; 4]> {
+    fn rows(&self) -> Vec<[String; 4]> {
+        let members = self.members();
+        let member = |rule: &Rule| members.get(rule.group()?).copied().flatten();
         let mut rows = vec![["DIRECTION", "LIMIT", "RANK", "RULE"].map(str::to_owned)];
         let directions = [
             (Direction::ToBroker, &self.send_rules),
@@ -35,7 +27,7 @@ impl PolicySpec {
             let mut sorted: Vec<_> = rules
                 .iter()
                 .enumerate()
-                .map(|(given, rule)| (Precedence::of(rule, given, self.member(rule), syntax), rule))
+                .map(|(given, rule)| (Precedence::of(rule, given, member(rule), None), rule))
                 .collect();
             sorted.sort_by(|(one, _), (other, _)| one.cmp(other));
             let row = |(_, rule): (_, &Rule)| row(direction, rule.limit(), rule.selectors());
@@ -46,14 +38,19 @@ impl PolicySpec {
         rows
     }
 
-    /// The most specific entry in the user list of the rule's group.
-    fn member(&self, rule: &Rule) -> Fit {
-        let groups = self.groups.iter();
-        let groups = groups.filter(|group| rule.group() == Some(&group.name));
-        let fits = groups
-            .flat_map(|group| &group.users)
-            .map(|user| Fit::of(user.wildcard()));
-        fits.max().unwrap_or(Fit::ANY)
+    /// The most specific entry in the user list of each group.
+    fn members(&self) -> HashMap<&GroupName, Option<Fit>> {
+        let mut members = HashMap::new();
+        for group in &self.groups {
+            let best = members.entry(&group.name).or_insert(None);
+            *best = group
+                .users
+                .iter()
+                .map(|user| Fit::of(user.wildcard()))
+                .chain(*best)
+                .max();
+        }
+        members
     }
 }
 
@@ -127,14 +124,5 @@ send       1048576  default           --max-message-size
 receive       none  default           --max-receive-size
 "
         );
-    }
-
-    #[test]
-    fn there_are_two_lists_if_amqp_and_mqtt_have_different_orders() {
-        let listing = spec(0, &["address:a/#=16", "address:a/*=32"], &[]).listing();
-        let (names, topics) = listing.split_once("\nOrder for MQTT topics:\n").unwrap();
-        assert!(names.starts_with("Order for AMQP addresses:\n"));
-        assert!(names.find("a/#") < names.find("a/*"), "{names}");
-        assert!(topics.find("a/*") < topics.find("a/#"), "{topics}");
     }
 }

@@ -11,13 +11,17 @@
 
 mod action;
 mod clients;
+mod explain;
 mod limit;
 mod limit_spec;
 mod limits;
 mod listing;
+mod mistakes;
 mod pattern;
 mod precedence;
 mod rule;
+mod scope_index;
+mod shadows;
 mod size;
 mod spec;
 mod subject;
@@ -30,6 +34,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 pub use action::{Action, Mode, OnOversize};
+#[doc(hidden)]
+pub use explain::{Explanation, Question};
 pub use limit::{ByteSize, Limit, Verdict};
 pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
 pub use limits::Limits;
@@ -114,16 +120,25 @@ impl Policy {
     pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
         let none = Limit::new(ByteSize(0), "");
         let unadvertised = (!rules.is_empty()).then(|| {
-            Arc::new(Self::compile(&PolicySpec {
+            let mut policy = Self::compile(&PolicySpec {
                 send_rules: rules,
                 groups: groups.to_vec(),
                 ..PolicySpec::new(none.clone(), none)
-            }))
+            });
+            policy.clients.has_server_names = self.clients.has_server_names;
+            Arc::new(policy)
         });
         Self {
             unadvertised,
             ..self
         }
+    }
+
+    /// The same policy for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
+    #[doc(hidden)]
+    pub fn with_server_names(mut self) -> Self {
+        self.clients.has_server_names = true;
+        self
     }
 
     /// A policy that limits exactly the clients to which no limit is advertised.
@@ -154,7 +169,7 @@ impl Policy {
 
     /// Whether no message is ever refused: in a dry run, or without any limit.
     pub fn only_observes(&self) -> bool {
-        let is_unlimited = |&direction: &Direction| self.topics.get(direction).is_unlimited();
+        let is_unlimited = |&direction: &Direction| self.names.get(direction).is_unlimited();
         self.mode == Mode::DryRun || Direction::ALL.iter().all(is_unlimited)
     }
 

@@ -6,13 +6,11 @@
 //!    before a pattern, and of two patterns the one with more text before its first wildcard.
 //! 4. Of those, the one that was given first.
 //!
-//! The order does not depend on the message, so the rules are sorted once. It does depend on how
-//! addresses are interpreted: `sensors/#` can be a name or a pattern.
+//! The order does not depend on the message, so the rules are sorted once.
 
 use std::cmp::Reverse;
 
-use super::AddressSyntax;
-use super::pattern::{Pattern, TopicFilter, VhostPattern};
+use super::pattern::{Pattern, VhostPattern};
 use super::rule::{Rule, Selector};
 
 /// The precedence of a rule. The rule with the lowest value applies.
@@ -33,18 +31,40 @@ impl Precedence {
     ///
     /// A group selector is compared by the virtual host of the group first, and then by the matching
     /// entry in its list of users (`member`). So a group that lists the user by name comes before a
-    /// group that contains `*`.
-    pub(crate) fn of(rule: &Rule, given: usize, member: Fit, syntax: AddressSyntax) -> Self {
+    /// group that contains `*`. `address` is for the matching reading of the address, if that is known.
+    pub(crate) fn of(rule: &Rule, given: usize, member: Option<Fit>, address: Option<Fit>) -> Self {
         let selectors = rule.selectors();
         let fit = |selector: &Selector| match selector {
-            Selector::Group(_) => (Fit::of_selector(selector, syntax), member),
-            _ => (Fit::of_selector(selector, syntax), Fit::NAME),
+            Selector::Group(_) => (Fit::of_selector(selector), member.unwrap_or(Fit::ANY)),
+            Selector::Address(_) => (
+                address.unwrap_or_else(|| Fit::of_selector(selector)),
+                Fit::NAME,
+            ),
+            _ => (Fit::of_selector(selector), Fit::NAME),
         };
         Self {
             rank: Reverse(selectors.first().map_or(0, Selector::rank)),
             selectors: Reverse(selectors.len()),
             fits: Reverse(selectors.iter().map(fit).collect()),
             given,
+        }
+    }
+
+    /// Whether only the configured order decides between two rules.
+    pub(crate) fn ties_with(&self, other: &Self) -> bool {
+        self.rank == other.rank && self.fits == other.fits
+    }
+
+    /// Why this rule comes before a later one, as the predicate of a sentence.
+    pub(crate) fn advantage_over(&self, later: &Self) -> &'static str {
+        if self.rank != later.rank {
+            "has a selector of higher rank"
+        } else if self.selectors != later.selectors {
+            "has more selectors"
+        } else if self.fits != later.fits {
+            "is more specific"
+        } else {
+            "has the same precedence and is given first"
         }
     }
 }
@@ -67,18 +87,11 @@ impl Fit {
     }
 
     /// The value for a selector. For a network, this is the prefix length.
-    pub(crate) fn of_selector(selector: &Selector, syntax: AddressSyntax) -> Self {
+    pub(crate) fn of_selector(selector: &Selector) -> Self {
         match selector {
             Selector::Peer(network) => {
                 let prefix = network.prefix_len();
                 Self::of((prefix < network.max_prefix_len()).then_some(prefix.into()))
-            }
-            Selector::Address(pattern)
-                if syntax == AddressSyntax::Topic && pattern.topic_glob().is_none() =>
-            {
-                // An invalid topic filter matches nothing, so its precedence does not matter.
-                let fit = |filter: TopicFilter| Self::of(filter.wildcard());
-                pattern.filter().map_or(Self::ANY, fit)
             }
             Selector::Address(pattern) => Self::of(pattern.wildcard()),
             Selector::Client(glob) | Selector::User(glob) => Self::of(glob.wildcard()),

@@ -107,23 +107,6 @@ impl Selector {
         }
     }
 
-    /// The name that this selector requires; `None` if it is a pattern.
-    pub(crate) fn exact_name(&self) -> Option<String> {
-        let name = |pattern: &dyn Pattern| {
-            let is_name = pattern.wildcard().is_none();
-            is_name.then(|| pattern.text().to_owned())
-        };
-        match self {
-            Self::Peer(network) => {
-                let is_host = network.prefix_len() == network.max_prefix_len();
-                is_host.then(|| network.addr().to_string())
-            }
-            Self::Client(glob) | Self::User(glob) => name(glob),
-            Self::Vhost(pattern) => name(pattern),
-            Self::Address(_) | Self::Group(_) => None,
-        }
-    }
-
     /// The name on the command line.
     pub fn name(&self) -> &'static str {
         match self {

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::rule::{Group, GroupName, Rule};
-use super::{Limit, Mode, OnOversize};
+use super::{Direction, Limit, Mode, OnOversize};
 
 /// The configuration of a policy.
 #[derive(Clone, Debug)]
@@ -35,6 +35,14 @@ impl PolicySpec {
             groups: Vec::new(),
             on_oversize: OnOversize::default(),
             mode: Mode::default(),
+        }
+    }
+
+    /// The rules and the default of a direction.
+    pub(super) fn of(&self, direction: Direction) -> (&[Rule], &Limit) {
+        match direction {
+            Direction::ToBroker => (&self.send_rules, &self.send),
+            Direction::ToClient => (&self.receive_rules, &self.receive),
         }
     }
 

@@ -29,16 +29,15 @@ impl Direction {
 
 /// How the addresses of a connection are interpreted.
 ///
-/// The same rule applies to all kinds of addresses. `address:sensors/#` matches the name `sensors/#` if
+/// The same rule applies to all kinds of addresses. `address:sensors/#` matches the exchange `sensors` if
 /// addresses are names, and everything under `sensors` if they are topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AddressSyntax {
-    /// A name without levels. In a pattern, only `*` is special and matches any characters.
+    /// An exchange and a routing key, with a slash between them.
     Name,
     /// The same for AMQP 1.0, where RabbitMQ has several names for one queue or exchange.
     Node,
-    /// A topic, with levels between slashes. A pattern is a topic filter (MQTT 5.0 §4.7), in which `*`
-    /// is not special.
+    /// A topic, with levels between slashes.
     Topic,
 }
 

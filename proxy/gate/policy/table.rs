@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::clients::{ScopeId, ScopedRule};
-use super::pattern::{AddressPattern, Glob, MQTT_EXCHANGE, PatternMap, TopicFilter, VhostPattern};
+use super::pattern::AddressMap;
 use super::precedence::Precedence;
 use super::{AddressSyntax, Limit};
 
@@ -36,19 +36,12 @@ impl Position {
 }
 
 /// The rules of one scope that have an address.
-///
-/// RabbitMQ can deliver a message for an AMQP address to subscribers of an MQTT topic, and the reverse.
-/// So for each kind of address, the rules for the other kind are searched as well.
 #[derive(Debug, Default)]
 struct AddressRules {
     /// The rules in order of precedence, each with the largest size that it allows.
     ceilings: Vec<(Position, u64)>,
-    /// The patterns for names, and for topics in the form of names.
-    globs: PatternMap<Glob, Position>,
-    /// The patterns for routing keys of the MQTT exchange.
-    keys: PatternMap<VhostPattern, Position>,
-    /// The patterns for topics.
-    filters: PatternMap<TopicFilter, Position>,
+    /// Their patterns.
+    patterns: AddressMap<Position>,
 }
 
 /// The limits that can apply to one client in one direction.
@@ -68,27 +61,48 @@ pub(crate) struct Reach {
 impl RuleTable {
     /// Sorts the rules.
     pub(crate) fn new(rules: &[ScopedRule<'_>], default: &Limit, syntax: AddressSyntax) -> Self {
-        let mut rules = rules.to_vec();
-        rules.sort_by_cached_key(|it| Precedence::of(it.rule, it.given, it.member, syntax));
+        // A rule has one position for each reading of its address.
+        let mut rules = Vec::from_iter(rules.iter().flat_map(|it| {
+            let address = it.rule.address();
+            let readings = address
+                .into_iter()
+                .flat_map(|it| it.readings(syntax))
+                .map(Some);
+            readings
+                .chain(address.is_none().then_some(None))
+                .map(move |reading| (it, reading))
+        }));
+        rules.sort_by_cached_key(|(it, reading)| {
+            Precedence::of(
+                it.rule,
+                it.given,
+                Some(it.member),
+                reading.as_ref().map(|&(_, fit)| fit),
+            )
+        });
         let mut table = Self {
-            limits: rules.iter().map(|it| it.rule.limit().clone()).collect(),
-            given: rules.iter().map(|it| it.given).collect(),
+            limits: rules
+                .iter()
+                .map(|(it, _)| it.rule.limit().clone())
+                .collect(),
+            given: rules.iter().map(|(it, _)| it.given).collect(),
             default: default.clone(),
             everywhere: HashMap::new(),
             addresses: HashMap::new(),
         };
-        let is_topic = syntax == AddressSyntax::Topic;
         let mut seen = HashSet::new();
-        for (&ScopedRule { rule, scope, .. }, position) in rules.iter().zip((0..).map(Position)) {
-            let Some(address) = rule.address() else {
+        for (&(&ScopedRule { rule, scope, .. }, ref reading), position) in
+            rules.iter().zip((0..).map(Position))
+        {
+            let Some((address, _)) = reading else {
                 table.everywhere.entry(scope).or_insert(position);
                 continue;
             };
             // If two rules of a scope have the same address, the second one never applies.
-            if (!is_topic || address.is_for_topics()) && seen.insert((scope, address.text())) {
+            if seen.insert((scope, address.text())) {
                 let rules = table.addresses.entry(scope).or_default();
                 rules.ceilings.push((position, rule.limit().ceiling()));
-                rules.add(address, position, syntax);
+                rules.patterns.insert(address, syntax, position);
             }
         }
         table
@@ -96,8 +110,7 @@ impl RuleTable {
 
     /// The limits that can apply to a client in these scopes.
     pub(crate) fn reach(&self, scopes: &[ScopeId]) -> Reach {
-        let everywhere = scopes.iter().filter_map(|id| self.everywhere.get(id)).min();
-        let everywhere = everywhere.copied().unwrap_or(Position::DEFAULT);
+        let everywhere = self.first_everywhere(scopes);
         let default = self.limit(everywhere).ceiling();
         let (mut floor, mut largest) = (default, (default, everywhere));
         let has_earlier = |id: &&ScopeId| {
@@ -120,18 +133,57 @@ impl RuleTable {
         }
     }
 
-    /// The rule that applies to an address.
-    pub(crate) fn decide(&self, reach: &Reach, address: &[u8]) -> Position {
-        let mut first = reach.everywhere;
-        let mut found = |position| first = first.min(position);
-        for rules in reach.scopes.iter().filter_map(|id| self.addresses.get(id)) {
-            rules.globs.find(address, &mut found);
-            rules.filters.find(address, &mut found);
-            if let Some(key) = address.strip_prefix(MQTT_EXCHANGE) {
-                rules.keys.find(key, &mut found);
-            }
+    /// The rule that applies to a message with these addresses.
+    pub(crate) fn decide(
+        &self,
+        reach: &Reach,
+        addresses: &[&[u8]],
+        syntax: AddressSyntax,
+    ) -> Position {
+        let found = addresses
+            .iter()
+            .map(|it| self.first_by_address(&reach.scopes, it, syntax));
+        found.fold(reach.everywhere, Position::min)
+    }
+
+    /// The same for a single message of a client in these scopes.
+    pub(crate) fn first(
+        &self,
+        scopes: &[ScopeId],
+        address: &[u8],
+        syntax: AddressSyntax,
+    ) -> Position {
+        self.first_everywhere(scopes)
+            .min(self.first_by_address(scopes, address, syntax))
+    }
+
+    fn first_everywhere(&self, scopes: &[ScopeId]) -> Position {
+        let first = scopes.iter().filter_map(|id| self.everywhere.get(id)).min();
+        first.copied().unwrap_or(Position::DEFAULT)
+    }
+
+    fn first_by_address(
+        &self,
+        scopes: &[ScopeId],
+        address: &[u8],
+        syntax: AddressSyntax,
+    ) -> Position {
+        let mut first = Position::DEFAULT;
+        for rules in scopes.iter().filter_map(|id| self.addresses.get(id)) {
+            rules
+                .patterns
+                .find(address, syntax, |position| first = first.min(position));
         }
         first
+    }
+
+    /// The most patterns that a search in one scope looks at.
+    pub(crate) fn cost(&self) -> usize {
+        self.addresses
+            .values()
+            .map(|it| it.patterns.cost())
+            .max()
+            .unwrap_or(0)
     }
 
     /// The limit at a position.
@@ -150,26 +202,5 @@ impl RuleTable {
     pub(crate) fn is_unlimited(&self) -> bool {
         let mut limits = self.limits.iter().chain([&self.default]);
         limits.all(|limit| limit.size.0 == 0)
-    }
-}
-
-impl AddressRules {
-    /// Adds the patterns of a rule.
-    fn add(&mut self, address: &AddressPattern, position: Position, syntax: AddressSyntax) {
-        if syntax == AddressSyntax::Topic {
-            for filter in address.filters() {
-                self.filters.insert(filter, position);
-            }
-            if let Some(glob) = address.topic_glob() {
-                self.globs.insert(glob, position);
-            }
-            return;
-        }
-        for glob in address.globs() {
-            self.globs.insert(glob, position);
-        }
-        if let Some(key) = address.keys() {
-            self.keys.insert(key, position);
-        }
     }
 }

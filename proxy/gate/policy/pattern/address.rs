@@ -1,15 +1,18 @@
 //! Patterns for addresses, which are globs or topic filters.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::vhost::words_match;
-use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, Shape, VhostPattern, destination};
+use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, Shape, destination};
+use crate::policy::AddressSyntax;
+use crate::policy::precedence::Fit;
 
-/// A pattern for addresses. Its meaning depends on how the addresses of the connection are interpreted.
+/// A pattern for addresses.
 ///
-/// If addresses are names, the pattern is a [`Glob`], and `+` and `#` are ordinary characters. If they
-/// are topics, it is a topic filter, and `*` is an ordinary character. A text with a misplaced
-/// wildcard, such as `sport#` or `a/#/b`, is not a topic filter and matches no topic.
+/// With `+` or `#` as a whole word, it is a topic filter or a binding key, in which `*` is one word too.
+/// Otherwise it is a [`Glob`]. A text with a misplaced wildcard, such as `sport#` or `a/#/b`, matches no
+/// topic.
 ///
 /// In RabbitMQ a topic is a routing key of the MQTT exchange. So a pattern for topics also matches
 /// messages to that exchange, and a pattern for that exchange also matches topics.
@@ -17,6 +20,8 @@ use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, Shape, VhostPattern, des
 pub struct AddressPattern {
     /// The pattern as a glob. Every text that is not empty is a valid glob.
     glob: Glob,
+    /// Whether it has `+` or `#`, and each wildcard is a whole word in a valid place.
+    has_word_wildcards: bool,
 }
 
 impl AddressPattern {
@@ -33,59 +38,99 @@ impl AddressPattern {
             Some((_, filter)) if !filter.is_empty() => Err(PatternError::SharedSubscription {
                 filter: filter.to_owned(),
             }),
-            _ => Glob::new(text).map(|glob| Self { glob }),
+            _ => Glob::new(text).map(|glob| Self::of(glob)),
         }
     }
 
-    /// Whether the pattern can match an MQTT topic. A pattern with `*` cannot in practice, because `*`
-    /// is an ordinary character there and topics do not contain it.
+    fn of(glob: Glob) -> Self {
+        let text = with_hash(glob.text());
+        let is_whole = |word: &str| word.len() == 1 || !word.contains(['*', '+', '#']);
+        let has_word_wildcards = text.contains(['+', '#'])
+            && !text.contains("#/")
+            && text.split(['/', '.']).all(is_whole);
+        Self {
+            glob,
+            has_word_wildcards,
+        }
+    }
+
+    /// Whether the pattern can match an MQTT topic.
     pub fn can_match_topics(&self) -> bool {
-        self.filter().is_some() && self.glob.wildcard().is_none() || self.topic_glob().is_some()
+        self.has_word_wildcards || !self.text().contains(['+', '#'])
     }
 
-    /// The patterns for names: the pattern as written, and its canonical form, which RabbitMQ addresses
-    /// are converted to.
-    pub(crate) fn globs(&self) -> Vec<Glob> {
-        let destination = destination(self.text().as_bytes());
-        let other = glob(&destination).filter(|other| *other != self.glob);
-        [self.glob.clone()].into_iter().chain(other).collect()
+    pub(crate) fn has_word_wildcards(&self) -> bool {
+        self.has_word_wildcards
     }
 
-    /// The pattern for routing keys of the MQTT exchange, which are words separated by dots.
-    pub(crate) fn keys(&self) -> Option<VhostPattern> {
-        self.filter().filter(|_| self.glob.wildcard().is_none())?;
-        VhostPattern::new(self.text().replace('/', ".").replace('+', "*")).ok()
+    /// Whether it has a wildcard and names no exchange.
+    pub(crate) fn is_bare_pattern(&self) -> bool {
+        self.wildcard().is_some() && !self.text().contains('/')
     }
 
-    /// The patterns for topics: the pattern as written, and with a slash in place of each dot, because
-    /// RabbitMQ treats a dot in a topic as a slash.
-    pub(crate) fn filters(&self) -> Vec<TopicFilter> {
-        let slashes = self.text().replace('.', "/");
-        let other = TopicFilter::new(&slashes).filter(|_| slashes != self.text());
-        self.filter().into_iter().chain(other).collect()
+    /// Whether it is written as only AMQP clients write addresses, and does not name the MQTT exchange.
+    pub(crate) fn is_amqp_only(&self) -> bool {
+        let starts = [
+            "/queues/",
+            "/amq/queue/",
+            "/exchanges/",
+            "amq.",
+            "queue://",
+            "topic://",
+        ];
+        starts.iter().any(|it| self.text().starts_with(it)) && !self.text().contains("amq.topic")
     }
 
-    /// The pattern for topics, with levels separated by slashes, if this pattern names the MQTT
-    /// exchange.
-    pub(crate) fn topic_glob(&self) -> Option<Glob> {
-        let destination = destination(self.text().as_bytes());
-        let key = destination.strip_prefix(MQTT_EXCHANGE)?;
-        glob(key).and_then(|key| Glob::new(key.text().replace('.', "/")).ok())
+    /// The patterns that it stands for, and how specific each is. The name of an exchange also stands for
+    /// all of its routing keys, but comes after any pattern for them.
+    pub(crate) fn readings(
+        &self,
+        syntax: AddressSyntax,
+    ) -> impl Iterator<Item = (Self, Fit)> + use<> {
+        let text = self.text();
+        let name = text
+            .strip_prefix("/exchanges/")
+            .or(text.strip_prefix("/exchange/"))
+            .unwrap_or(text);
+        let is_mqtt = MQTT_EXCHANGE.strip_suffix('/') == Some(name);
+        let is_topic = syntax == AddressSyntax::Topic;
+        let is_exchange = !name.contains('/') && self.wildcard().is_none();
+        let fit = Fit::of(self.wildcard());
+        let exchange = (is_exchange && (is_mqtt || !is_topic)).then(|| {
+            let whole = if is_mqtt {
+                Fit::ANY
+            } else {
+                Fit::of(Some(name.len()))
+            };
+            Self::new(format!("{text}/*")).ok().zip(Some(whole))
+        });
+        let written = (!is_topic || self.can_match_topics()).then(|| (self.clone(), fit));
+        written.into_iter().chain(exchange.flatten())
     }
 
-    /// Whether the pattern can match any topic.
-    pub(crate) fn is_for_topics(&self) -> bool {
-        self.filter().is_some() || self.topic_glob().is_some()
+    /// The pattern with `#` in place of ActiveMQ's `>`.
+    pub(crate) fn with_hash(&self) -> Cow<'_, str> {
+        with_hash(self.text())
     }
 
-    /// The position of the first wildcard of either kind.
+    /// The same in the form that RabbitMQ addresses are converted to.
+    pub(crate) fn canonical(&self) -> String {
+        let text = self.with_hash();
+        let address = destination(text.as_bytes());
+        let address = String::from_utf8_lossy(&address);
+        // The names of the default exchange in RabbitMQ's permissions and in its console.
+        let queue = address
+            .strip_prefix("amq.default")
+            .or(address.strip_prefix("(AMQP default)"));
+        queue
+            .filter(|it| it.starts_with('/'))
+            .unwrap_or(&address)
+            .to_owned()
+    }
+
+    /// The position of the first wildcard of any kind.
     pub(crate) fn wildcard(&self) -> Option<usize> {
-        self.text().find(['*', '+', '#'])
-    }
-
-    /// The pattern as a topic filter; `None` if it is not a valid one.
-    pub(crate) fn filter(&self) -> Option<TopicFilter> {
-        TopicFilter::new(self.text())
+        self.with_hash().find(['*', '+', '#'])
     }
 
     /// The pattern as written.
@@ -94,24 +139,29 @@ impl AddressPattern {
     }
 }
 
-fn glob(text: &[u8]) -> Option<Glob> {
-    Glob::new(std::str::from_utf8(text).ok()?).ok()
+fn with_hash(text: &str) -> Cow<'_, str> {
+    match text.strip_suffix('>') {
+        Some(start) if start.is_empty() || start.ends_with(['.', '/']) => {
+            format!("{start}#").into()
+        }
+        _ => text.into(),
+    }
 }
 
 /// A topic filter: `+` matches one level, and `#` at the end matches any number of levels (MQTT 5.0
 /// §4.7.1).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct TopicFilter {
-    /// The filter as written. Each wildcard is a complete level, and `#` is the last level.
+    /// The filter. Only a complete level is a wildcard.
     text: Arc<str>,
 }
 
 impl TopicFilter {
-    /// Parses a filter; `None` if a wildcard is misplaced.
-    fn new(text: &str) -> Option<Self> {
-        let whole = |level: &str| level.len() == 1 || !level.contains(['+', '#']);
-        let ends = text.find('#').is_none_or(|at| at + 1 == text.len());
-        (ends && text.split('/').all(whole)).then(|| Self { text: text.into() })
+    /// A filter in which `*` is one level too.
+    pub(crate) fn of_levels(text: &str) -> Self {
+        Self {
+            text: text.replace('*', "+").into(),
+        }
     }
 }
 
@@ -145,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_wildcard_of_a_filter_is_a_whole_level_and_a_hash_is_the_last() {
-        let is_filter = |text: &&str| TopicFilter::new(text).is_some();
+        let is_filter = |text: &&str| AddressPattern::new(*text).unwrap().can_match_topics();
         let filters = [
             "#",
             "+",
@@ -208,9 +258,8 @@ mod tests {
             ),
             // §4.7.3
             ("ACCOUNTS", "ACCOUNTS", "Accounts"),
-            ("sport/*", "sport/*", "sport/tennis"),
         ] {
-            assert_matches(&TopicFilter::new(filter).unwrap(), matching, others);
+            assert_matches(&TopicFilter::of_levels(filter), matching, others);
         }
     }
 }

@@ -54,7 +54,7 @@ impl Shape {
                 let mut words = text.split(|&byte| byte == separator);
                 while let Some(word) = words.next().filter(|_| bits != 0) {
                     if bits & 1 != 0 {
-                        all = hash(all, word);
+                        all = hash(hash(all, word), &[separator]);
                     }
                     bits >>= 1;
                 }
@@ -95,6 +95,15 @@ impl<P: Pattern, V: Copy> PatternMap<P, V> {
         let fingerprint = shape.fingerprint(text);
         let table = self.wild.entry(shape).or_default();
         table.entry(fingerprint).or_default().push((pattern, value));
+    }
+
+    /// The most values that one search looks at.
+    pub(crate) fn cost(&self) -> usize {
+        let wild = self
+            .wild
+            .values()
+            .filter_map(|table| table.values().map(Vec::len).max());
+        wild.chain(self.names.values().map(Vec::len).max()).sum()
     }
 
     /// Calls `found` with the value of each pattern that matches a name, in any order.
@@ -159,7 +168,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::policy::pattern::{AddressPattern, Glob, VhostPattern};
+    use crate::policy::pattern::{Glob, TopicFilter, VhostPattern};
 
     /// The indices of the patterns that match a name, found by the map and found by trying each
     /// pattern.
@@ -185,8 +194,7 @@ mod tests {
             let name = name.as_bytes();
             let globs: Vec<_> = texts.iter().flat_map(|text| Glob::new(&**text)).collect();
             let vhosts: Vec<_> = texts.iter().flat_map(|text| VhostPattern::new(&**text)).collect();
-            let addresses = texts.iter().flat_map(|text| AddressPattern::new(&**text));
-            let filters: Vec<_> = addresses.filter_map(|address| address.filter()).collect();
+            let filters: Vec<_> = texts.iter().map(|text| TopicFilter::of_levels(text)).collect();
             for [found, matching] in [found(&globs, name), found(&vhosts, name), found(&filters, name)] {
                 prop_assert_eq!(found, matching);
             }

@@ -1,23 +1,27 @@
 //! Patterns for names.
 //!
 //! There are three kinds: a [`Glob`] for plain names, a [`VhostPattern`] for virtual hosts, and an
-//! [`AddressPattern`], which is a glob or a topic filter, depending on the connection. All of them are
+//! [`AddressPattern`], which is a glob, a topic filter or a binding key. All of them are
 //! case-sensitive. A [`PatternMap`] searches thousands of patterns. `precedence` defines which of
 //! several matching patterns applies.
 
 mod address;
+mod address_map;
 mod glob;
 mod map;
 mod spelling;
+mod user;
 mod vhost;
 
 pub use address::AddressPattern;
 pub(crate) use address::TopicFilter;
+pub(crate) use address_map::AddressMap;
 pub use glob::Glob;
 #[cfg(test)]
 pub(crate) use map::probes;
 pub(crate) use map::{Pattern, PatternMap, Shape};
-pub(crate) use spelling::{MQTT_EXCHANGE, as_delivered, destination};
+pub(crate) use spelling::{MQTT_EXCHANGE, destination};
+pub(crate) use user::{UserMap, matches_user};
 pub use vhost::VhostPattern;
 
 /// An invalid pattern.

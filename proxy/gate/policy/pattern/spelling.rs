@@ -10,7 +10,7 @@ use std::borrow::Cow;
 
 /// The exchange to which RabbitMQ publishes messages of MQTT clients, with a slash after its name. The
 /// routing key is the topic with a dot in place of each slash.
-pub(crate) const MQTT_EXCHANGE: &[u8] = b"amq.topic/";
+pub(crate) const MQTT_EXCHANGE: &str = "amq.topic/";
 
 /// The canonical form of an AMQP 1.0 address. Allocates memory only if the result is not a part of the
 /// address.
@@ -25,7 +25,7 @@ pub(crate) fn destination(address: &[u8]) -> Cow<'_, [u8]> {
     let older = if let Some(exchange) = behind("/exchange/") {
         with_key(exchange)
     } else if let Some(key) = behind("/topic/") {
-        Cow::Owned([MQTT_EXCHANGE, key].concat())
+        Cow::Owned([MQTT_EXCHANGE.as_bytes(), key].concat())
     } else if behind("/queue/").is_some() {
         Cow::Borrowed(from(address, "/queue".len()))
     } else if behind("/amq/queue/").is_some() {
@@ -36,6 +36,39 @@ pub(crate) fn destination(address: &[u8]) -> Cow<'_, [u8]> {
         return Cow::Borrowed(address);
     };
     decoded(older, is_slash)
+}
+
+/// Calls `find` with the canonical form of an AMQP 1.0 address, and with its names in other brokers:
+/// with and without ActiveMQ's `queue://` and `topic://`, the path of a URL, and both parts of
+/// Artemis's `ADDRESS::QUEUE`.
+pub(super) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) {
+    find(&destination(address));
+    let name = match split_key(address) {
+        (b"queue://" | b"topic://", name) => name,
+        (b"amqp://" | b"amqps://" | b"sb://", rest) => split_key(rest).1,
+        (b"", name) => {
+            find(&[b"queue://", name].concat());
+            name
+        }
+        _ => return,
+    };
+    if name != address {
+        find(&destination(name));
+    }
+    if let Some(at) = name.windows(2).position(|pair| pair == b"::") {
+        find(&destination(name.split_at(at).0));
+        find(&destination(from(name, at + 2)));
+    }
+}
+
+/// Splits an address after `EXCHANGE/` or `SCHEME://`. Without a slash, the first part is empty.
+pub(super) fn split_key(address: &[u8]) -> (&[u8], &[u8]) {
+    let at = address
+        .iter()
+        .position(|&byte| byte == b'/')
+        .map_or(0, |at| at + 1);
+    let (start, rest) = address.split_at(at);
+    address.split_at(at + usize::from(start.ends_with(b":/") && rest.starts_with(b"/")))
 }
 
 /// Calls `find` with a topic as RabbitMQ delivers it, with a slash in place of each dot. Allocates

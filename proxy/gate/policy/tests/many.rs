@@ -78,6 +78,12 @@ proptest! {
         let expected = first.map_or("--max-message-size".to_owned(), |rule| format!("--limit {rule}"));
         prop_assert_eq!(&*limit.rule, expected);
 
+        let spec = spec(100, &all, &GROUPS);
+        let question = Question { who, known_as: None, direction: Direction::ToBroker, address: str::from_utf8(address).ok(), syntax };
+        let explanation = limits.policy().explain(&spec, &question);
+        prop_assert_eq!(explanation.limit, limit);
+        prop_assert!(explanation.others.iter().all(|(_, why)| !why.contains("VHOST:USER")));
+
         let judge = |size| limits.judge(Direction::ToBroker, address, size);
         let largest = limits.largest(Direction::ToBroker).size.0;
         prop_assert_eq!(judge(limit.size.0), Verdict::Allowed);

@@ -74,17 +74,16 @@ fn rules_of_equal_rank_are_compared_by_selectors_then_names_then_prefixes() {
 }
 
 #[test]
-fn a_topic_filter_is_a_pattern_only_for_topics() {
+fn wildcards_have_the_same_order_for_topics_and_names() {
     let pairs = [
         ("address:plant/a", "address:plant/+"),
         ("address:plant/+", "address:#"),
         ("address:+/a", "client:sensor-7"),
-        // `*` is an ordinary character, and a pattern with a misplaced wildcard matches nothing.
-        ("vhost:prod", "address:plant/*"),
+        // A pattern with a misplaced wildcard matches nothing.
         ("vhost:prod", "address:plant#"),
     ];
     assert_order(&pairs, Topic);
-    assert_eq!(decides(&["address:plant/#"], Name), None);
+    assert_order(&pairs, Name);
 }
 
 #[test]

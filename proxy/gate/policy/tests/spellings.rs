@@ -22,7 +22,7 @@ fn a_rule_for_a_queue_or_an_exchange_applies_to_all_its_names() {
     let queues = "tight /tight /queue/tight /queues/t%69ght";
     for rule in queues.split(' ').chain(["/amq/queue/tight", "/queues/t*"]) {
         assert_limits(rule, Node, queues, &[16; 4]);
-        assert_limits(rule, Name, "/tight tight/ x/tight", &[16, 100, 100]);
+        assert_limits(rule, Name, "/tight x/tight", &[16, 100]);
     }
     let exchanges = "/exchange/x/k /exchanges/%78/k /queues/x";
     for rule in ["x/k", "/exchange/x/*", "/exchanges/x/%6B"] {
@@ -60,8 +60,11 @@ fn a_rule_for_the_exchange_of_mqtt_applies_to_topics() {
         ("amq.topic/plant.lamp", [16, 16, 100, 100]),
         ("/topic/plant.*", [16, 16, 16, 100]),
         ("amq.topic/*", [16; 4]),
-        // These patterns do not match the exchange.
-        ("*", [100; 4]),
+        ("*", [16; 4]),
+        ("amq.topic", [16; 4]),
+        ("amq.topic/plant.#", [16, 16, 16, 100]),
+        ("amq.topic/#.lamp", [16, 16, 100, 16]),
+        // This is another exchange.
         ("x/plant.lamp", [100; 4]),
     ] {
         assert_limits(
@@ -69,6 +72,95 @@ fn a_rule_for_the_exchange_of_mqtt_applies_to_topics() {
             Topic,
             "plant/lamp plant.lamp plant/a/b plan/lamp",
             &expected,
+        );
+    }
+}
+
+#[test]
+fn addresses_match_as_the_users_of_each_broker_write_them() {
+    for (rule, syntax, matching, others) in [
+        (
+            "backup/#",
+            Name,
+            "backup/ backup/a.b backup/a/b",
+            "backup.old/a /backup",
+        ),
+        (
+            "shop/orders.#",
+            Name,
+            "shop/orders shop/orders.a.b",
+            "shop/ordersx x/orders",
+        ),
+        ("shop/*.eu.#", Name, "shop/a.eu shop/a.eu.b", "shop/a.b.eu"),
+        (
+            "shop/#.eu",
+            Node,
+            "/exchanges/shop/a.b.eu",
+            "/exchanges/shop/eu.a",
+        ),
+        ("orders.#", Name, "/orders.a shop/orders.a", "shop/a.orders"),
+        ("#", Name, "/ /q x/ x/a.b", ""),
+        ("shop", Name, "/shop shop/ shop/a.b", "shops/a x/shop"),
+        ("shop", Topic, "shop", "shop/a"),
+        ("/shop", Name, "/shop", "shop/a"),
+        ("/exchanges/shop", Name, "shop/ shop/a", "/shop"),
+        ("amq.default/q", Name, "/q", "x/q"),
+        (
+            "q",
+            Node,
+            "queue://q topic://q a::q q::a amqps://h/q",
+            "queue://r /exchanges/x/a::q",
+        ),
+        ("queue://q", Node, "queue://q q", "topic://q"),
+        ("q.>", Node, "queue://q.a.b q.a", "queue://qq.a"),
+        ("topic://q.>", Node, "topic://q.a.b", "queue://q.a"),
+        ("d/*", Topic, "d/a d/a/b", "dd/a"),
+        ("d/*", Name, "d/a amq.topic/d.a", "x/d.a"),
+        ("d/*/a/#", Topic, "d/1/a/b", "d/1/2/a"),
+    ] {
+        for (addresses, limit) in [(matching, 16), (others, 100)] {
+            for address in addresses.split_whitespace() {
+                assert_limits(rule, syntax, address, &[limit]);
+            }
+        }
+    }
+    assert_limits("x x/a.# x/b", Name, "x/c x/a.a x/b", &[16, 17, 18]);
+}
+
+#[test]
+fn clients_match_as_people_write_their_names() {
+    for (rule, user, vhost, applies) in [
+        (" user : bob , vhost: %2f ", "bob", Some("/"), true),
+        ("group:*/g", "bob", None, true),
+        ("group:*/g", "O=Acme,CN=camera-7", None, true),
+        ("user:CN=camera*", "O=Acme,CN=camera-7", None, true),
+        ("user:CN=a", "O=Acme+CN=a,C=DE", None, true),
+        ("user:CN=a", r"O=Acme\\,CN=a", None, true),
+        ("user:CN=a", r"O=Acme\,CN=a", None, false),
+        ("user:CN=a", "bob,CN=a", None, false),
+        ("user:*a", "CN=a,O=b", None, false),
+        ("vhost:/", "bob", None, true),
+        ("group://h", "bob", None, true),
+        ("vhost:/", "tenant:bob", None, false),
+        ("vhost:/", "bob", Some("unnamed.example"), true),
+        ("vhost:/", "bob", Some("named.example"), false),
+        ("vhost:*", "bob", None, false),
+    ] {
+        let groups = ["*/g=alice, bob, CN=camera*", "%2F/h=bob", "named.*/i=x"];
+        let policy =
+            Policy::compile(&spec(0, &[&format!("{rule}=16")], &groups)).with_server_names();
+        let limits = Arc::new(policy).identify(
+            &Identity {
+                user: Some(user),
+                vhost,
+                ..alice()
+            },
+            Topic,
+        );
+        assert_eq!(
+            !limits.allow_anywhere(Direction::ToBroker, 17),
+            applies,
+            "{rule} {user}"
         );
     }
 }

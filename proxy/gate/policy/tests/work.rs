@@ -68,3 +68,23 @@ fn patterns_for_other_clients_or_other_fixed_texts_are_not_compared() {
         assert_eq!(one, many, "{}", form(1));
     }
 }
+
+#[test]
+fn the_search_for_shadowed_rules_needs_a_few_lookups_for_each_rule() {
+    for form in [
+        "address:+/N/#",
+        "address:x/N.#",
+        "client:*,user:N-*",
+        "user:N,address:a",
+    ] {
+        let rules = (0..1_000)
+            .chain([0])
+            .map(|it| form.replace('N', &it.to_string()) + "=16");
+        let rules = Vec::from_iter(rules);
+        let spec = spec(0, &Vec::from_iter(rules.iter().map(String::as_str)), &[]);
+        let policy = Policy::compile(&spec);
+        let lookups =
+            lookups_in(|| assert_eq!(policy.shadowed(&spec, &[AddressSyntax::Name]).len(), 1));
+        assert!(lookups < 20 * 1_000, "{form}: {lookups}");
+    }
+}

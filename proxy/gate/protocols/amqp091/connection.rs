@@ -225,7 +225,7 @@ impl FrameHandler for Connection {
     fn apply_limits(&mut self) {
         let settings = self.guard.settings();
         let closes = settings.policy.on_oversize() == OnOversize::Close;
-        self.answers_broker = settings.may_change || !closes && self.guard.has_limit(Side::Broker);
+        self.answers_broker = self.needs_queues() || !closes && self.guard.has_limit(Side::Broker);
     }
 
     fn stop_writing(&mut self) {

@@ -8,6 +8,9 @@ use std::collections::{BTreeSet, VecDeque};
 
 use parsers::amqp091::{Cancel, Consume, ConsumerTag, Get};
 
+use super::incoming::ContentMethod;
+use super::queues::Queues;
+
 /// The consumers and requests of a channel.
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
@@ -29,6 +32,8 @@ pub(super) struct Consumers {
     any_may_be_no_ack: bool,
     /// Bytes of all names.
     names_len: usize,
+    /// The queues of all consumers, once there is one.
+    queues: Option<Box<Queues>>,
 }
 
 /// Whether deliveries are acknowledged.
@@ -80,6 +85,11 @@ impl Consumers {
     /// Records a basic.consume.
     pub(super) fn consume(&mut self, consume: &Consume<'_>) {
         let acknowledges = Acknowledges::of(consume.no_ack);
+        let queues = self.queues.get_or_insert_default();
+        match consume.no_wait {
+            true => queues.begin(consume.consumer_tag, consume.queue),
+            false => queues.request(consume.queue),
+        }
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => self.consumes.push_back(acknowledges),
             (true, []) => self.any_may_be_no_ack |= consume.no_ack,
@@ -90,13 +100,17 @@ impl Consumers {
     /// Records a basic.consume-ok.
     pub(super) fn consume_ok(&mut self, tag: ConsumerTag<'_>) {
         if let Some(acknowledges) = self.consumes.pop_front() {
+            self.queues.get_or_insert_default().confirm(tag);
             self.begin(tag, acknowledges);
         }
     }
 
     /// Records a basic.cancel. With no-wait it takes effect at once.
     pub(super) fn cancel(&mut self, cancel: &Cancel<'_>) {
-        if cancel.no_wait && self.cancel_ok(cancel.consumer_tag) {
+        if let (true, Some(queues)) = (cancel.no_wait, &mut self.queues) {
+            queues.cancel(cancel.consumer_tag);
+        }
+        if cancel.no_wait && self.remove_no_ack(cancel.consumer_tag) {
             self.names_len += cancel.consumer_tag.len();
             self.cancelled.push_back(cancel.consumer_tag.into());
             if self.cancelled.len() > Self::MOST_CANCELLED {
@@ -106,9 +120,29 @@ impl Consumers {
         }
     }
 
-    /// Records a basic.cancel-ok, or a basic.cancel from the broker. Returns whether the consumer had
-    /// no-ack.
-    pub(super) fn cancel_ok(&mut self, tag: ConsumerTag<'_>) -> bool {
+    /// Records a basic.cancel-ok, or a basic.cancel from the broker.
+    pub(super) fn cancel_ok(&mut self, tag: ConsumerTag<'_>) {
+        if let Some(queues) = &mut self.queues {
+            queues.end(tag);
+        }
+        self.remove_no_ack(tag);
+    }
+
+    /// Appends the name of the queue that a message comes from, if it is known.
+    pub(super) fn write_queue(&self, method: &ContentMethod<'_>, name: &mut Vec<u8>) {
+        match (method, &self.queues, self.gets.front()) {
+            (ContentMethod::Deliver(deliver), Some(queues), _) => {
+                name.extend(queues.of(deliver.consumer_tag))
+            }
+            (ContentMethod::GetOk(_), _, Some(get)) => {
+                name.extend(self.get_queues.iter().take(get.queue_len))
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether the consumer had no-ack.
+    fn remove_no_ack(&mut self, tag: ConsumerTag<'_>) -> bool {
         let was_there = self.no_ack.remove(tag);
         if was_there {
             self.names_len -= tag.len();
@@ -176,7 +210,11 @@ impl Consumers {
     pub(super) fn weight(&self) -> usize {
         let entries = self.no_ack.len() + self.cancelled.len();
         let gets = self.gets.len() * size_of::<PendingGet>() + self.get_queues.len();
-        self.names_len + entries * 64 + self.consumes.len() + gets
+        self.names_len
+            + entries * 64
+            + self.consumes.len()
+            + gets
+            + self.queues.as_ref().map_or(0, |it| it.weight())
     }
 
     fn begin(&mut self, tag: ConsumerTag<'_>, acknowledges: Acknowledges) {
@@ -191,7 +229,7 @@ impl Consumers {
                 }
             }
             Acknowledges::Each => {
-                self.cancel_ok(tag);
+                self.remove_no_ack(tag);
             }
         }
     }

@@ -47,7 +47,13 @@ impl Connection {
         }
         let size = common.message_size();
         if (!limits.allow_anywhere(direction, size) || limits.is_sampling(direction))
-            && method.judge(limits, common.properties, size, &mut self.address) != Verdict::Allowed
+            && method.judge(
+                limits,
+                Some(&state.consumers),
+                common.properties,
+                size,
+                &mut self.address,
+            ) != Verdict::Allowed
         {
             return false;
         }
@@ -352,7 +358,8 @@ impl Connection {
         } else {
             &[]
         };
-        let verdict = method.judge(limits, properties, size, &mut self.address);
+        let consumers = self.channels.get(&channel).map(|state| &state.consumers);
+        let verdict = method.judge(limits, consumers, properties, size, &mut self.address);
         match Excess::of(verdict, size) {
             Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, meter),
             Some(excess) => meter.refused(

@@ -7,6 +7,7 @@ use parsers::amqp091::{
 };
 
 use super::Halt;
+use super::consumers::Consumers;
 use crate::contract::{Limits, Side};
 use crate::policy::Verdict;
 
@@ -63,6 +64,7 @@ impl<'a> ContentMethod<'a> {
     pub(super) fn judge<'l>(
         &self,
         limits: &'l Limits,
+        consumers: Option<&Consumers>,
         properties: &[u8],
         size: u64,
         address: &mut Vec<u8>,
@@ -72,13 +74,28 @@ impl<'a> ContentMethod<'a> {
             Self::Publish(_) => (Side::Client, Some(copies(properties))),
             _ => (Side::Broker, None),
         };
+        let direction = from.direction();
+        if let (Side::Broker, Some(consumers)) = (from, consumers)
+            && (!limits.allow_anywhere(direction, size) || limits.is_sampling(direction))
+        {
+            write_address(exchange, routing_key, address);
+            let len = address.len();
+            address.push(b'/');
+            consumers.write_queue(self, address);
+            let verdict = match address.split_at(len) {
+                (published, b"/") => limits.judge(direction, published, size),
+                (published, queue) => limits.judge_delivery(published, queue, size),
+            };
+            address.truncate(len);
+            return verdict;
+        }
         let mut verdict = Verdict::Allowed;
         for key in [routing_key]
             .into_iter()
             .chain(copies.into_iter().flatten())
         {
             write_address(exchange, key, address);
-            verdict = limits.judge(from.direction(), address, size);
+            verdict = limits.judge(direction, address, size);
             if verdict != Verdict::Allowed {
                 break;
             }

@@ -1,6 +1,6 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, FrameHeader, Method, encode};
+use parsers::amqp091::{Ack, Channel, Consume, FrameHeader, Method, encode};
 
 use super::Halt;
 use super::channel::{ChannelMode, ChannelState, CloseState, Content};
@@ -183,14 +183,28 @@ impl Connection {
         }
     }
 
+    /// Whether a receive limit may depend on the queue of a consumer.
+    pub(super) fn needs_queues(&self) -> bool {
+        self.guard.settings().may_change
+            || self
+                .guard
+                .limits()
+                .is_some_and(|it| it.heeds_addresses(Side::Broker.direction()))
+    }
+
     /// Records which deliveries are acknowledged.
     fn consumes(&mut self, from: Side, channel: Channel, method: &Method<'_>) -> Result<(), Halt> {
+        // The names of queues alone never take a connection to its ceiling.
+        let keeps_queue = self.needs_queues() && self.kept < Self::MOST_KEPT / 2;
         let Some(state) = self.channels.get_mut(&channel) else {
             return Ok(());
         };
         let consumers = &mut state.consumers;
         match (from, method) {
-            (Side::Client, Method::BasicConsume(consume)) => consumers.consume(consume),
+            (Side::Client, Method::BasicConsume(consume)) => {
+                let queue = if keeps_queue { consume.queue } else { b"" };
+                consumers.consume(&Consume { queue, ..*consume });
+            }
             (Side::Broker, Method::BasicConsumeOk(tag)) => consumers.consume_ok(tag),
             (Side::Client, Method::BasicCancel(cancel)) => consumers.cancel(cancel),
             (Side::Broker, Method::BasicCancelOk(consumer_tag)) => {

@@ -213,3 +213,22 @@ fn a_new_limit_applies_from_the_next_delivery_on() {
     gate.replace_settings(TERMS.mode(Mode::DryRun).may_change(true));
     gate.forwards(Broker, deliver(101, "c", 4));
 }
+
+#[test]
+fn a_limit_for_a_queue_applies_to_its_consumers_whatever_the_exchange() {
+    let mut gate = opened(Terms {
+        receive_rules: &["address:/q=100"],
+        ..TERMS.limits([0, 0])
+    });
+    gate.forwards(Broker, deliver(101, "unknown", 1));
+    gate.forwards(
+        Client,
+        [consume(1, "", false, false), consume(1, "own", false, true)].concat(),
+    );
+    gate.forwards(Broker, consume_ok(1, "amq.1"));
+    gate.forwards(Client, cancel(1, "own", true));
+    assert_action(&mut gate, "amq.1", 2, Action::Reject);
+    assert_action(&mut gate, "own", 3, Action::Reject);
+    gate.forwards(Broker, cancel_ok(1, "amq.1"));
+    gate.forwards(Broker, deliver(101, "amq.1", 4));
+}

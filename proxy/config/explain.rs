@@ -1,0 +1,189 @@
+//! `sizegate explain`: the limit of one message, and why the other rules do not apply.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use gate::policy::{AddressSyntax, Direction, Explanation, Identity, Limit, Mode, Question};
+use gate::protocols::mqtt::VhostSource;
+
+use super::{Config, ProtocolChoice};
+use crate::cli::{self, EarlyExit};
+
+/// The output for the words after `explain`.
+pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
+    let known = cli::flags();
+    let (mut flags, mut selectors) = (Vec::<OsString>::new(), Vec::new());
+    for word in words {
+        let is_value = flags
+            .last()
+            .is_some_and(|last| known.iter().any(|it| last == it.name && it.value.is_some()));
+        match word.to_str().filter(|_| !is_value) {
+            Some("-h" | "--help" | "help") => return Ok(EXPLAIN_HELP.to_owned()),
+            Some(word) if !word.starts_with('-') && word.contains(':') => selectors.push(word),
+            _ => flags.push(word.clone()),
+        }
+    }
+    let (line, mut faults) = cli::read(flags.into_iter());
+    match Message::parse(&selectors.join(",")) {
+        Ok(message) if faults.is_empty() => Ok(Config::new(&line)?.explain(&message)),
+        message => {
+            faults.extend(
+                message
+                    .err()
+                    .map(|fault| format!("explain: {fault}; {EXAMPLE}")),
+            );
+            Err(EarlyExit::usage(faults))
+        }
+    }
+}
+
+/// The names of a message and its client, by selector.
+struct Message(BTreeMap<&'static str, String>);
+
+impl Message {
+    fn parse(text: &str) -> Result<Self, String> {
+        let (mut names, mut last) = (BTreeMap::<_, String>::new(), "");
+        for part in text.split(',') {
+            let (kind, name) = part.split_once(':').unwrap_or_default();
+            if let Some(kind) = SELECTORS.into_iter().find(|&it| it == kind.trim()) {
+                if names.insert(kind, name.trim().to_owned()).is_some() {
+                    return Err(format!("`{kind}:` appears twice"));
+                }
+                last = kind;
+            } else if let Some(subject) = names
+                .get_mut(last)
+                .filter(|_| last == "user" && part.contains('='))
+            {
+                // The subject of a certificate contains commas.
+                subject.extend([",", part]);
+            } else if text.is_empty() {
+                return Err("the message is missing".to_owned());
+            } else {
+                return Err(format!("`{part}` does not describe a message"));
+            }
+        }
+        if let Some(vhost) = names.get_mut("vhost") {
+            *vhost = vhost.replace("%2F", "/").replace("%2f", "/");
+        }
+        let message = Self(names);
+        match (message.name("peer"), message.identity().peer) {
+            (Some(peer), None) => Err(format!("`{peer}` is not an IP address")),
+            _ => Ok(message),
+        }
+    }
+
+    fn name(&self, selector: &str) -> Option<&str> {
+        self.0.get(selector).map(String::as_str)
+    }
+
+    fn identity(&self) -> Identity<'_> {
+        Identity {
+            peer: self.name("peer").and_then(|it| it.parse().ok()),
+            vhost: self.name("vhost"),
+            user: self.name("user"),
+            client: self.name("client"),
+        }
+    }
+}
+
+impl Config {
+    /// One paragraph for each direction with limits, and for each protocol if their limits differ.
+    fn explain(&self, message: &Message) -> String {
+        let spec = &self.limits;
+        let receives = spec.receive.size.0 > 0 || !spec.receive_rules.is_empty();
+        let sends = spec.send.size.0 > 0 || !spec.send_rules.is_empty() || !receives;
+        let directions = [
+            sends.then_some((Direction::ToBroker, &spec.send_rules)),
+            receives.then_some((Direction::ToClient, &spec.receive_rules)),
+        ];
+        let mut paragraphs = Vec::new();
+        for (direction, rules) in directions.into_iter().flatten() {
+            let [mqtt, amqp] = [AddressSyntax::Topic, AddressSyntax::Node]
+                .map(|it| self.answer(message, direction, it));
+            let names_address = |limit: &Limit| {
+                rules
+                    .iter()
+                    .any(|it| it.limit() == limit && it.address().is_some())
+            };
+            match self.protocol {
+                ProtocolChoice::Only("mqtt") => paragraphs.push(paragraph(&mqtt, "")),
+                ProtocolChoice::Auto if mqtt.limit != amqp.limit => {
+                    let mut both = [paragraph(&mqtt, " (MQTT)"), paragraph(&amqp, " (AMQP)")];
+                    if names_address(amqp.limit) && !names_address(mqtt.limit) {
+                        both.reverse();
+                    }
+                    paragraphs.extend(both);
+                }
+                _ => paragraphs.push(paragraph(&amqp, "")),
+            }
+        }
+        if spec.mode == Mode::DryRun {
+            paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
+        }
+        paragraphs.extend(
+            self.warnings
+                .iter()
+                .filter(|it| it.is_about_rule())
+                .map(ToString::to_string),
+        );
+        paragraphs.join("\n\n")
+    }
+
+    fn answer(
+        &self,
+        message: &Message,
+        direction: Direction,
+        syntax: AddressSyntax,
+    ) -> Explanation<'_> {
+        let who = message.identity();
+        let parts = who
+            .user
+            .and_then(|it| it.rsplit_once(':'))
+            .filter(|_| syntax == AddressSyntax::Topic);
+        let split = parts.map(|(vhost, user)| Identity {
+            vhost: Some(vhost),
+            user: Some(user),
+            ..who
+        });
+        let (who, known_as) = match self.settings.mqtt.vhost {
+            VhostSource::UserName => (split.unwrap_or(who), None),
+            VhostSource::ServerName | VhostSource::Nowhere => (who, split),
+        };
+        let question = Question {
+            who,
+            known_as,
+            direction,
+            address: message.name("address"),
+            syntax,
+        };
+        self.settings.policy.explain(&self.limits, &question)
+    }
+}
+
+fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) -> String {
+    let mut text = match limit.size.0 {
+        0 => format!("no limit, set by {}{protocol}", limit.rule),
+        size => format!("{size} bytes, set by {}{protocol}", limit.rule),
+    };
+    text.extend(
+        others
+            .iter()
+            .map(|(other, reason)| format!("\n  {}: {reason}", other.rule)),
+    );
+    text
+}
+
+const SELECTORS: [&str; 5] = ["peer", "address", "client", "user", "vhost"];
+const EXAMPLE: &str =
+    "use peer:, address:, client:, user: or vhost:, such as user:cam,address:events/yard";
+
+/// The output of `sizegate explain --help`.
+pub(crate) const EXPLAIN_HELP: &str = "\
+Usage: sizegate explain [FLAG [VALUE]]... SELECTOR[,SELECTOR...]
+
+Print the limit of a message and its rule, then why the other rules do not apply.
+
+The flags are those of sizegate itself; no listener is needed. The selectors
+peer:, address:, client:, user: and vhost: describe the message:
+
+  sizegate explain --limits-file limits user:cam,address:events/yard";

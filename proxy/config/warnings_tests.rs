@@ -1,0 +1,78 @@
+//! Rules without effect cause a warning, and working rules cause none.
+
+use super::tests::config;
+
+/// The warnings for some flags. A word without dashes is a `--limit` without its size.
+fn warnings(words: &str) -> Vec<String> {
+    let flag = |word: &str| {
+        if word.starts_with("--") {
+            word.to_owned()
+        } else {
+            format!("--limit={word}=1Ki")
+        }
+    };
+    let flags = Vec::from_iter(words.split(' ').map(flag)).join(" ");
+    let config = config(&format!("--listen :1884 --upstream broker:1883 {flags}")).unwrap();
+    config.warnings().iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_rule_without_effect_is_quoted_with_the_remedy() {
+    for (words, remedy) in [
+        ("address:d/# address:d/+/image", "put this rule before it"),
+        ("address:d/* address:d/*/image", "put this rule before it"),
+        ("address:x/a.# address:x/a.*.b", "by --limit address:x/a.#"),
+        ("address:q address:/queues/q", "remove one"),
+        ("user:a* user:a*b", "by --limit user:a*="),
+        ("vhost:# vhost:*.a", "shadowed"),
+        ("peer:10.0.0.0/8 peer:::ffff:10.0.0.0/104", "shadowed"),
+        ("address:# user:bob", "add its selectors"),
+        ("--group=*/g=a,b user:a user:b group:*/g", "higher rank"),
+        ("--group=*/g=a group:*/g,user:b", "not in the group"),
+        ("address:a#", "write address:a*"),
+        ("address:a/#/b", "write address:a/*/b"),
+        ("address:a*/#", "write address:a*/*"),
+        ("address:^a\\..*", "write a.*"),
+        ("address:d/%u/#", "write address:d/+/#"),
+        ("address:$queue/a", "write address:a"),
+        ("client:cam-#", "write cam-*"),
+        ("user:\"bob\"", "write bob"),
+        ("user:a;address:b", "comma"),
+        ("user:/CN=a/O=b", "write CN=a"),
+        ("user:CN=a", "--tls-client-ca"),
+        ("vhost:+.a", "write vhost:*.a"),
+        ("--protocol=mqtt vhost:a", "--mqtt-vhost username"),
+        (
+            "--protocol=mqtt --group=a/g=b group:a/g",
+            "--mqtt-vhost username",
+        ),
+        ("--protocol=mqtt address:/queues/q", "AMQP address"),
+        ("--protocol=amqp091 address:queue://q", "write address:q"),
+    ] {
+        let (found, rule) = (warnings(words), words.rsplit(' ').next().unwrap());
+        let quote = format!("warning: --limit {rule}=1Ki: ");
+        assert!(
+            matches!(&found[..], [it] if it.starts_with(&quote) && it.contains(remedy)),
+            "{words}: {found:?}"
+        );
+    }
+    assert!(warnings("--group=*/g=user:a")[0].starts_with("warning: --group */g=user:a: "));
+}
+
+#[test]
+fn working_rules_cause_no_warning() {
+    for words in [
+        "address:backup/* address:b/# address:x/a.# address:amq.topic/a.# address:x address:#",
+        "address:d/+/image address:d/+ address:d/# address:d/1/image",
+        "address:d/+/# address:d/#",
+        "address:/q address:q address:c++ address:queue://r",
+        "address:# address:$SYS/#",
+        "user:* user:a* user:a client:* vhost:* vhost:# vhost:/",
+        "peer:10.0.0.0/8 peer:10.255.0.0/16",
+        "--group=*/g=a,b user:a group:*/g group:*/g,user:*,client:c",
+        "--protocol=mqtt vhost:/ address:d/* address:amq.topic/a.#",
+        "--protocol=mqtt --mqtt-vhost=username vhost:a",
+    ] {
+        assert_eq!(warnings(words), [""; 0], "{words}");
+    }
+}

@@ -1,0 +1,83 @@
+//! What sizegate says about rules: in `explain`, and in its log.
+
+use std::fs;
+
+use crate::support::{Conversation, field, program};
+
+fn explain(words: &str) -> (Option<i32>, String) {
+    let output = program()
+        .arg("explain")
+        .args(words.split_whitespace())
+        .output()
+        .unwrap();
+    (
+        output.status.code(),
+        String::from_utf8(output.stdout).unwrap(),
+    )
+}
+
+#[test]
+fn explain_prints_the_limit_and_why_the_other_rules_lost() {
+    let words = "--limit user:bob=1Mi --limit user:cam=2Mi --limit address:events/#=16Ki user:cam,address:events/yard";
+    let expected = "16384 bytes, set by --limit address:events/#=16Ki
+  --limit user:cam=2Mi: matches, but the chosen rule has a selector of higher rank
+  --limit user:bob=1Mi: user:bob does not match
+  --max-message-size: applies only if no rule matches
+";
+    assert_eq!(explain(words), (Some(0), expected.to_owned()));
+    for (words, start) in [
+        ("user:a", "no limit"),
+        ("user:O=b,CN=a --limit user:CN=a=99", "99 bytes"),
+        ("--receive-limit peer:::1=99 peer:::1", "99 bytes"),
+        (
+            "--limit address:x=99 address:x/k",
+            "99 bytes, set by --limit address:x=99 (AMQP)",
+        ),
+        (
+            "--limit address:x=99 --protocol mqtt address:x/k",
+            "no limit",
+        ),
+        (
+            "--mqtt-vhost username --limit vhost:v=99 user:v:a",
+            "99 bytes",
+        ),
+        ("-h", "Usage: sizegate explain"),
+    ] {
+        assert!(explain(words).1.starts_with(start), "{words}");
+    }
+    for words in [
+        "",
+        "cam",
+        "user:a,topic:b",
+        "user:a,user:b",
+        "peer:x",
+        "--limt user:a",
+    ] {
+        assert_eq!(explain(words).0, Some(64), "{words}");
+    }
+}
+
+#[test]
+fn a_shadowed_rule_is_logged_at_the_start_and_at_each_reload() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let rule = |number| format!("--limit address:d/+/{number}=1Mi");
+    let write = |number| {
+        fs::write(
+            &file,
+            format!("--limit address:d/#=1Ki\n{}\n", rule(number)),
+        )
+        .unwrap()
+    };
+    write(1);
+    let conversation = Conversation::start(&[
+        "--limits-file",
+        file.path().to_str().unwrap(),
+        "--reload-interval",
+        "100ms",
+    ]);
+    write(2);
+    for number in [1, 2] {
+        let line = conversation.sidecar.nth_line("rule may not apply", number);
+        assert_eq!(field(&line, "flag"), rule(number));
+    }
+}
