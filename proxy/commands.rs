@@ -6,6 +6,7 @@ use argh::{FromArgs, SubCommands};
 
 use crate::cli::{self, EarlyExit};
 use crate::config::{self, Config};
+use crate::live::suggest::SuggestArgs;
 use crate::live::top::TopArgs;
 
 /// The subcommands.
@@ -13,6 +14,7 @@ use crate::live::top::TopArgs;
 #[argh(subcommand)]
 enum Command {
     Top(TopArgs),
+    Suggest(SuggestArgs),
 }
 
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
@@ -30,6 +32,7 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
     };
     match Command::from_args(&["sizegate", name], words).map_err(EarlyExit::of_argh)? {
         Command::Top(top) => top.run()?,
+        Command::Suggest(suggest) => suggest.run()?,
     }
     Ok(None)
 }

@@ -119,6 +119,69 @@ fn top_without_an_address_lists_all_running_sizegates() {
     }
 }
 
+#[test]
+#[cfg(target_os = "linux")]
+fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
+    for (protocol, rule) in [
+        ("mqtt", "address:t"),
+        ("amqp10", "address:orders"),
+        ("amqp091", "user:alice"),
+    ] {
+        let conversation = Conversation::start(&[]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let messages = [message(protocol, 0, 20_000), message(protocol, 1, 100)].concat();
+        client.send(&messages);
+        broker.expect(&messages, "the messages");
+        for host in ["", "localhost", "tcp://127.0.0.1"] {
+            let listen = format!("{host}:{}", conversation.sidecar.listen().port());
+            let output = program().args(["suggest", &listen]).output().unwrap();
+            let file = String::from_utf8(output.stdout).unwrap();
+            let flags: Vec<_> = file.lines().filter(|it| it.starts_with("--")).collect();
+            assert_eq!(
+                flags,
+                ["--max-message-size 4Ki", &format!("--limit {rule}=32Ki")]
+            );
+        }
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let broker = SocketAddr::from(([127, 0, 0, 1], crate::support::free_port()));
+    let sidecar = Sidecar::start(
+        broker,
+        &[
+            "--limits-file",
+            file.path().to_str().unwrap(),
+            "--connect-timeout=100ms",
+        ],
+    );
+    let connect = crate::support::greeting("mqtt").remove(0).1;
+    for (bytes, count) in [(&b"SSH-2.0-OpenSSH\r\n"[..], 1), (&connect, 2)] {
+        let mut client = TcpStream::connect(sidecar.listen()).unwrap();
+        client.write_all(bytes).unwrap();
+        let _ = client.read_to_end(&mut Vec::new());
+        drop(client);
+        sidecar.nth_line("connection closed", count);
+    }
+    for (text, logged) in [
+        ("--limit x\n", "limits not reloaded"),
+        ("", "limits reloaded"),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        sidecar.signal("HUP");
+        sidecar.nth_line(logged, 1);
+        let shown = top(&sidecar, "--once");
+        assert!(
+            shown.contains(&broker.to_string()) && shown.contains("client rejected"),
+            "{shown}"
+        );
+        assert_eq!(shown.contains("line 1"), !text.is_empty(), "{shown}");
+    }
+}
+
 /// The status, the head and the body of an answer.
 fn ask(page: SocketAddr, method: &str, path: &str, host: &str) -> (u16, String, String) {
     let mut stream = TcpStream::connect(page).unwrap();

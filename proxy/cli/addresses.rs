@@ -115,7 +115,7 @@ impl fmt::Display for Upstream {
     }
 }
 
-pub(super) fn listen(value: &str) -> Result<ListenAddress, String> {
+pub(crate) fn listen(value: &str) -> Result<ListenAddress, String> {
     let (value, uses_tls, uses_websocket) = SCHEMES
         .into_iter()
         .find_map(|(scheme, tls, websocket)| Some((value.strip_prefix(scheme)?, tls, websocket)))

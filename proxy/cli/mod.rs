@@ -18,6 +18,7 @@ mod values;
 
 use std::ffi::OsString;
 
+pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;

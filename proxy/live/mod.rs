@@ -2,8 +2,11 @@
 //! largest, and what another limit would do.
 //!
 //! [`report`] collects the facts. They are shown by `sizegate top` in a terminal ([`top`]), which asks for
-//! them on a [`socket`], and in a browser ([`page`]).
+//! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file.
 
+mod ask;
+mod full_report;
+mod groups;
 pub mod page;
 pub mod report;
 #[cfg(all(target_os = "linux", not(portable)))]
@@ -11,7 +14,10 @@ pub mod socket;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 #[path = "no_socket.rs"]
 pub mod socket;
+pub(crate) mod suggest;
+mod tables;
 #[cfg(test)]
 mod tests;
+mod text;
 pub mod top;
 mod view;

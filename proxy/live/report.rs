@@ -10,7 +10,6 @@ use gate::protocols::Settings;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use crate::telemetry::traffic::{ProblemReport, RemoteGuestReport};
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums};
 
 /// What an operator wants to know.
@@ -42,18 +41,6 @@ pub struct LiveReport {
     pub received: DirectionReport,
 }
 
-/// A [`LiveReport`] with the facts that are not part of the library's interface.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct FullReport {
-    #[serde(flatten)]
-    pub(super) report: LiveReport,
-    /// The remote clients that a loopback broker accepted as `guest`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) remote_guest: Option<RemoteGuestReport>,
-    #[serde(default)]
-    pub(super) problems: Vec<ProblemReport>,
-}
-
 /// A value for the last hour and one for the last day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Latest<T> {
@@ -64,7 +51,7 @@ pub struct Latest<T> {
 }
 
 impl<T> Latest<T> {
-    fn of<S>(sums: [S; 2], value: impl Fn(S) -> T) -> Self {
+    pub(super) fn of<S>(sums: [S; 2], value: impl Fn(S) -> T) -> Self {
         let [hour, day] = sums.map(value);
         Self { hour, day }
     }
@@ -85,7 +72,7 @@ pub struct ClientName {
     pub peer: IpAddr,
 }
 
-/// A message, or several of the same client and address.
+/// A message, or several of the same user and address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageReport {
     /// The client.
@@ -207,15 +194,6 @@ impl LiveFacts {
         json.expect("all keys are strings")
     }
 
-    /// All facts of this moment.
-    pub(super) fn full_report(&self) -> FullReport {
-        FullReport {
-            report: self.report(),
-            problems: self.metrics.traffic().problems().report(),
-            remote_guest: self.metrics.traffic().remote_guests().report(),
-        }
-    }
-
     /// The facts of this moment.
     pub fn report(&self) -> LiveReport {
         let replacement = self.settings.replacement();
@@ -261,7 +239,7 @@ impl LiveFacts {
     }
 }
 
-fn identity(client: &ClientSums) -> Identity<'_> {
+pub(super) fn identity(client: &ClientSums) -> Identity<'_> {
     let ClientKey {
         vhost,
         user,
@@ -296,7 +274,7 @@ impl ClientName {
 }
 
 impl MessageReport {
-    fn new(message: NotedMessage) -> Self {
+    pub(super) fn new(message: NotedMessage) -> Self {
         Self {
             client: ClientName::new(message.client, message.peer),
             direction: message.direction.as_str().to_owned(),
@@ -312,7 +290,7 @@ impl MessageReport {
 }
 
 impl ClientReport {
-    fn new((limits, client): &(Limits, ClientSums)) -> Self {
+    pub(super) fn new((limits, client): &(Limits, ClientSums)) -> Self {
         let [sent, received] = client.sums;
         let traffic = |direction, sums| {
             let limit = general_limit(limits, direction);

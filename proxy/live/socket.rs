@@ -1,7 +1,7 @@
 //! The socket on which `sizegate top` asks for the facts.
 //!
 //! It has an abstract name with the address of the first listener, so it needs no file system, and each
-//! sizegate in a network namespace has another one. Only the user of the program gets an answer.
+//! sizegate in a network namespace has another one. Only root and the user of the program get an answer.
 
 use std::fs::read_to_string;
 use std::io::{self, Read};
@@ -22,7 +22,7 @@ pub fn bind(listen: &str) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Sends the facts to each caller that is this user, until the task ends.
+/// Sends the facts to each caller that is this user or root, until the task ends.
 pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
     let listener = match tokio::net::UnixListener::from_std(listener) {
         Ok(listener) => listener,
@@ -33,12 +33,19 @@ pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
             sleep(TIMEOUT).await;
             continue;
         };
-        if stream.peer_cred().is_ok_and(|peer| peer.uid() == user) {
+        if stream
+            .peer_cred()
+            .is_ok_and(|peer| may_ask(peer.uid(), user))
+        {
             let json = facts.clone().into_json().await;
             // A caller that does not read its answer loses it.
             let _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await;
         }
     }
+}
+
+pub(super) fn may_ask(caller: u32, user: u32) -> bool {
+    caller == user || caller == 0
 }
 
 fn address(listen: &str) -> io::Result<SocketAddr> {

@@ -3,12 +3,12 @@ use std::sync::Arc;
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
 use gate::protocols::{PROTOCOLS, Settings};
 
-use super::report::{
-    ClientDirection, ClientName, ClientReport, FullReport, Latest, LiveFacts, MessageReport,
-    OtherRefusal,
-};
+use super::full_report::FullReport;
+use super::report::LiveFacts;
+use super::text::{bytes, limit};
 use super::view::View;
 use crate::telemetry::Metrics;
+use crate::telemetry::traffic::tests::{fields_of, message, watch};
 
 fn facts(listen: &str) -> LiveFacts {
     let limit = Limit::new(ByteSize(0), "--max-message-size");
@@ -22,13 +22,17 @@ fn facts(listen: &str) -> LiveFacts {
 
 #[cfg(all(target_os = "linux", not(portable)))]
 #[tokio::test]
-async fn only_the_same_user_gets_an_answer() {
+async fn only_root_and_the_same_user_get_an_answer() {
     use tokio::task::{spawn, spawn_blocking};
 
     use super::socket;
 
+    assert_eq!(
+        [0, 7, 8].map(|it| socket::may_ask(it, 7)),
+        [true, true, false]
+    );
     let own = rustix::process::geteuid().as_raw();
-    for (user, is_answered) in [(own, true), (own + 1, false)] {
+    for (user, is_answered) in [(own, true), (own + 1, own == 0)] {
         let name = format!("test of user {user}");
         let listener = socket::bind(&name).expect("a free name");
         spawn(socket::serve(listener, user, facts(&name)));
@@ -40,58 +44,67 @@ async fn only_the_same_user_gets_an_answer() {
 
 /// A report with more rows in each table than a terminal has, and with `text` wherever a peer chooses it.
 fn crowded_report(text: &str) -> FullReport {
-    let client = ClientName {
-        name: text.into(),
-        vhost: None,
-        user: None,
-        client: None,
-        peer: [127, 0, 0, 1].into(),
-    };
-    let message = MessageReport {
-        client: client.clone(),
-        direction: "send".into(),
-        address: text.into(),
-        size: 2_000,
-        limit: 1_000,
-        rule: text.into(),
-        messages: 1,
-        is_repeated: false,
-        age_seconds: 1,
-    };
-    let sent = ClientDirection {
-        limit: 1_000,
-        rule: text.into(),
-        latest: Latest::default(),
-    };
-    let mut full = facts(text).full_report();
-    full.report.refused = vec![message.clone(); 30];
-    full.report.largest = vec![message; 30];
-    let client = ClientReport {
-        client,
-        received: sent.clone(),
-        sent,
-    };
-    full.report.clients = vec![client; 30];
-    for (other, messages) in full.report.sent.other_limits.iter_mut().rev().zip(1..) {
-        let name = text.into();
-        other.refused.day.messages = messages;
-        other.refused.day.clients = vec![OtherRefusal { name, messages }];
+    let facts = facts(text);
+    let traffic = facts.metrics.traffic();
+    for at in 0..40 {
+        let name = format!("n{at:02} {text}");
+        watch(traffic, "mqtt", &[message(&name, &name, 90_000 - at)]);
+        traffic
+            .problems()
+            .add("client rejected", &fields_of(&name), text);
     }
-    full
+    facts.full_report()
 }
 
 #[test]
 fn a_terminal_gets_no_control_characters_and_no_more_than_fits() {
     let report = crowded_report(&"peer\x1b[2J\r\n\u{9b}é".repeat(20));
     let mut view = View::default();
-    view.fit(80, 24);
-    let lines = view.draw(&report);
-    // The last line of the terminal is for the keys.
-    assert_eq!(lines.len(), 23, "{lines:#?}");
-    let filled = lines.iter().filter(|line| line.contains("peer"));
-    assert_eq!(filled.count(), 11, "{lines:#?}");
-    for line in lines {
-        assert!(line.chars().count() <= 80, "{line}");
-        assert!(!line.contains(char::is_control), "{line:?}");
+    let overview = view.draw(&report, 80, 24).join("\n");
+    for part in ["client rejected", "n02", "ADDRESSES", "--max-message-size"] {
+        assert!(overview.contains(part), "{overview}");
+    }
+    for keys in ["\t", "\x1b[C\x1b[F"].repeat(7) {
+        view.press(keys);
+        for (width, height) in [(80, 24), (1, 1), (30, 5), (200, 60)] {
+            let lines = view.draw(&report, width, height);
+            assert_eq!(lines.len(), height);
+            for line in lines {
+                assert!(line.chars().count() <= width, "{line}");
+                assert!(!line.contains(char::is_control), "{line:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn keys_scroll_to_each_row_and_to_the_end_of_a_long_name() {
+    let (report, mut view) = (
+        crowded_report(&format!("{}end", "x".repeat(50))),
+        View::default(),
+    );
+    for (keys, first_row) in [
+        ("u", "n00"),
+        ("\x1b[B\x1bOB", "n02"),
+        ("\x1b[6~\x1b[6~", "n21"),
+        ("k", "n20"),
+        ("\x1b[C\x1b[C", "xend"),
+        ("4", "n00"),
+    ] {
+        view.press(keys);
+        let lines = view.draw(&report, 80, 24);
+        assert!(lines[4].contains(first_row), "{keys:?} {lines:#?}");
+    }
+}
+
+#[test]
+fn a_printed_size_is_never_below_the_truth_and_a_limit_is_exact() {
+    assert_eq!(
+        [1024, 1025, (1 << 20) - 1].map(bytes),
+        ["1Ki", "1.1Ki", "1Mi"]
+    );
+    for size in (4..40).flat_map(|bits| [-1, 0, 1, 999].map(|it| ((1_i64 << bits) + it) as u64)) {
+        assert!(bytes(size).parse::<ByteSize>().unwrap().0 >= size, "{size}");
+        assert_eq!(limit(size).parse(), Ok(ByteSize(size)));
     }
 }

@@ -7,9 +7,8 @@ use argh::FromArgs;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
-use super::report::FullReport;
-use super::socket;
-use super::view::{Span, View};
+use super::ask::Instance;
+use super::view::{View, everything};
 use crate::cli::EarlyExit;
 
 /// Show who sends what through a running sizegate.
@@ -38,26 +37,23 @@ pub fn run(words: &[&str]) -> Result<(), EarlyExit> {
 
 impl TopArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
-        let listen = match self.listen {
-            Some(listen) => listen,
-            None => only_one(socket::find().map_err(failed)?)?,
-        };
+        let instance = Instance::find("top", self.listen.as_deref())?;
         if self.json {
-            return Err(EarlyExit::done(ask(&listen)?));
+            return Err(EarlyExit::done(instance.json()?));
         }
         if self.once || !stdin().is_terminal() || !stdout().is_terminal() {
-            let text = View::default().draw(&report(&listen)?);
+            let text = everything(&instance.report()?);
             return Err(EarlyExit::done(text.join("\n")));
         }
         let _terminal = KeyMode::enter().map_err(failed)?;
-        watch(&listen)
+        watch(&instance)
     }
 }
 
 /// Draws the facts again and again until the user quits.
-fn watch(listen: &str) -> Result<(), EarlyExit> {
+fn watch(instance: &Instance) -> Result<(), EarlyExit> {
     let mut view = View::default();
-    let mut report = report(listen)?;
+    let mut report = instance.report()?;
     loop {
         let size = tcgetwinsize(stdout()).map_err(failed)?;
         // A terminal over a network may not know its size.
@@ -65,77 +61,34 @@ fn watch(listen: &str) -> Result<(), EarlyExit> {
             (0, _) | (_, 0) => [80, 24],
             (width, height) => [width, height],
         };
-        view.fit(width.into(), height.into());
-        let lines = view.draw(&report).join("\x1b[K\r\n");
-        let screen = format!("\x1b[H{lines}\x1b[K\x1b[J\x1b[{height}H{KEYS}");
+        let lines = view.draw(&report, width.into(), height.into());
+        // Erasing after a full line would remove its last character.
+        let screen = format!("\x1b[H\x1b[K{}", lines.join("\r\n\x1b[K"));
         let mut out = stdout();
         let written = out.write_all(screen.as_bytes());
         written.and_then(|()| out.flush()).map_err(failed)?;
-        match key().map_err(failed)? {
-            None => report = self::report(listen)?,
-            // Ctrl+C and Ctrl+D.
-            Some(b'q' | 0x03 | 0x04) => return Ok(()),
-            Some(b'h') => view.span = Span::Hour,
-            Some(b'd') => view.span = Span::Day,
-            Some(key) => view.sort(key),
+        match keys().map_err(failed)? {
+            None => report = instance.report()?,
+            // The end of the input, Ctrl+C and Ctrl+D.
+            Some(keys) if keys.is_empty() || keys.contains(['q', '\x03', '\x04']) => return Ok(()),
+            Some(keys) => view.press(&keys),
         }
     }
 }
 
-/// The next key; none if the facts are due for a refresh.
-fn key() -> io::Result<Option<u8>> {
+/// The next keys; none if the facts are due for a refresh.
+fn keys() -> io::Result<Option<String>> {
     let stdin = stdin();
     let mut keys = [PollFd::new(&stdin, PollFlags::IN)];
     let refresh = Timespec::try_from(REFRESH).map_err(io::Error::other)?;
     if poll(&mut keys, Some(&refresh))? == 0 {
         return Ok(None);
     }
-    // The arrow keys and others send several bytes, which mean nothing here.
-    let mut bytes = [0; 16];
+    let mut bytes = [0; 1024];
     let read = rustix::io::read(&stdin, &mut bytes)?;
-    Ok(match bytes.get(..read) {
-        Some([key]) => Some(*key),
-        Some([]) => Some(b'q'),
-        _ => Some(0),
-    })
-}
-
-fn report(listen: &str) -> Result<FullReport, EarlyExit> {
-    serde_json::from_str(&ask(listen)?)
-        .map_err(|error| EarlyExit::failed(format!("{listen} runs another version: {error}")))
-}
-
-fn ask(listen: &str) -> Result<String, EarlyExit> {
-    let json = socket::ask(listen).map_err(|error| {
-        let running = socket::find().unwrap_or_default();
-        EarlyExit::failed(match error.kind() {
-            io::ErrorKind::ConnectionRefused if !running.is_empty() => format!(
-                "no sizegate has {listen} as its first listener; running: {}",
-                running.join(" | ")
-            ),
-            _ => format!("no answer from sizegate on {listen}: {error}"),
-        })
-    })?;
-    if json.is_empty() {
-        let why = format!(
-            "sizegate on {listen} answers only its own user: run sizegate top as the same user"
-        );
-        return Err(EarlyExit::failed(why));
-    }
-    Ok(json)
-}
-
-fn only_one(found: Vec<String>) -> Result<String, EarlyExit> {
-    match <[String; 1]>::try_from(found) {
-        Ok([listen]) => Ok(listen),
-        Err(none) if none.is_empty() => Err(EarlyExit::failed(
-            "no sizegate is running in this container or on this host",
-        )),
-        Err(several) => Err(EarlyExit::failed(format!(
-            "several sizegates are running; add the address of one: sizegate top {}",
-            several.join(" | ")
-        ))),
-    }
+    Ok(bytes
+        .get(..read)
+        .map(|it| String::from_utf8_lossy(it).into_owned()))
 }
 
 fn failed(error: impl Into<io::Error>) -> EarlyExit {
@@ -170,5 +123,4 @@ impl Drop for KeyMode {
     }
 }
 
-const KEYS: &str = "sort: s sent, r received, m messages, x refused   show: h hour, d day   q quit";
 const REFRESH: Duration = Duration::from_secs(2);

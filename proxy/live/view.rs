@@ -1,365 +1,195 @@
-//! The facts as lines of text.
+//! Which tables a terminal shows, and which part of them.
 
-use std::cmp::Reverse;
+use super::full_report::FullReport;
+use super::tables::{self, Sort, Span};
+use super::text::{Table, printable};
 
-use super::report::{
-    ClientName, ClientReport, Count, FullReport, Latest, LiveReport, MessageReport,
-};
-
-/// What is shown, and how much of it.
-#[derive(Clone, Copy, Debug)]
+/// What the keys have selected.
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct View {
-    /// The time that the sums cover.
-    pub(super) span: Span,
+    page: Page,
+    span: Span,
     sort: Sort,
-    /// The most characters of a line.
-    width: usize,
-    /// The most rows of a short table, and of the table of clients.
-    rows: [usize; 2],
+    /// The first row and the first character that are shown.
+    row: usize,
+    column: usize,
+    /// The most rows that every table showed.
+    visible: usize,
 }
 
-/// A time that sums cover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Span {
-    /// The last hour.
-    Hour,
-    /// The last day.
-    Day,
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Page {
+    #[default]
+    Overview,
+    Problems,
+    Users,
+    Addresses,
+    Clients,
+    Rules,
+    Sizes,
 }
 
-impl Span {
-    fn of<T: Copy>(self, latest: &Latest<T>) -> T {
-        match self {
-            Self::Hour => latest.hour,
-            Self::Day => latest.day,
+/// All tables at their full width.
+pub(super) fn everything(full: &FullReport) -> Vec<String> {
+    let mut lines = vec![tables::headline(&full.report)];
+    for (page, ..) in PAGES.into_iter().skip(1) {
+        let most = if page == Page::Clients {
+            PRINTED_CLIENTS
+        } else {
+            usize::MAX
+        };
+        for table in (View {
+            page,
+            ..View::default()
+        })
+        .tables(full)
+        {
+            lines.push(String::new());
+            lines.extend(table.lines(0, most, usize::MAX));
         }
     }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Hour => "last hour",
-            Self::Day => "last day",
-        }
-    }
-}
-
-/// The order of clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sort {
-    Sent,
-    Received,
-    Messages,
-    Refused,
-}
-
-impl Sort {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Sent => "bytes sent",
-            Self::Received => "bytes received",
-            Self::Messages => "messages",
-            Self::Refused => "refused messages",
-        }
-    }
-
-    fn key(self, [sent, received]: [Count; 2]) -> u64 {
-        match self {
-            Self::Sent => sent.bytes,
-            Self::Received => received.bytes,
-            Self::Messages => sent.messages + received.messages,
-            Self::Refused => sent.refused + received.refused,
-        }
-    }
-}
-
-impl Default for View {
-    fn default() -> Self {
-        Self {
-            span: Span::Hour,
-            sort: Sort::Sent,
-            width: usize::MAX,
-            rows: [10, 20],
-        }
-    }
+    lines.iter().map(|it| printable(it)).collect()
 }
 
 impl View {
-    /// Fits the view into a terminal.
-    pub(super) fn fit(&mut self, width: usize, height: usize) {
-        let short = (height / 8).clamp(1, 10);
-        // The first line, and for each table a title, a line of headings and an empty line. The last line is
-        // for the keys.
-        let others = 3 * short + 4 * 3 + 2;
-        self.width = width;
-        self.rows = [short, height.saturating_sub(others).max(1)];
-    }
-
-    /// Sorts the clients by the column of a key.
-    pub(super) fn sort(&mut self, key: u8) {
-        self.sort = match key {
-            b's' => Sort::Sent,
-            b'r' => Sort::Received,
-            b'm' => Sort::Messages,
-            b'x' => Sort::Refused,
-            _ => self.sort,
-        };
-    }
-
-    /// The facts, a line each.
-    pub(super) fn draw(&self, full: &FullReport) -> Vec<String> {
-        let report = &full.report;
-        let mut lines = vec![headline(report)];
-        lines.extend(self.problems(full));
-        lines.extend(self.clients(report));
-        lines.extend(self.largest(report));
-        lines.extend(self.other_limits(report));
-        for line in &mut lines {
-            *line = printable(line, self.width);
-        }
-        lines
-    }
-
-    fn problems(&self, full: &FullReport) -> Vec<String> {
-        let FullReport {
-            report,
-            remote_guest,
-            ..
-        } = full;
-        let [short, _] = self.rows;
-        let short = short - usize::from(remote_guest.is_some());
-        let refused = if report.dry_run {
-            "messages would be refused"
-        } else {
-            "messages refused"
-        };
-        let problems = [
-            (!report.broker_reachable).then_some("broker unreachable"),
-            remote_guest.map(|_| "remote guest accepted"),
-            (!report.refused.is_empty()).then_some(refused),
-        ];
-        let problems: Vec<_> = problems.into_iter().flatten().collect();
-        let title = if problems.is_empty() {
-            "PROBLEMS: none".to_owned()
-        } else {
-            format!("PROBLEMS: {}", problems.join(", "))
-        };
-        let rows = report.refused.iter().take(short).map(|message| {
-            let MessageReport {
-                client, address, ..
-            } = message;
-            let note = if message.is_repeated {
-                "same message again?"
-            } else {
-                ""
-            };
-            [
-                age(message.age_seconds),
-                count(message.messages),
-                bytes(message.size),
-                bytes(message.limit),
-                client.name.clone(),
-                client.peer.to_string(),
-                address.clone(),
-                message.rule.clone(),
-                note.to_owned(),
-            ]
-        });
-        let headings = [
-            "AGO", "COUNT", "SIZE", "LIMIT", "CLIENT", "FROM", "ADDRESS", "RULE", "",
-        ];
-        let mut lines = table(title, headings, 4, rows);
-        lines.extend(remote_guest.map(|guest| {
-            let (peer, ago) = (guest.peer, age(guest.age_seconds));
-            format!("{peer} logged in as guest {ago} ago: add --local-user guest")
-        }));
-        lines
-    }
-
-    fn clients(&self, report: &LiveReport) -> Vec<String> {
-        let [_, most] = self.rows;
-        let counts = |client: &ClientReport| {
-            [&client.sent, &client.received].map(|traffic| self.span.of(&traffic.latest))
-        };
-        let mut clients: Vec<_> = report.clients.iter().collect();
-        clients.sort_by_key(|client| Reverse(self.sort.key(counts(client))));
-        let rows = clients.into_iter().take(most).map(|client| {
-            let [sent, received] = counts(client);
-            let ClientName { name, peer, .. } = &client.client;
-            [
-                bytes(sent.bytes),
-                count(sent.messages),
-                bytes(received.bytes),
-                count(received.messages),
-                count(sent.refused + received.refused),
-                limit(client.sent.limit),
-                name.clone(),
-                peer.to_string(),
-            ]
-        });
-        let headings = [
-            "SENT", "MESSAGES", "RECEIVED", "MESSAGES", "REFUSED", "LIMIT", "CLIENT", "FROM",
-        ];
-        let title = format!("CLIENTS by {}, {}", self.sort.name(), self.span.name());
-        table(title, headings, 6, rows)
-    }
-
-    fn largest(&self, report: &LiveReport) -> Vec<String> {
-        let [short, _] = self.rows;
-        let rows = report.largest.iter().take(short).map(|message| {
-            [
-                bytes(message.size),
-                limit(message.limit),
-                age(message.age_seconds),
-                message.client.name.clone(),
-                message.client.peer.to_string(),
-                message.direction.clone(),
-                message.address.clone(),
-            ]
-        });
-        let headings = [
-            "SIZE",
-            "LIMIT",
-            "AGO",
-            "CLIENT",
-            "FROM",
-            "DIRECTION",
-            "ADDRESS",
-        ];
-        table("LARGEST MESSAGES, last day".to_owned(), headings, 3, rows)
-    }
-
-    fn other_limits(&self, report: &LiveReport) -> Vec<String> {
-        let [short, _] = self.rows;
-        let (traffic, flag) = match self.sort {
-            Sort::Received => (&report.received, "--max-receive-size"),
-            _ => (&report.sent, "--max-message-size"),
-        };
-        // Limits that would refuse as many messages as the next larger one say nothing new.
-        let mut before = 0;
-        let limits = traffic.other_limits.iter().rev().filter(|other| {
-            let messages = other.refused.day.messages;
-            std::mem::replace(&mut before, messages) != messages
-        });
-        let rows = limits.take(short).map(|other| {
-            let clients = other.refused.day.clients.iter();
-            let clients: Vec<_> = clients
-                .map(|client| format!("{} ({})", client.name, count(client.messages)))
-                .collect();
-            [
-                bytes(other.limit),
-                count(other.refused.hour.messages),
-                count(other.refused.day.messages),
-                clients.join(", "),
-            ]
-        });
-        let title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
-        table(title, ["LIMIT", "HOUR", "DAY", "MOST FROM"], 3, rows)
-    }
-}
-
-fn headline(report: &LiveReport) -> String {
-    let mode = if report.dry_run { ", dry run" } else { "" };
-    format!(
-        "sizegate {} on {}, up {}, {} clients{mode}",
-        report.version,
-        report.listen.join(" "),
-        age(report.uptime_seconds),
-        count(report.connections),
-    )
-}
-
-/// A table with a title. The first `numbers` columns are aligned to the right.
-fn table<const N: usize>(
-    title: String,
-    headings: [&str; N],
-    numbers: usize,
-    rows: impl Iterator<Item = [String; N]>,
-) -> Vec<String> {
-    let rows: Vec<_> = rows
-        .map(|mut row| {
-            // The last column can use the rest of the line.
-            let widths = [WIDEST; N].into_iter().take(N - 1).chain([usize::MAX]);
-            row.iter_mut()
-                .zip(widths)
-                .for_each(|(cell, width)| *cell = printable(cell, width));
-            row
-        })
-        .collect();
-    let mut lines = vec![String::new(), title];
-    if rows.is_empty() {
-        return lines;
-    }
-    let headings = headings.map(str::to_owned);
-    let all = || std::iter::once(&headings).chain(&rows);
-    let mut widths = [0; N];
-    for row in all() {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.chars().count().max(*width);
+    /// Applies the keys that a terminal has sent.
+    pub(super) fn press(&mut self, keys: &str) {
+        let mut keys = keys.chars();
+        while let Some(key) = keys.next() {
+            if key != '\x1b' {
+                self.press_one(key);
+                continue;
+            }
+            // An introducer, parameters and a final character (ECMA-48 §5.4).
+            keys.next();
+            let first = keys.clone().next();
+            match (first, keys.find(|it| ('@'..='~').contains(it))) {
+                (_, Some('A')) => self.press_one('k'),
+                (_, Some('B')) => self.press_one('j'),
+                (_, Some('C')) => self.column += SIDE_STEP,
+                (_, Some('D')) => self.column = self.column.saturating_sub(SIDE_STEP),
+                (Some('5'), Some('~')) => self.row = self.row.saturating_sub(self.visible),
+                (Some('6'), Some('~')) => self.press_one(' '),
+                (_, Some('H')) | (Some('1'), Some('~')) => self.row = 0,
+                (_, Some('F')) | (Some('4'), Some('~')) => self.row = usize::MAX,
+                _ => {}
+            }
         }
     }
-    lines.extend(all().map(|row| {
-        let cells = row
-            .iter()
-            .zip(widths)
-            .enumerate()
-            .map(|(at, (cell, width))| {
-                if at < numbers {
-                    format!("{cell:>width$}")
-                } else {
-                    format!("{cell:<width$}")
+
+    fn press_one(&mut self, key: char) {
+        match key {
+            'k' => self.row = self.row.saturating_sub(1),
+            'j' => self.row = self.row.saturating_add(1),
+            ' ' => self.row = self.row.saturating_add(self.visible),
+            'h' => self.span = Span::Hour,
+            'd' => self.span = Span::Day,
+            's' => self.sort = Sort::Sent,
+            'r' => self.sort = Sort::Received,
+            'm' => self.sort = Sort::Messages,
+            'x' => self.sort = Sort::OverLimit,
+            'l' => self.sort = Sort::Largest,
+            _ => {
+                let chosen = match key {
+                    '\t' => PAGES.iter().cycle().nth(self.page as usize + 1),
+                    _ => PAGES.iter().find(|(_, keys, _)| keys.contains(key)),
+                };
+                if let Some(&(page, ..)) = chosen {
+                    (self.page, self.row, self.column) = (page, 0, 0);
                 }
-            });
-        let cells: Vec<_> = cells.collect();
-        cells.join("  ").trim_end().to_owned()
-    }));
-    lines
-}
+            }
+        }
+    }
 
-/// A text without characters that a terminal could obey, and with at most this many.
-fn printable(text: &str, longest: usize) -> String {
-    let shown = |c: char| if c.is_control() { '\u{FFFD}' } else { c };
-    text.chars().map(shown).take(longest).collect()
-}
+    /// All lines of a terminal.
+    pub(super) fn draw(&mut self, full: &FullReport, width: usize, height: usize) -> Vec<String> {
+        let tables = self.tables(full);
+        // The headline, the pages and the keys.
+        let room = height.saturating_sub(3);
+        let needed = |most| -> usize {
+            tables
+                .iter()
+                .map(|it| 1 + usize::from(it.len() > 0) + it.len().min(most))
+                .sum()
+        };
+        self.visible = (1..=room).rfind(|&it| needed(it) <= room).unwrap_or(1);
+        let last = |table: &Table| table.len().saturating_sub(self.visible);
+        self.row = self.row.min(tables.iter().map(last).max().unwrap_or(0));
+        let has_gaps = needed(self.visible) + tables.len() <= room;
+        // Scrolling to the right shows the columns at their full width.
+        let fitted = if self.column == 0 { width } else { usize::MAX };
+        let mut body = Vec::new();
+        for table in &tables {
+            body.extend(has_gaps.then(String::new));
+            body.extend(table.lines(self.row.min(last(table)), self.visible, fitted));
+        }
+        body.resize(room, String::new());
+        let widest = body.iter().map(|it| it.chars().count()).max().unwrap_or(0);
+        self.column = self.column.min(widest.saturating_sub(width));
+        let pages = PAGES.map(|(page, keys, name)| match page == self.page {
+            true => format!("[{keys:.1} {name}]"),
+            false => format!(" {keys:.1} {name} "),
+        });
+        let mut lines = vec![tables::headline(&full.report), pages.concat()];
+        lines.extend(body.iter().map(|it| it.chars().skip(self.column).collect()));
+        lines.push(KEYS.to_owned());
+        lines
+            .iter()
+            .take(height)
+            .map(|it| printable(it).chars().take(width).collect())
+            .collect()
+    }
 
-fn age(seconds: u64) -> String {
-    match seconds {
-        0..60 => format!("{seconds}s"),
-        60..3600 => format!("{}m", seconds / 60),
-        3600..172_800 => format!("{}h", seconds / 3600),
-        _ => format!("{}d", seconds / 86_400),
+    fn tables(&self, full: &FullReport) -> Vec<Table> {
+        let groups = |heading, groups| tables::groups(heading, groups, self.sort, self.span);
+        let mut shown = match self.page {
+            Page::Overview => {
+                // Where nobody logs in, clients say more than users.
+                let has_users = full
+                    .report
+                    .clients
+                    .iter()
+                    .any(|it| it.client.user.is_some());
+                let who = if has_users {
+                    Page::Users
+                } else {
+                    Page::Clients
+                };
+                let pages = [Page::Problems, who, Page::Addresses, Page::Rules].into_iter();
+                pages
+                    .flat_map(|page| Self { page, ..*self }.tables(full))
+                    .collect()
+            }
+            Page::Problems => vec![tables::problems(full)],
+            Page::Users => vec![groups("USER", &full.by_user)],
+            Page::Addresses => vec![tables::addresses(full)],
+            Page::Clients => vec![groups("CLIENT", &full.by_client)],
+            Page::Rules => vec![tables::rules(full)],
+            Page::Sizes => vec![
+                tables::largest(&full.report),
+                tables::other_limits(&full.report, self.sort),
+            ],
+        };
+        if self.page == Page::Problems && !full.oversized.is_empty() {
+            shown.push(tables::oversized(full));
+        }
+        shown
     }
 }
 
-fn limit(size: u64) -> String {
-    match size {
-        0 => "none".to_owned(),
-        _ => bytes(size),
-    }
-}
-
-/// A size as it would be typed: `1Mi`, or with one decimal place.
-fn bytes(size: u64) -> String {
-    scaled(size, 1024, &["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"])
-}
-
-fn count(number: u64) -> String {
-    scaled(number, 1000, &["", "k", "M", "G", "T", "P", "E"])
-}
-
-fn scaled(number: u64, step: u64, units: &[&str]) -> String {
-    let mut tenths = u128::from(number) * 10;
-    let mut units = units.iter();
-    let mut unit = units.next();
-    while tenths >= u128::from(step) * 10 {
-        tenths /= u128::from(step);
-        unit = units.next();
-    }
-    let unit = unit.copied().unwrap_or_default();
-    match tenths % 10 {
-        0 => format!("{}{unit}", tenths / 10),
-        rest => format!("{}.{rest}{unit}", tenths / 10),
-    }
-}
-
-/// The most characters of a cell.
-const WIDEST: usize = 40;
+/// Each page with its keys and its name.
+const PAGES: [(Page, &str, &str); 7] = [
+    (Page::Overview, "1o", "overview"),
+    (Page::Problems, "2p", "problems"),
+    (Page::Users, "3u", "users"),
+    (Page::Addresses, "4a", "addresses"),
+    (Page::Clients, "5c", "clients"),
+    (Page::Rules, "6", "rules"),
+    (Page::Sizes, "7", "sizes"),
+];
+const KEYS: &str =
+    "arrows scroll  l largest s sent r received m count x over  h hour d day  q quit";
+/// The characters that an arrow key scrolls to the side.
+const SIDE_STEP: usize = 20;
+/// The most clients that `--once` prints.
+const PRINTED_CLIENTS: usize = 20;

@@ -64,6 +64,13 @@ impl BrokerStates {
         states
     }
 
+    /// The brokers that the latest attempt did not reach.
+    pub(crate) fn unreachable(&self) -> Vec<String> {
+        let states = self.lock();
+        let down = states.iter().filter(|(_, it)| it.is_up == Some(false));
+        down.map(|(broker, _)| broker.clone()).collect()
+    }
+
     fn update<T, E>(
         &self,
         states: &mut BTreeMap<String, BrokerState>,

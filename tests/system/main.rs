@@ -14,6 +14,7 @@
 mod generate;
 mod support;
 
+mod choose_a_limit;
 mod deploy;
 mod drain;
 mod faults;

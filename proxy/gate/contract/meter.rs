@@ -27,6 +27,10 @@ pub struct Meter {
 }
 
 impl Meter {
+    /// A note never hides a later message to the broker that has more than this many bytes.
+    #[doc(hidden)]
+    pub const MAX_UNNOTED: u64 = 8 << 10;
+
     /// Counts bytes that were held back and are forwarded now.
     #[expect(
         clippy::indexing_slicing,
@@ -86,16 +90,24 @@ impl Meter {
     )]
     fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
+        let address = String::from_utf8_lossy(address).into_owned();
+        let is_same = |it: &Report| matches!(it, Report::Large(it) if it.address == address);
+        let has_enough =
+            || self.reports.len() >= MAX_SMALL_NOTES || self.reports.iter().any(is_same);
+        if direction == Direction::ToClient || size <= Self::MAX_UNNOTED && has_enough() {
+            // Until the end of the turn, only larger messages are noted.
+            self.noted_from[direction as usize] = size.saturating_add(1);
+        }
         self.reports.push(Report::Large(LargeMessage {
             direction,
             size,
-            address: String::from_utf8_lossy(address).into_owned(),
+            address,
         }));
-        // Until the end of the turn, only larger messages are noted.
-        self.noted_from[direction as usize] = size.saturating_add(1);
     }
 }
 
+/// The notes of a turn after which a small message is noted only if it is larger than the one before.
+const MAX_SMALL_NOTES: usize = 32;
 /// The most bytes of an address that are noted.
 const LONGEST_ADDRESS: usize = 1024;
 

@@ -35,6 +35,8 @@ struct MessageCounters {
     sizes: SizeHistogram,
     /// Messages over their limit.
     refused: AtomicU64,
+    /// The size of the largest message.
+    largest: AtomicU64,
 }
 
 impl ClientCounters {
@@ -44,6 +46,7 @@ impl ClientCounters {
         for counters in &self.counters {
             counters.sizes.clear();
             counters.refused.store(0, Relaxed);
+            counters.largest.store(0, Relaxed);
         }
     }
 
@@ -58,6 +61,16 @@ impl ClientCounters {
                 counters.refused.fetch_add(refused, Relaxed);
             }
         }
+    }
+
+    fn raise(&self, largest: &[u64; 2]) {
+        for (counters, &size) in self.counters.iter().zip(largest) {
+            counters.largest.fetch_max(size, Relaxed);
+        }
+    }
+
+    fn largest(&self) -> [u64; 2] {
+        self.counters.each_ref().map(|it| it.largest.load(Relaxed))
     }
 
     fn sums(&self) -> [Sums; 2] {
@@ -152,11 +165,29 @@ impl ListedClients {
         &self,
         known: &mut KnownCounters,
         meter: &Meter,
+        largest: &[u64; 2],
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
         match self.own(*known) {
             Some(counters) => counters.add(meter),
-            None => self.add_unlisted(known, meter, &fields()),
+            None => self.add_unlisted(known, meter, largest, &fields()),
+        }
+    }
+
+    /// Records the largest messages of a connection, by direction.
+    pub(super) fn note(
+        &self,
+        mut known: KnownCounters,
+        fields: &ConnectionFields<'_>,
+        largest: &[u64; 2],
+    ) {
+        if matches!(known, KnownCounters::Unknown)
+            && let Some(listed) = self.lock().get(&ClientKey::new(fields))
+        {
+            known = self.known(listed.place);
+        }
+        if let Some(counters) = self.own(known) {
+            counters.raise(largest);
         }
     }
 
@@ -176,6 +207,7 @@ impl ListedClients {
         &self,
         known: &mut KnownCounters,
         meter: &Meter,
+        largest: &[u64; 2],
         fields: &ConnectionFields<'_>,
     ) {
         let [sent, received] = meter.sizes.map(|sizes| plausible(sizes.sum));
@@ -189,6 +221,7 @@ impl ListedClients {
         let found = self.find(fields, is_due);
         if let Some(counters) = self.own(found) {
             counters.add(meter);
+            counters.raise(largest);
         }
         // The names of a client are not final before the broker has accepted it.
         if fields.is_accepted {
@@ -198,7 +231,7 @@ impl ListedClients {
 
     /// The counters of a client. It gets new ones if the list has room, or if it `is_due` for this share.
     fn find(&self, fields: &ConnectionFields<'_>, is_due: impl Fn(u64) -> bool) -> KnownCounters {
-        let client = ClientKey::new(fields);
+        let mut client = ClientKey::new(fields);
         let peer = fields.peer.ip();
         let mut list = self.lock();
         if let Some(listed) = list.get_mut(&client) {
@@ -232,6 +265,8 @@ impl ListedClients {
             handicap,
             history: Box::default(),
         };
+        let names = [&mut client.vhost, &mut client.user, &mut client.client];
+        names.into_iter().flatten().for_each(String::shrink_to_fit);
         list.insert(client, listed);
         self.known(place)
     }
@@ -255,17 +290,19 @@ impl ListedClients {
         }
     }
 
-    /// The messages of all listed clients.
-    pub(super) fn latest(&self) -> Vec<ClientSums> {
+    /// The messages of all listed clients, and their largest sizes by direction.
+    pub(super) fn latest(&self) -> Vec<(ClientSums, [u64; 2])> {
         let list = self.lock();
         let clients = list.iter().map(|(client, listed)| {
             let [sent, received] = self.sums(listed);
             let [sent_before, received_before] = &*listed.history;
-            ClientSums {
+            let sums = ClientSums {
                 client: client.clone(),
                 peer: listed.peer,
                 sums: [sent_before.latest(sent), received_before.latest(received)],
-            }
+            };
+            let largest = self.counters.get(listed.place).map(ClientCounters::largest);
+            (sums, largest.unwrap_or_default())
         });
         clients.collect()
     }
@@ -288,7 +325,7 @@ impl ListedClients {
     }
 }
 
-/// The most clients with counters. With the longest names, they take 3.5 MiB.
+/// The most clients with counters. With the longest names, they take 3.1 MiB.
 pub(super) const MOST_CLIENTS: usize = 512;
 /// The part of its weight that a client loses in each period: half of it in seven hours.
 const FORGOTTEN: i64 = 32;

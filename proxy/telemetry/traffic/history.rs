@@ -62,16 +62,16 @@ impl Sub for Sums {
 
 /// The sums at the beginnings of the latest periods, the newest first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct History {
+pub(super) struct History<T = Sums> {
     /// Of [`Period::Hour`].
-    hour: [Sums; HOUR_PERIODS],
+    hour: [T; HOUR_PERIODS],
     /// Of [`Period::Day`].
-    day: [Sums; DAY_PERIODS],
+    day: [T; DAY_PERIODS],
 }
 
-impl History {
+impl<T: Copy> History<T> {
     /// Keeps the sums at the beginning of a period.
-    pub(super) fn begin(&mut self, period: Period, sums: Sums) {
+    pub(super) fn begin(&mut self, period: Period, sums: T) {
         let slots = match period {
             Period::Hour => &mut self.hour[..],
             Period::Day => &mut self.day[..],
@@ -82,10 +82,17 @@ impl History {
         }
     }
 
+    /// The sums before the last hour and before the last day.
+    pub(super) fn earliest(&self) -> [T; 2] {
+        let ([.., hour], [.., day]) = (&self.hour, &self.day);
+        [*hour, *day]
+    }
+}
+
+impl History {
     /// The messages of the last hour and of the last day.
     pub(super) fn latest(&self, now: Sums) -> [Sums; 2] {
-        let ([.., hour], [.., day]) = (&self.hour, &self.day);
-        [now - *hour, now - *day]
+        self.earliest().map(|earlier| now - earlier)
     }
 }
 

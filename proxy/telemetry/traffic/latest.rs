@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gate::{Direction, LargeMessage, Limits, Refusal};
+use gate::{Direction, LargeMessage, Limits, Refusal, VerdictKind};
 use tokio::time::Instant;
 
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::{ConnectionFields, bounded};
 
-/// A message that was noted. Further ones of the same client and address are counted with it.
+/// A message that was noted. Further ones of the same user and address are counted with it.
 #[derive(Clone, Debug)]
 pub struct NotedMessage {
     /// The client that sent or receives it.
@@ -75,34 +75,66 @@ impl NotedMessage {
     }
 
     fn is_like(&self, other: &Self) -> bool {
-        (self.direction, &self.address, &self.client, &self.rule)
-            == (other.direction, &other.address, &other.client, &other.rule)
+        (self.direction, &self.address, &self.rule)
+            == (other.direction, &other.address, &other.rule)
+            && self.has_user_of(other)
     }
+
+    /// Whether both have the same user. A client without a user name counts as a user of its own.
+    fn has_user_of(&self, other: &Self) -> bool {
+        let (own, other) = (&self.client, &other.client);
+        own == other || own.user.is_some() && (&own.user, &own.vhost) == (&other.user, &other.vhost)
+    }
+}
+
+/// A message of the user that fills more than half of a list. That user makes room for all others.
+fn crowding<'a>(
+    list: &(impl Iterator<Item = &'a NotedMessage> + Clone),
+) -> Option<&'a NotedMessage> {
+    // The majority vote of Boyer and Moore.
+    let (leader, _) = list
+        .clone()
+        .fold((None, 0), |(leader, lead), it| match leader {
+            Some(known) if it.has_user_of(known) => (leader, lead + 1),
+            _ if lead == 0 => (Some(it), 1),
+            _ => (leader, lead - 1),
+        });
+    leader.filter(|leader| {
+        list.clone().filter(|it| it.has_user_of(leader)).count() > MOST_MESSAGES / 2
+    })
 }
 
 /// The latest refusals, and the largest messages.
 #[derive(Debug, Default)]
 pub(super) struct NotedMessages {
     /// The refused messages, the latest last.
-    pub(super) refused: Vec<NotedMessage>,
+    pub(super) refused: Vec<(NotedMessage, VerdictKind)>,
     /// The largest messages, in no order.
     pub(super) largest: Vec<NotedMessage>,
 }
 
 impl NotedMessages {
     /// Adds a refused message.
-    pub(super) fn refuse(&mut self, mut refused: NotedMessage) {
-        let earlier = self.refused.iter().position(|it| it.is_like(&refused));
+    pub(super) fn refuse(&mut self, mut refused: NotedMessage, verdict: VerdictKind) {
+        let earlier = self
+            .refused
+            .iter()
+            .position(|it| it.1 == verdict && it.0.is_like(&refused));
         if let Some(at) = earlier {
-            let earlier = self.refused.remove(at);
+            let (earlier, _) = self.refused.remove(at);
+            if earlier.client != refused.client {
+                refused.client.client = None;
+            }
             refused.messages += earlier.messages;
             if earlier.size == refused.size {
                 refused.same_size += earlier.same_size;
             }
         } else if self.refused.len() >= MOST_MESSAGES {
-            self.refused.remove(0);
+            let mut list = self.refused.iter().map(|(it, _)| it);
+            let oldest = crowding(&list).and_then(|user| list.position(|it| it.has_user_of(user)));
+            self.refused.remove(oldest.unwrap_or(0));
         }
-        self.refused.push(refused);
+        self.refused.push((refused, verdict));
     }
 
     /// Adds a message to the largest ones if it is one of them. Returns the size that further ones must
@@ -115,10 +147,17 @@ impl NotedMessages {
             }
         } else if largest.len() < MOST_MESSAGES {
             largest.push(large);
-        } else if let Some(smallest) = largest.iter_mut().min_by_key(|it| it.size)
-            && smallest.size < large.size
-        {
-            *smallest = large;
+        } else {
+            largest.push(large);
+            let user = crowding(&largest.iter());
+            let leaving = largest
+                .iter()
+                .enumerate()
+                .rev()
+                .filter(|(_, it)| user.is_none_or(|user| it.has_user_of(user)));
+            if let Some((smallest, _)) = leaving.min_by_key(|(_, it)| it.size) {
+                largest.swap_remove(smallest);
+            }
         }
         self.smallest_large()
     }
@@ -127,7 +166,7 @@ impl NotedMessages {
     /// exceed.
     pub(super) fn forget(&mut self, now: Instant) -> u64 {
         let age = |it: &NotedMessage| now.saturating_duration_since(it.at);
-        self.refused.retain(|it| age(it) < HOUR);
+        self.refused.retain(|(it, _)| age(it) < HOUR);
         self.largest.retain(|it| age(it) < 24 * HOUR);
         self.smallest_large()
     }

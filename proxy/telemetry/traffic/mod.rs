@@ -2,34 +2,43 @@
 //!
 //! [`clients`] counts the messages of the clients that send and receive the most, [`latest`] keeps the
 //! largest and the refused messages with their addresses, and [`history`] turns counters into the sums of
-//! the last hour and the last day.
+//! the last hour and the last day. [`users`] counts by user, and [`flows`] keeps the sizes for
+//! `sizegate suggest`. [`notes`] decides which messages they learn about.
 
 mod clients;
+mod flows;
 mod guests;
 mod history;
 mod latest;
+mod notes;
 mod problems;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
+mod users;
 
+use std::hash::RandomState;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use gate::{LargeMessage, Limits, Meter, Refusal};
+use gate::{Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
 pub use clients::ClientSums;
+pub(crate) use flows::{Flow, SeenFlows, Sender};
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
 pub(crate) use problems::ProblemReport;
 
 use clients::{KnownCounters, ListedClients};
+use flows::FlowTable;
 use guests::RemoteGuests;
 use history::{History, Period};
 use latest::NotedMessages;
+use notes::{LatestNote, MAX_SAMPLES, SAMPLES_A_SECOND};
 use problems::ProblemList;
+use users::{ListedUsers, UserCounters, UserSums};
 
 use super::report::ConnectionFields;
 
@@ -37,6 +46,11 @@ use super::report::ConnectionFields;
 #[derive(Debug)]
 pub struct Traffic {
     clients: ListedClients,
+    users: Mutex<ListedUsers>,
+    flows: Mutex<FlowTable>,
+    hasher: RandomState,
+    /// The small messages that may still be noted as samples.
+    samples: AtomicU64,
     remote_guests: RemoteGuests,
     problems: ProblemList,
     noted: Mutex<NotedMessages>,
@@ -53,6 +67,15 @@ pub struct Traffic {
 #[derive(Debug, Default)]
 pub struct ConnectionTraffic {
     counters: KnownCounters,
+    user: UserCounters,
+    /// The size of its largest message, by direction.
+    largest: [u64; 2],
+    /// The same for allowed messages to the broker up to [`Meter::MAX_UNNOTED`].
+    largest_small: u64,
+    /// Its messages until the broker accepts it.
+    early: Vec<Flow>,
+    /// Its latest note in this second.
+    latest: Option<LatestNote>,
     /// The latest second in which it had a turn; 0 before the first turn.
     second: u64,
     /// The messages that it has noted in this second.
@@ -66,6 +89,10 @@ impl Traffic {
     pub fn new(now: Instant) -> Self {
         Self {
             clients: ListedClients::default(),
+            users: Mutex::default(),
+            flows: Mutex::default(),
+            hasher: RandomState::new(),
+            samples: AtomicU64::new(MAX_SAMPLES),
             remote_guests: RemoteGuests::default(),
             problems: ProblemList::default(),
             noted: Mutex::default(),
@@ -83,7 +110,8 @@ impl Traffic {
         if second != connection.second {
             connection.second = second;
             connection.notes = 0;
-            connection.noted_from = [self.large.load(Relaxed).saturating_add(1); 2];
+            connection.latest = None;
+            self.choose_notes(connection);
         }
         Meter {
             noted_from: connection.noted_from,
@@ -99,38 +127,34 @@ impl Traffic {
         meter: &Meter,
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
-        if meter.messages != [[0; 3]; 2] {
-            self.clients.add(&mut connection.counters, meter, fields);
+        if connection.early.is_empty() {
+            self.count(connection, meter, fields);
+        } else {
+            let fields = fields();
+            self.count(connection, meter, || fields);
+            self.add_early(connection, &fields);
         }
     }
 
-    /// Notes a message that may be one of the largest.
-    pub fn note(
+    #[inline]
+    fn count<'a>(
         &self,
         connection: &mut ConnectionTraffic,
-        fields: &ConnectionFields<'_>,
-        large: &LargeMessage,
-        limits: Option<&Limits>,
+        meter: &Meter,
+        fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
-        connection.notes += 1;
-        if connection.notes >= MOST_NOTES {
-            // Until the next second, only larger messages are noted.
-            if let Some(noted_from) = connection.noted_from.get_mut(large.direction as usize) {
-                *noted_from = large.size.saturating_add(1).max(*noted_from);
-            }
-        }
-        if let Some(limits) = limits {
-            self.add_large(NotedMessage::allowed(fields, large, limits));
+        if meter.messages != [[0; 3]; 2] {
+            self.clients
+                .add(&mut connection.counters, meter, &connection.largest, fields);
+            connection.user.add(meter);
         }
     }
 
     /// Adds a message over its limit.
     pub fn refused(&self, fields: &ConnectionFields<'_>, refusal: &Refusal) {
         let refused = NotedMessage::refused(fields, refusal);
-        if refused.size > self.large.load(Relaxed) {
-            self.add_large(refused.clone());
-        }
-        self.noted().refuse(refused);
+        self.add_large(refused.clone());
+        self.noted().refuse(refused, refusal.verdict);
     }
 
     fn add_large(&self, large: NotedMessage) {
@@ -143,11 +167,14 @@ impl Traffic {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
+        let samples = self.samples.load(Relaxed) + SAMPLES_A_SECOND;
+        self.samples.store(samples.min(MAX_SAMPLES), Relaxed);
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
             }
             self.clients.begin(period);
+            lock(&self.users).begin(period);
             for (history, sums) in self.history().iter_mut().zip(sums()) {
                 history.begin(period, sums);
             }
@@ -187,11 +214,38 @@ impl Traffic {
 
     /// The clients that send and receive the most, in no order.
     pub fn clients(&self) -> Vec<ClientSums> {
+        self.clients
+            .latest()
+            .into_iter()
+            .map(|(it, _)| it)
+            .collect()
+    }
+
+    /// The same with their largest sizes, by direction.
+    pub(crate) fn clients_with_largest(&self) -> Vec<(ClientSums, [u64; 2])> {
         self.clients.latest()
+    }
+
+    /// The users with the largest messages, in no order.
+    pub(crate) fn users(&self) -> Vec<UserSums> {
+        lock(&self.users).latest()
+    }
+
+    /// The largest sizes by user and address.
+    pub(crate) fn flows(&self) -> SeenFlows {
+        lock(&self.flows).seen()
     }
 
     /// The messages that were refused in the last hour, the newest first.
     pub fn latest_refused(&self) -> Vec<NotedMessage> {
+        self.latest_oversized()
+            .into_iter()
+            .map(|(it, _)| it)
+            .collect()
+    }
+
+    /// The same with their verdicts.
+    pub(crate) fn latest_oversized(&self) -> Vec<(NotedMessage, VerdictKind)> {
         self.noted().refused.iter().rev().cloned().collect()
     }
 
@@ -203,13 +257,14 @@ impl Traffic {
     }
 
     fn noted(&self) -> MutexGuard<'_, NotedMessages> {
-        self.noted.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.noted)
     }
 
     fn history(&self) -> MutexGuard<'_, [History; 2]> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.history)
     }
 }
 
-/// The messages that a connection may note in one second, whatever their size.
-const MOST_NOTES: usize = 16;
+fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
+    table.lock().unwrap_or_else(PoisonError::into_inner)
+}

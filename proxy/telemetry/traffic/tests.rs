@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use gate::policy::{AddressSyntax, Identity, Mode, OnOversize};
 use gate::policy::{ByteSize, Limit, Policy};
-use gate::{Direction, Histogram, Report, VerdictKind};
+use gate::{Direction, Histogram, Limits, Report, VerdictKind};
 
 use super::clients::MOST_CLIENTS;
 use super::latest::MOST_MESSAGES;
+use super::notes::MOST_NOTES;
 use super::*;
 
 const MINUTE: u64 = 60;
@@ -172,6 +173,7 @@ fn the_largest_messages_are_kept_one_for_each_client_and_address() {
 #[test]
 fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
     let mut scene = Scene::new();
+    scene.traffic.samples.store(0, Relaxed);
     for address in 0..100 {
         scene.send("bridge", &format!("topic {address}"), 1000);
     }
@@ -221,4 +223,166 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     assert_eq!(refused.len(), MOST_MESSAGES);
     assert_eq!(refused[0].address, format!("{}", MOST_MESSAGES - 1));
     assert!(refused.iter().all(|it| it.address != "again"));
+}
+
+/// A user, which may be empty, an address and a size.
+pub(crate) type Message = (String, String, u64);
+
+pub(crate) fn message(user: impl Into<String>, address: impl Into<String>, size: u64) -> Message {
+    (user.into(), address.into(), size)
+}
+
+pub(crate) fn fields_of(user: &str) -> ConnectionFields<'_> {
+    ConnectionFields {
+        connection: 1,
+        peer: SocketAddr::from(([10, 0, 0, 1], 1)),
+        protocol: Some("mqtt"),
+        identity: Identity {
+            user: Some(user),
+            ..Identity::default()
+        },
+        is_accepted: true,
+        group: None,
+    }
+}
+
+/// Sends messages on one connection for each user. Up to 50 messages in a row are one turn.
+pub(crate) fn watch(traffic: &Traffic, protocol: &'static str, messages: &[Message]) {
+    let mut connections = HashMap::new();
+    for messages in messages
+        .chunk_by(|a, b| a.0 == b.0)
+        .flat_map(|it| it.chunks(50))
+    {
+        let user = &messages[0].0;
+        let fields = ConnectionFields {
+            protocol: Some(protocol),
+            ..fields_of(user)
+        };
+        turn(
+            traffic,
+            connections.entry(user).or_default(),
+            fields,
+            messages,
+        );
+    }
+}
+
+/// Returns the number of notes.
+fn turn(
+    traffic: &Traffic,
+    connection: &mut ConnectionTraffic,
+    fields: ConnectionFields<'_>,
+    messages: &[Message],
+) -> usize {
+    static LIMITS: std::sync::LazyLock<Limits> = std::sync::LazyLock::new(|| Scene::new().limits);
+    let mut meter = traffic.meter(connection);
+    for (_, address, size) in messages {
+        meter.allowed(Direction::ToBroker, *size, || address);
+    }
+    traffic.add(connection, &meter, || fields);
+    for report in &meter.reports {
+        if let Report::Large(large) = report {
+            traffic.note(connection, &fields, large, Some(&LIMITS));
+        }
+    }
+    meter.reports.len()
+}
+
+#[test]
+fn a_stream_of_small_messages_is_hardly_noted_and_hides_no_larger_one() {
+    let (traffic, mut connection) = (Scene::new().traffic, ConnectionTraffic::default());
+    let mut send = |messages: &[Message]| turn(&traffic, &mut connection, fields_of("u"), messages);
+    let notes: usize = (0..5000).map(|_| send(&[message("u", "a", 100)])).sum();
+    assert_eq!(notes as u64, MAX_SAMPLES + 1);
+    send(&[("b", 900_000), ("c", 9_000), ("c", 101)].map(|(to, size)| message("u", to, size)));
+    let seen = traffic.flows();
+    assert!(
+        seen.flows
+            .iter()
+            .map(|it| it.largest)
+            .eq([900_000, 9_000, 100])
+    );
+    assert_eq!(seen.largest_small, 101);
+}
+
+#[test]
+fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
+    let traffic = Scene::new().traffic;
+    watch(&traffic, "mqtt", &[message("before", "a", 20_000)]);
+    for id in (0..600).map(|it| it.to_string()) {
+        let mut fields = fields_of("cam");
+        fields.identity.client = Some(&id);
+        turn(
+            &traffic,
+            &mut ConnectionTraffic::default(),
+            fields,
+            &[message("cam", &id, 50_000)],
+        );
+    }
+    watch(&traffic, "mqtt", &[message("after", "a", 10_000)]);
+    let mut users = Vec::from_iter(
+        traffic
+            .users()
+            .iter()
+            .map(|it| (it.largest[0], it.counts[0][0][0])),
+    );
+    users.sort_unstable();
+    assert_eq!(users, [(10_000, 1), (20_000, 1), (50_000, 600)]);
+    assert!(
+        traffic
+            .largest()
+            .iter()
+            .rev()
+            .take(2)
+            .map(|it| it.size)
+            .eq([10_000, 20_000])
+    );
+}
+
+#[test]
+fn messages_before_a_login_count_only_when_it_is_accepted() {
+    let (traffic, mut connection) = (Scene::new().traffic, ConnectionTraffic::default());
+    let waiting = ConnectionFields {
+        is_accepted: false,
+        ..fields_of("u")
+    };
+    let messages = Vec::from_iter((0..30).map(|it| message("u", it.to_string(), 8_000 + it * 200)));
+    turn(&traffic, &mut connection, waiting, &messages);
+    assert!(traffic.flows().flows.is_empty() && traffic.users().is_empty());
+    turn(&traffic, &mut connection, fields_of("u"), &[]);
+    let seen = traffic.flows();
+    assert_eq!(
+        (seen.largest_small, seen.flows.len(), seen.flows[0].largest),
+        (8_000, 16, 13_800)
+    );
+    assert_eq!(seen.flows[0].sender, Sender::User("u".into()));
+    assert_eq!(traffic.users()[0].counts[0][0][0], 30);
+}
+
+#[test]
+fn users_and_flows_have_a_ceiling_and_keep_the_largest() {
+    let traffic = Scene::new().traffic;
+    let messages =
+        (0..4000).map(|it| message(it.to_string(), format!("{}/x", it / 40), 10_000 + it));
+    watch(&traffic, "mqtt", &Vec::from_iter(messages));
+    let (users, flows) = (traffic.users(), traffic.flows().flows);
+    assert_eq!(users.len(), users::MAX_USERS);
+    assert!(users.iter().any(|it| it.name == "3999"));
+    assert_eq!(
+        flows.iter().filter(|it| it.is_prefix).count(),
+        flows::MAX_MERGED + 1
+    );
+    assert!(flows.iter().filter(|it| !it.is_prefix).count() <= flows::MAX_FLOWS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn problems_are_counted_limited_by_kind_and_forgotten() {
+    let list = ProblemList::default();
+    list.replace("file", ["line 1".to_owned()].into_iter());
+    (0..3).for_each(|_| list.add("rare", &fields_of("u"), "same"));
+    (0..99).for_each(|it| list.add("flood", &fields_of("u"), &it.to_string()));
+    assert_eq!(list.report().len(), problems::MAX_OF_KIND + 2);
+    assert_eq!(list.report().last().unwrap().count, 3);
+    tokio::time::advance(Duration::from_secs(HOUR)).await;
+    assert!(list.report().iter().map(|it| &it.kind).eq(["file"]));
 }

@@ -1,0 +1,151 @@
+//! The messages of each user, however many client ids it has, for the users with the largest messages.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::Meter;
+
+use super::history::{History, Period};
+use crate::telemetry::sizes::plausible;
+
+/// Messages, their bytes, and the messages over their limit, by direction.
+type Counts<T = u64> = [[T; 3]; 2];
+
+/// Where a connection counts the messages of its user.
+#[derive(Debug)]
+pub(super) enum UserCounters {
+    /// The user is not confirmed yet, or is not listed.
+    Own(Counts<AtomicU64>),
+    Shared(Arc<Counts<AtomicU64>>),
+}
+
+impl Default for UserCounters {
+    fn default() -> Self {
+        Self::Own(Counts::default())
+    }
+}
+
+impl UserCounters {
+    /// Adds the messages of one turn.
+    #[inline]
+    pub(super) fn add(&self, meter: &Meter) {
+        let counters = match self {
+            Self::Own(counters) => counters,
+            Self::Shared(counters) => &**counters,
+        };
+        let seen = meter.messages.iter().zip(&meter.sizes);
+        for ([messages, bytes, over_limit], (&[allowed, denied, would_deny], sizes)) in
+            counters.iter().zip(seen)
+        {
+            let over = denied.wrapping_add(would_deny);
+            if allowed | over != 0 {
+                messages.fetch_add(allowed.wrapping_add(over), Relaxed);
+                bytes.fetch_add(plausible(sizes.sum), Relaxed);
+                if over != 0 {
+                    over_limit.fetch_add(over, Relaxed);
+                }
+            }
+        }
+    }
+}
+
+/// The listed users. Clients without a user name share the empty name.
+#[derive(Debug, Default)]
+pub(super) struct ListedUsers {
+    list: HashMap<Box<str>, Box<ListedUser>>,
+    /// No listed user of a full list has a smaller [`ListedUser::largest`].
+    smallest: [u64; 2],
+}
+
+#[derive(Debug, Default)]
+struct ListedUser {
+    counters: Arc<Counts<AtomicU64>>,
+    /// By direction.
+    largest: [u64; 2],
+    history: History<Counts>,
+}
+
+/// The messages of a listed user.
+#[derive(Debug)]
+pub(crate) struct UserSums {
+    pub(crate) name: String,
+    /// By direction.
+    pub(crate) largest: [u64; 2],
+    /// For the last hour and the last day.
+    pub(crate) counts: [Counts; 2],
+}
+
+impl ListedUser {
+    fn counts(&self) -> Counts {
+        self.counters
+            .each_ref()
+            .map(|it| it.each_ref().map(|it| it.load(Relaxed)))
+    }
+
+    fn latest(&self) -> [Counts; 2] {
+        self.history.earliest().map(|earlier| {
+            let mut counts = self.counts();
+            for (count, earlier) in counts.iter_mut().flatten().zip(earlier.iter().flatten()) {
+                *count = count.wrapping_sub(*earlier);
+            }
+            counts
+        })
+    }
+}
+
+impl ListedUsers {
+    /// Records the largest messages of a connection, and lets it share the counters of its user.
+    pub(super) fn note(&mut self, name: &str, largest: [u64; 2], counters: &mut UserCounters) {
+        if !self.list.contains_key(name) && self.make_room(largest) {
+            self.list.insert(name.into(), Box::default());
+        }
+        let Some(user) = self.list.get_mut(name) else {
+            return;
+        };
+        for (known, size) in user.largest.iter_mut().zip(largest) {
+            *known = size.max(*known);
+        }
+        let shared = UserCounters::Shared(Arc::clone(&user.counters));
+        if let UserCounters::Own(own) = std::mem::replace(counters, shared) {
+            for (sum, own) in user.counters.iter().flatten().zip(own.iter().flatten()) {
+                sum.fetch_add(own.load(Relaxed), Relaxed);
+            }
+        }
+    }
+
+    /// Removes a user with smaller messages from a full list. Returns whether there is room.
+    fn make_room(&mut self, largest: [u64; 2]) -> bool {
+        if self.list.len() >= MAX_USERS
+            && largest > self.smallest
+            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.largest)
+        {
+            self.smallest = user.largest;
+            if largest > user.largest {
+                self.list.remove(&name.clone());
+            }
+        }
+        self.list.len() < MAX_USERS
+    }
+
+    /// Keeps the sums at the beginning of a period, and forgets users that left a day ago.
+    pub(super) fn begin(&mut self, period: Period) {
+        self.smallest = [0; 2];
+        self.list.retain(|_, user| {
+            user.history.begin(period, user.counts());
+            Arc::strong_count(&user.counters) > 1 || user.latest() != [[[0; 3]; 2]; 2]
+        });
+    }
+
+    pub(super) fn latest(&self) -> Vec<UserSums> {
+        let users = self.list.iter().map(|(name, user)| UserSums {
+            name: name.to_string(),
+            largest: user.largest,
+            counts: user.latest(),
+        });
+        users.collect()
+    }
+}
+
+/// The most listed users. With the longest names, they take 250 KiB.
+pub(super) const MAX_USERS: usize = 256;
