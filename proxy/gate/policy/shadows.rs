@@ -33,7 +33,8 @@ impl Policy {
                 .iter()
                 .map(|&it| self.table(direction, it).cost())
                 .max();
-            let lookups = MAX_COMPARISONS / (1 + self.clients.cost() + tables.unwrap_or(0));
+            let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
+            let lookups = comparisons / (1 + self.clients.cost() + tables.unwrap_or(0));
             let lookups = lookups.min(SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len());
             let mut search = Search {
                 policy: self,
@@ -189,5 +190,7 @@ const UNNAMED: &str = "\0";
 const DEPTHS: [usize; 5] = [9, 0, 1, 2, 3];
 /// The lookups for the members of groups, besides those for each rule.
 const SPARE_LOOKUPS: usize = 200_000;
-/// The search ends here. Only thousands of patterns that no table tells apart, such as `*7*`, need more.
-const MAX_COMPARISONS: usize = 20_000_000;
+/// The work after which the search ends. Only patterns that no table tells apart, such as `*7*`, need more.
+const COMPARISONS_PER_RULE: usize = 100;
+/// The work that is allowed for any number of rules.
+const MIN_COMPARISONS: usize = 2_000_000;

@@ -38,7 +38,7 @@ impl AddressPattern {
             Some((_, filter)) if !filter.is_empty() => Err(PatternError::SharedSubscription {
                 filter: filter.to_owned(),
             }),
-            _ => Glob::new(text).map(|glob| Self::of(glob)),
+            _ => Glob::new(text).map(Self::of),
         }
     }
 
