@@ -1,18 +1,24 @@
 //! TLS with the broker.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use rustls::ClientConfig;
 use rustls::client::Resumption;
+use rustls::pki_types::CertificateDer;
+use rustls::sign::SingleCertAndKey;
 
 use crate::MinVersion;
+use crate::caveat::{Caveat, has_version_1};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
+use crate::issuer::Issuer;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::FileState;
 use crate::provider::{provider, versions};
 use crate::reload::{ConfigSource, CurrentConfig, Reload, ReloadableConfig};
 use crate::trust::{CaCertificates, TrustedCas};
+use crate::verifier::BrokerVerifier;
 
 /// The files and settings for TLS with the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,17 +36,70 @@ pub struct BrokerTlsFiles {
 /// With a client certificate, sessions are not resumed. Some brokers take the user from the certificate
 /// and do not support this, and OpenSSL rejects it by default.
 #[derive(Debug)]
-pub struct BrokerTls(ReloadableConfig<BrokerTlsFiles>);
+pub struct BrokerTls(ReloadableConfig<BrokerSource>);
+
+#[derive(Debug)]
+struct BrokerSource {
+    files: BrokerTlsFiles,
+    issuer: Option<IdentityPaths>,
+}
+
+#[derive(Debug)]
+struct LoadedBroker {
+    tls: Arc<ClientConfig>,
+    issuer: Option<Issuer>,
+    caveat: Option<Caveat>,
+}
 
 impl BrokerTls {
     /// Loads the files for the first time.
     pub fn load(files: BrokerTlsFiles) -> Result<Self, TlsFileError> {
-        ReloadableConfig::load(files).map(Self)
+        Self::load_with(files, None)
+    }
+
+    /// The same with a CA that issues certificates in the names of clients.
+    #[doc(hidden)]
+    pub fn load_with(
+        files: BrokerTlsFiles,
+        issuer: Option<IdentityPaths>,
+    ) -> Result<Self, TlsFileError> {
+        ReloadableConfig::load(BrokerSource { files, issuer }).map(Self)
+    }
+
+    /// Whether there is such a CA.
+    #[doc(hidden)]
+    pub fn has_issuer(&self) -> bool {
+        self.0.current_config().config.issuer.is_some()
+    }
+
+    /// The configuration for the connection of a client with this verified certificate.
+    #[doc(hidden)]
+    pub fn for_client(
+        &self,
+        verified: Option<&CertificateDer<'_>>,
+    ) -> Result<Arc<ClientConfig>, rustls::Error> {
+        let loaded = &self.0.current_config().config;
+        let (Some(issuer), Some(verified)) = (&loaded.issuer, verified) else {
+            return Ok(Arc::clone(&loaded.tls));
+        };
+        let issued = issuer.issue(verified, SystemTime::now()).map_err(|error| {
+            rustls::Error::General(format!("cannot issue a certificate: {error}"))
+        })?;
+        let mut config = ClientConfig::clone(&loaded.tls);
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(issued));
+        config.resumption = Resumption::disabled();
+        Ok(Arc::new(config))
+    }
+
+    /// The reason for a warning about the files in use.
+    #[doc(hidden)]
+    pub fn caveat(&self) -> Option<Caveat> {
+        self.0.current_config().config.caveat
     }
 
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.0.current_config().config)
+        Arc::clone(&self.0.current_config().config.tls)
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -54,31 +113,40 @@ impl BrokerTls {
     }
 }
 
-impl ConfigSource for BrokerTlsFiles {
-    type Contents = (CaCertificates, Option<IdentityFiles>);
-    type TlsConfig = ClientConfig;
+impl ConfigSource for BrokerSource {
+    type Contents = (CaCertificates, [Option<IdentityFiles>; 2]);
+    type TlsConfig = LoadedBroker;
 
     fn read(&self) -> Self::Contents {
-        let identity = self.identity.as_ref().map(IdentityPaths::read);
-        (self.trust.read(), identity)
+        let pairs = [&self.files.identity, &self.issuer];
+        (
+            self.files.trust.read(),
+            pairs.map(|it| it.as_ref().map(IdentityPaths::read)),
+        )
     }
 
-    fn states(&self, (anchors, identity): &Self::Contents) -> Vec<FileState> {
+    fn states(&self, (anchors, pairs): &Self::Contents) -> Vec<FileState> {
         let mut states = vec![anchors.state()];
-        states.extend(identity.iter().flat_map(IdentityFiles::states));
+        states.extend(pairs.iter().flatten().flat_map(IdentityFiles::states));
         states
     }
 
     fn make(
         &self,
-        (anchors, identity): &Self::Contents,
-    ) -> Result<CurrentConfig<ClientConfig>, TlsFileError> {
+        (anchors, [identity, issuer]): &Self::Contents,
+    ) -> Result<CurrentConfig<LoadedBroker>, TlsFileError> {
         let (roots, lifetime) = anchors.load(CertificateRole::UpstreamCa)?;
         let mut lifetimes = Vec::from_iter(lifetime);
+        let cas = match anchors {
+            CaCertificates::System(cas) => cas,
+            CaCertificates::File(file) => &file.certificates()?,
+        };
+        let is_old = self.files.trust != TrustedCas::System && has_version_1(cas);
         let builder = ClientConfig::builder_with_provider(provider())
-            .with_protocol_versions(versions(self.min_version))
+            .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version")
-            .with_root_certificates(roots);
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(BrokerVerifier::new(cas, roots)));
         let config = match identity {
             None => builder.with_no_client_auth(),
             Some(identity) => {
@@ -89,8 +157,14 @@ impl ConfigSource for BrokerTlsFiles {
                 config
             }
         };
+        let (issuer, lifetime) = issuer.as_ref().map(Issuer::load).transpose()?.unzip();
+        lifetimes.extend(lifetime);
         Ok(CurrentConfig {
-            config: Arc::new(config),
+            config: Arc::new(LoadedBroker {
+                tls: Arc::new(config),
+                issuer,
+                caveat: is_old.then_some(Caveat::OldBrokerCa),
+            }),
             lifetimes,
         })
     }

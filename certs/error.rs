@@ -1,10 +1,12 @@
 //! Errors in TLS files, worded for the operator who has to fix them.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use rustls::CertificateError;
+use rustls::{CertificateError, OtherError};
 
+use crate::explain::certificate;
 use crate::sections::{SectionFault, UnexpectedContents};
 
 /// The reason why a set of files is unusable. The message is complete and has no further cause.
@@ -69,8 +71,8 @@ pub enum TlsFileError {
         /// The file.
         file: PathBuf,
     },
-    /// A certificate is damaged.
-    #[error("{file}: certificate {position} is damaged: {reason}")]
+    /// A certificate is damaged, or the file does not suit its purpose.
+    #[error("{file}: {}", damage(*position, reason))]
     DamagedCertificate {
         /// The file.
         file: PathBuf,
@@ -105,4 +107,27 @@ pub enum TlsFileError {
     /// The system has no CA certificates.
     #[error("this system has no CA certificates")]
     NoSystemRoots,
+}
+
+impl TlsFileError {
+    pub(crate) fn unsuitable(file: &Path, why: &str) -> Self {
+        let why = OtherError(Arc::new(Unsuitable(why.to_owned())));
+        Self::DamagedCertificate {
+            file: file.to_owned(),
+            position: 1,
+            reason: CertificateError::Other(why),
+        }
+    }
+}
+
+/// Why a file does not suit its purpose, as a complete sentence.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Unsuitable(String);
+
+fn damage(position: usize, reason: &CertificateError) -> String {
+    match reason {
+        CertificateError::Other(OtherError(why)) if why.is::<Unsuitable>() => why.to_string(),
+        _ => format!("certificate {position} is damaged: {}", certificate(reason)),
+    }
 }

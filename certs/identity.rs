@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use rustls::pki_types::CertificateDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use crate::error::TlsFileError;
@@ -64,6 +65,18 @@ impl IdentityFiles {
         &self,
         role: CertificateRole,
     ) -> Result<(Arc<SingleCertAndKey>, Lifetime), TlsFileError> {
+        let (pair, lifetime) = self.load_pair(role)?;
+        Ok((Arc::new(pair.into()), lifetime))
+    }
+
+    pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
+        self.cert.certificates()
+    }
+
+    pub(crate) fn load_pair(
+        &self,
+        role: CertificateRole,
+    ) -> Result<(CertifiedKey, Lifetime), TlsFileError> {
         let chain = self.cert.certificates()?;
         let own = chain.get(..1).unwrap_or_default();
         let lifetime = Lifetime::of(role, &self.cert, own)?;
@@ -83,7 +96,7 @@ impl IdentityFiles {
         })?;
         let pair = CertifiedKey::new(chain, key);
         match pair.keys_match() {
-            Ok(()) => Ok((Arc::new(pair.into()), lifetime)),
+            Ok(()) => Ok((pair, lifetime)),
             Err(rustls::Error::InvalidCertificate(reason)) => {
                 Err(TlsFileError::DamagedCertificate {
                     file: self.cert.path().to_owned(),

@@ -5,20 +5,25 @@
 //! well, because a running proxy with a warning is more useful than one that does not start.
 //! [`Lifetime`] tells the caller when a certificate expires.
 
+mod caveat;
 mod client;
 mod deprecated;
 mod error;
+mod explain;
 mod identity;
+mod issuer;
 mod lifetime;
 mod pem_file;
 mod provider;
 mod reload;
+mod revocation;
 mod sections;
 mod server;
 mod subject;
 #[doc(hidden)]
 pub mod text;
 mod trust;
+mod verifier;
 mod x509;
 
 pub use client::{BrokerTls, BrokerTlsFiles};
@@ -31,6 +36,8 @@ pub use sections::{SectionFault, UnexpectedContents};
 pub use server::{ListenerTls, ListenerTlsFiles};
 pub use subject::{SubjectError, subject};
 pub use trust::TrustedCas;
+#[doc(hidden)]
+pub use {caveat::Caveat, explain::explain, server::ListenerTlsOptions, subject::common_name};
 
 /// The oldest TLS version that is allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 
 use crate::error::TlsFileError;
 use crate::provider::Fingerprint;
@@ -53,6 +53,27 @@ impl PemFile {
             });
         }
         Ok(certificates)
+    }
+
+    /// All revocation lists; at least one. CAs publish a list in DER, so that is accepted too.
+    pub(crate) fn revocation_lists(
+        &self,
+    ) -> Result<Vec<CertificateRevocationListDer<'static>>, TlsFileError> {
+        let bytes = self.bytes()?;
+        if let [0x30, 0x81..=0x84, ..] = bytes {
+            return Ok(vec![bytes.to_vec().into()]);
+        }
+        let lists = CertificateRevocationListDer::pem_slice_iter(bytes)
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(|error| self.damaged(&error))?;
+        if lists.is_empty() {
+            let why = format!(
+                "no revocation list found{}",
+                UnexpectedContents::among(bytes)
+            );
+            return Err(TlsFileError::unsuitable(&self.path, &why));
+        }
+        Ok(lists)
     }
 
     /// The first private key.

@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use rustls::SupportedProtocolVersion;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{Ticketer, default_provider};
+use rustls::pki_types::PrivateKeyDer;
 use rustls::server::ProducesTickets;
+use rustls::sign::SigningKey;
 use rustls::version::{TLS12, TLS13};
 
 use crate::MinVersion;
@@ -31,8 +34,21 @@ pub(crate) fn ticketer() -> Option<Arc<dyn ProducesTickets>> {
     Ticketer::new().ok()
 }
 
+/// A new key for ECDSA with P-256, which signs quickly and which all brokers accept.
+pub(crate) fn generate_key() -> Option<Arc<dyn SigningKey>> {
+    let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_ASN1_SIGNING).ok()?;
+    let key = PrivateKeyDer::Pkcs8(pair.to_pkcs8v1().ok()?.as_ref().to_vec().into());
+    provider().key_provider.load_private_key(key).ok()
+}
+
+pub(crate) fn random<const N: usize>() -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    aws_lc_rs::rand::fill(&mut bytes).ok()?;
+    Some(bytes)
+}
+
 /// A hash that detects changed contents. It does not reveal a private key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Fingerprint([u8; SHA256_OUTPUT_LEN]);
 
 impl Fingerprint {

@@ -113,7 +113,7 @@ impl<S: ConfigSource> ReloadableConfig<S> {
 }
 
 /// The locked values are consistent even after a panic elsewhere.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -2,16 +2,23 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use rustls::ServerConfig;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::{self, NoServerSessionStorage};
 
+use crate::caveat::{Caveat, has_version_1};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::{provider, ticketer, versions};
 use crate::reload::{ConfigSource, CurrentConfig, Reload, ReloadableConfig};
+use crate::revocation::RevocationLists;
+use crate::verifier::ClientVerifier;
+use crate::x509::{ALTERNATIVE_NAMES, ParsedCertificate};
 use crate::{MinVersion, trust};
 
 /// The files and settings for TLS with clients.
@@ -26,23 +33,67 @@ pub struct ListenerTlsFiles {
     pub min_version: MinVersion,
 }
 
+/// Further settings for TLS with clients.
+#[derive(Clone, Debug, Default)]
+pub struct ListenerTlsOptions {
+    /// The revocation lists for client certificates.
+    pub client_crl: Option<PathBuf>,
+    /// The largest record that is sent, with its header and encryption; from 64 to 16,384 bytes.
+    pub max_record: Option<usize>,
+}
+
 /// TLS with clients, reloaded when the files change.
 ///
 /// Clients can resume a session only if no client certificate is required. Otherwise each connection
 /// verifies the certificate again, so that expired certificates and removed CAs take effect at once.
 /// Tickets are valid for 12 hours at most, and only until the files change.
 #[derive(Debug)]
-pub struct ListenerTls(ReloadableConfig<ListenerTlsFiles>);
+pub struct ListenerTls(ReloadableConfig<ListenerSource>);
+
+#[derive(Debug)]
+struct ListenerSource {
+    files: ListenerTlsFiles,
+    options: ListenerTlsOptions,
+}
+
+#[derive(Debug)]
+struct LoadedListener {
+    tls: Arc<ServerConfig>,
+    certificate: CertificateDer<'static>,
+    caveats: Vec<Caveat>,
+}
 
 impl ListenerTls {
     /// Loads the files for the first time.
     pub fn load(files: ListenerTlsFiles) -> Result<Self, TlsFileError> {
-        ReloadableConfig::load(files).map(Self)
+        Self::load_with(files, ListenerTlsOptions::default())
+    }
+
+    /// The same with further settings.
+    #[doc(hidden)]
+    pub fn load_with(
+        files: ListenerTlsFiles,
+        options: ListenerTlsOptions,
+    ) -> Result<Self, TlsFileError> {
+        ReloadableConfig::load(ListenerSource { files, options }).map(Self)
+    }
+
+    /// Whether the certificate for clients contains a name.
+    #[doc(hidden)]
+    pub fn is_valid_for(&self, name: &ServerName<'_>) -> bool {
+        server::ParsedCertificate::try_from(&self.0.current_config().config.certificate)
+            .is_ok_and(|it| verify_server_name(&it, name).is_ok())
+    }
+
+    /// The reasons for warnings about the files in use.
+    #[doc(hidden)]
+    pub fn caveats(&self) -> Vec<Caveat> {
+        self.0.current_config().config.caveats.clone()
     }
 
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.0.current_config().config)
+        Arc::clone(&self.0.current_config().config.tls)
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -56,43 +107,57 @@ impl ListenerTls {
     }
 }
 
-impl ConfigSource for ListenerTlsFiles {
-    type Contents = (IdentityFiles, Option<PemFile>);
-    type TlsConfig = ServerConfig;
+impl ConfigSource for ListenerSource {
+    type Contents = (IdentityFiles, [Option<PemFile>; 2]);
+    type TlsConfig = LoadedListener;
 
     fn read(&self) -> Self::Contents {
-        let client_ca = self.client_ca.as_deref().map(PemFile::read);
-        (self.identity.read(), client_ca)
+        let paths = [&self.files.client_ca, &self.options.client_crl];
+        (
+            self.files.identity.read(),
+            paths.map(|it| it.as_deref().map(PemFile::read)),
+        )
     }
 
-    fn states(&self, (identity, client_ca): &Self::Contents) -> Vec<FileState> {
+    fn states(&self, (identity, others): &Self::Contents) -> Vec<FileState> {
         let mut states = identity.states().to_vec();
-        states.extend(client_ca.as_ref().map(PemFile::state));
+        states.extend(others.iter().flatten().map(PemFile::state));
         states
     }
 
     fn make(
         &self,
-        (identity, client_ca): &Self::Contents,
-    ) -> Result<CurrentConfig<ServerConfig>, TlsFileError> {
+        (identity, [client_ca, client_crl]): &Self::Contents,
+    ) -> Result<CurrentConfig<LoadedListener>, TlsFileError> {
         let (pair, lifetime) = identity.load(CertificateRole::Server)?;
         let mut lifetimes = vec![lifetime];
+        let certificate = identity.certificates()?.swap_remove(0);
+        let has_no_name = ParsedCertificate::from_der(&certificate)
+            .is_ok_and(|it| it.extension(ALTERNATIVE_NAMES).is_none());
+        let mut caveats = Vec::from_iter(has_no_name.then_some(Caveat::NoAlternativeName));
         let builder = ServerConfig::builder_with_provider(provider())
-            .with_protocol_versions(versions(self.min_version))
+            .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version");
         let builder = match client_ca {
             None => builder.with_no_client_auth(),
             Some(file) => {
                 let (roots, lifetime) = trust::from_file(file, CertificateRole::ClientCa)?;
                 lifetimes.push(lifetime);
-                let verifier =
-                    WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider())
-                        .build()
-                        .expect("there is a CA and no revocation list");
-                builder.with_client_cert_verifier(verifier)
+                let cas = file.certificates()?;
+                let revoked = client_crl.as_ref().map(RevocationLists::load).transpose()?;
+                let verifier = ClientVerifier::new(&cas, roots.subjects(), revoked.as_ref())
+                    .map_err(|_| RevocationLists::unusable(client_crl.as_ref().unwrap_or(file)))?;
+                let is_overdue = revoked.is_some_and(|it| it.is_overdue(SystemTime::now()));
+                caveats.extend(is_overdue.then_some(Caveat::OverdueRevocationList));
+                caveats.extend(has_version_1(&cas).then_some(Caveat::OldClientCa));
+                builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };
         let mut config = builder.with_cert_resolver(pair);
+        config.max_fragment_size = self
+            .options
+            .max_record
+            .map(|it| it.saturating_sub(ENCRYPTION));
         // Sessions are stored in tickets, which take no memory here. The ticket keys are part of this
         // configuration, so a reload invalidates the tickets.
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -105,8 +170,15 @@ impl ConfigSource for ListenerTlsFiles {
             None => config.send_tls13_tickets = 0,
         }
         Ok(CurrentConfig {
-            config: Arc::new(config),
+            config: Arc::new(LoadedListener {
+                tls: Arc::new(config),
+                certificate,
+                caveats,
+            }),
             lifetimes,
         })
     }
 }
+
+/// The most that encryption adds to a record: the nonce and the tag of AES-GCM in TLS 1.2.
+const ENCRYPTION: usize = 8 + 16;

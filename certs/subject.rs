@@ -10,7 +10,7 @@ use der::asn1::{AnyRef, ObjectIdentifier};
 use der::{Decode, ErrorKind, Reader, SliceReader, Tag, Tagged};
 use rustls::pki_types::CertificateDer;
 
-use crate::x509::{self, ParsedCertificate};
+use crate::x509::{self, ParsedCertificate, oid};
 
 /// The subject of a verified certificate, with the most specific part first.
 ///
@@ -19,6 +19,21 @@ use crate::x509::{self, ParsedCertificate};
 pub fn subject(certificate: &CertificateDer<'_>) -> Result<String, SubjectError> {
     let names = rdn_sequence(certificate).map_err(|_| SubjectError)?;
     Ok(names.join(","))
+}
+
+/// The first common name in the subject of a certificate, without escapes.
+pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
+    let subject = ParsedCertificate::from_der(certificate).ok()?.subject;
+    let mut attributes = x509::elements(subject).flat_map(|set| x509::elements(set.value()));
+    let value = attributes.find_map(|attribute| {
+        let mut fields = SliceReader::new(attribute.value()).ok()?;
+        let kind = descriptor(ObjectIdentifier::decode(&mut fields).ok()?)?;
+        fields
+            .read_slice(fields.remaining_len())
+            .ok()
+            .filter(|_| kind == "CN")
+    });
+    text(value?)
 }
 
 /// The subject of a certificate cannot be decoded.
@@ -150,7 +165,3 @@ const DESCRIPTORS: [(ObjectIdentifier, &str); 21] = [
     (oid("2.5.4.46"), "dnQualifier"),
     (oid("1.2.840.113549.1.9.1"), "emailAddress"),
 ];
-
-const fn oid(dotted: &str) -> ObjectIdentifier {
-    ObjectIdentifier::new_unwrap(dotted)
-}

@@ -111,10 +111,10 @@ fn a_damaged_certificate_is_named_by_its_position() {
     }
     let broken = pem("CERTIFICATE", &[0x30, 0x03, 0x02, 0x01, 0x00]);
     let error = files.error("server.crt", &broken);
-    assert_eq!(error, "certificate 1 is damaged: BadEncoding");
+    assert_eq!(error, "certificate 1 is damaged: bad encoding");
     let ca = files.read("ca.crt");
     let error = files.error("ca.crt", ca.clone() + &broken + &ca);
-    assert_eq!(error, "certificate 2 is damaged: BadEncoding");
+    assert_eq!(error, "certificate 2 is damaged: bad encoding");
     // A certificate with a validity and a name, but no usable extensions.
     let empty = tlv(SEQUENCE, &[]);
     let odd = certificate(&version(2), &validity(), &[&*empty, &*empty].concat());

@@ -7,6 +7,7 @@
 )]
 
 mod damage;
+mod devices;
 mod folder;
 #[path = "../../examples/generate/mod.rs"]
 mod generate;
