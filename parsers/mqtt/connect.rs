@@ -133,6 +133,35 @@ pub fn keep_alive(header: &FixedHeader, packet: &[u8]) -> Option<u16> {
     }
 }
 
+/// How a CONNECT proves its user name.
+#[doc(hidden)]
+pub enum Credentials<'a> {
+    /// The field after the user name; empty if there is none.
+    Password(&'a [u8]),
+    /// An authentication method, whose data names the user (MQTT 5.0 §4.12).
+    Method,
+}
+
+/// Reads the credentials from a complete CONNECT with a user name.
+#[doc(hidden)]
+pub fn credentials<'a>(
+    header: &FixedHeader,
+    version: Version,
+    packet: &'a [u8],
+) -> Option<Credentials<'a>> {
+    let body = packet.get(header.len..)?;
+    let (rest, _) = (binary, take(4_usize)).parse(body).ok()?;
+    let (_, rest) = properties(version, rest).ok()?;
+    if (Properties { rest }).any(|it| it.identifier == AUTHENTICATION_METHOD) {
+        return Some(Credentials::Method);
+    }
+    let (rest, _) = fields(version, body).ok()?;
+    let password = (binary, binary)
+        .parse(rest)
+        .map(|(_, (_user, password))| password);
+    Some(Credentials::Password(password.unwrap_or_default()))
+}
+
 /// The variable header and the payload up to the user name (MQTT 5.0 §3.1.2, §3.1.3).
 fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
     let (rest, (_name, _level, flags, _keep_alive)) =
@@ -192,6 +221,7 @@ fn properties(version: Version, input: &[u8]) -> Field<'_, &[u8]> {
 
 const NAMES: [&[u8]; 2] = [b"\0\x04MQTT", b"\0\x06MQIsdp"];
 
+const AUTHENTICATION_METHOD: usize = 0x15;
 const USER_NAME: u8 = 0x80;
 const WILL: u8 = 0x04;
 const WILL_QOS: u8 = 0x18;

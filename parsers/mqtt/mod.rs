@@ -20,7 +20,10 @@ mod tests;
 pub use connack::{
     assigned_client_id, maximum_packet_size, server_keep_alive, with_maximum_packet_size,
 };
-pub use connect::{Connect, ConnectStart, Version, Will, connect, connect_start, keep_alive};
+pub use connect::{
+    Connect, ConnectStart, Credentials, Version, Will, connect, connect_start, credentials,
+    keep_alive,
+};
 pub use encode::{Acknowledgement, acknowledgement, connack, disconnect, publish_head};
 pub use fault::Fault;
 pub use fixed_header::{FixedHeader, PacketType, fixed_header, packet_len};

@@ -7,7 +7,7 @@
 use parsers::amqp10::{Mechanism, authorization_identity, identity};
 use parsers::amqp091::Table;
 
-use super::{Breach, Guard};
+use super::{Breach, Guard, token};
 use crate::contract::{LoginOutcome, LoginRefusal, Side};
 
 /// The names in a login.
@@ -18,6 +18,8 @@ pub(crate) struct Login {
     user: Option<String>,
     /// Other names that a broker could take as the user.
     aliases: Vec<String>,
+    /// Whether the broker may accept the login whatever its user is.
+    is_unverified: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +30,8 @@ pub(super) enum LoginKind {
     Challenged,
     /// The broker chooses the user.
     Anonymous,
-    /// The broker finds the user in the certificate of its own peer, which is sizegate.
+    /// The broker finds the user in the certificate of its own peer, which names the client only
+    /// with an issuer.
     External,
     /// The mechanism is unknown, or its message is malformed.
     Unreadable,
@@ -53,6 +56,7 @@ impl Login {
             kind: LoginKind::Anonymous,
             user: None,
             aliases: Vec::new(),
+            is_unverified: false,
         }
     }
 
@@ -62,6 +66,7 @@ impl Login {
             kind: LoginKind::Named,
             user: Some(user.into()),
             aliases: alias.into_iter().map(Into::into).collect(),
+            is_unverified: false,
         }
     }
 
@@ -72,8 +77,12 @@ impl Login {
         let mechanism = Mechanism::named(mechanism);
         let mut user = identity(mechanism, message).map(Into::into);
         let mut aliases = Vec::from_iter(authorization_identity(mechanism, message));
+        let mut passwords = Vec::new();
         let kind = match mechanism {
-            Mechanism::Plain => LoginKind::Named,
+            Mechanism::Plain => {
+                passwords.extend(message.splitn(3, |&byte| byte == 0).nth(2));
+                LoginKind::Named
+            }
             Mechanism::Scram(_) => LoginKind::Challenged,
             Mechanism::Anonymous => LoginKind::Anonymous,
             Mechanism::External => LoginKind::External,
@@ -86,6 +95,7 @@ impl Login {
                 let table = Table(message);
                 let names: Vec<_> = table.texts(b"LOGIN").collect();
                 aliases.extend(names.iter().copied().flatten().map(text));
+                passwords.extend(table.texts(b"PASSWORD").flatten());
                 user = aliases.first().cloned();
                 if table.is_readable() && !names.contains(&None) {
                     LoginKind::Named
@@ -95,10 +105,33 @@ impl Login {
             }
             Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Unreadable,
         };
-        Self {
+        let login = Self {
             kind,
             user: user.filter(|user| !user.is_empty()),
             aliases,
+            // RabbitMQ ignores the name in EXTERNAL, and the response to its challenge may be a token.
+            is_unverified: !matches!(
+                (kind, mechanism),
+                (LoginKind::Named, _) | (_, Mechanism::Scram(_))
+            ),
+        };
+        passwords.into_iter().fold(login, Self::with_password)
+    }
+
+    /// The same login with a password. A token proves only the name of its own subject.
+    pub(crate) fn with_password(mut self, password: &[u8]) -> Self {
+        self.is_unverified |= self
+            .user
+            .as_ref()
+            .is_some_and(|user| token::is_for_another(password, user));
+        self
+    }
+
+    /// The same login for a broker that may ignore its name.
+    pub(crate) fn unverified(self) -> Self {
+        Self {
+            is_unverified: true,
+            ..self
         }
     }
 
@@ -111,16 +144,24 @@ impl Guard {
     /// Records the user of a login, and checks whether the login may be forwarded.
     pub(crate) fn log_in(&mut self, login: &Login) -> Result<(), Breach> {
         // With EXTERNAL, a name only counts without a certificate (RFC 4422 appendix A).
-        let is_certified = login.kind == LoginKind::External && self.names.user.is_some();
+        let is_certified = login.kind == LoginKind::External && self.names.subject.is_some();
         if let Some(user) = login.user.as_deref().filter(|_| !is_certified) {
             self.names.user = Some(user.into());
+            self.names.is_unverified = login.is_unverified;
         }
         let policy = &self.settings.policy;
-        if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) {
+        let subject = self.presented_subject();
+        let is_by_certificate = login.kind == LoginKind::External && subject.is_some();
+        let certified = subject.into_iter().flat_map(certificate_users);
+        let is_local = login
+            .names()
+            .chain(certified)
+            .any(|name| policy.is_local_user(name));
+        if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) && !is_by_certificate {
             self.refuse_remote(LoginRefusal::Unreadable)?;
-        } else if login.names().any(|name| policy.is_local_user(name)) {
+        } else if is_local {
             self.refuse_remote(LoginRefusal::LocalUser)?;
-        } else if login.user.is_none() || login.names().any(str::is_empty) {
+        } else if login.user.is_none() && !is_by_certificate || login.names().any(str::is_empty) {
             self.refuse_remote(LoginRefusal::NoUser)?;
         }
         self.login = LoginState::Forwarded {
@@ -129,6 +170,14 @@ impl Guard {
         };
         self.admission.claim();
         Ok(())
+    }
+
+    /// The subject of the client's certificate, if the broker sees it too.
+    pub(crate) fn presented_subject(&self) -> Option<&str> {
+        self.names
+            .subject
+            .as_deref()
+            .filter(|_| self.settings.policy.has_issuer())
     }
 
     /// Checks a response to a challenge. A broker could read an unexpected one as another login.
@@ -194,6 +243,14 @@ impl Guard {
     pub(super) fn checks_login(&self) -> bool {
         self.settings.policy.checks_login(self.names.peer)
     }
+}
+
+/// The users that a broker could find in a subject: all of it, or a common name.
+fn certificate_users(subject: &str) -> impl Iterator<Item = &str> {
+    let attributes = subject.split([',', '+']);
+    attributes
+        .filter_map(|it| it.strip_prefix("CN="))
+        .chain([subject])
 }
 
 /// RabbitMQ's default user. Its password is public, so RabbitMQ accepts it only from loopback addresses.

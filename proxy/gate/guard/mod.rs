@@ -16,6 +16,7 @@ mod excess;
 mod keep_alive;
 mod login;
 mod names;
+mod token;
 
 use std::sync::Arc;
 

@@ -11,8 +11,12 @@ use crate::protocols::Opening;
 pub(crate) struct Names {
     pub(super) peer: IpAddr,
     vhost: Option<Box<str>>,
-    /// The user of its login, or else the subject of its certificate.
+    /// The subject of its certificate.
+    pub(super) subject: Option<Box<str>>,
+    /// The user of its login.
     pub(super) user: Option<Box<str>>,
+    /// Whether the broker may accept the client without verifying `user`, which can then only lower limits.
+    pub(super) is_unverified: bool,
     client: Option<Box<str>>,
     /// Whether the broker chose `client`.
     is_assigned: bool,
@@ -25,7 +29,9 @@ impl Names {
         Self {
             peer: opening.peer,
             vhost: None,
-            user: opening.subject.map(Into::into),
+            user: None,
+            is_unverified: false,
+            subject: opening.subject.map(Into::into),
             client: None,
             is_assigned: false,
             known_as: None,
@@ -60,7 +66,7 @@ impl Names {
         Identity {
             peer: Some(self.peer),
             vhost: self.vhost.as_deref(),
-            user: self.user.as_deref(),
+            user: self.user.as_deref().or(self.subject.as_deref()),
             client: self.client.as_deref(),
         }
     }
@@ -71,13 +77,27 @@ impl Names {
             client: self.client.as_deref().filter(|_| !self.is_assigned),
             ..self.identity()
         };
-        let limits = policy.identify(&claimed, syntax);
+        let verified = |user| {
+            if self.is_unverified {
+                self.subject.as_deref()
+            } else {
+                user
+            }
+        };
+        let limits = policy.identify(
+            &Identity {
+                user: verified(claimed.user),
+                ..claimed
+            },
+            syntax,
+        );
         match self.known_as.as_deref() {
             Some([vhost, user]) => limits.or_known_as(&Identity {
                 vhost: Some(vhost),
-                user: Some(user),
+                user: verified(Some(user)),
                 ..claimed
             }),
+            None if self.is_unverified => limits.or_known_as(&claimed),
             None => limits,
         }
     }

@@ -70,6 +70,8 @@ pub struct Policy {
     mode: Mode,
     /// The users that may only log in from a loopback address.
     local_users: Vec<String>,
+    /// Whether the broker sees the names in the certificates of clients.
+    has_issuer: bool,
     /// A policy that limits exactly the clients to which no limit is advertised.
     unadvertised: Option<Arc<Self>>,
 }
@@ -102,6 +104,7 @@ impl Policy {
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             local_users: Vec::new(),
+            has_issuer: false,
             unadvertised: None,
         }
     }
@@ -144,6 +147,21 @@ impl Policy {
     /// A policy that limits exactly the clients to which no limit is advertised.
     pub(crate) fn unadvertised(&self) -> Option<&Arc<Self>> {
         self.unadvertised.as_ref()
+    }
+
+    /// The same policy for a broker that sees the names in certificates (`--upstream-tls-issuer`).
+    #[doc(hidden)]
+    pub fn with_issuer(self) -> Self {
+        Self {
+            has_issuer: true,
+            ..self
+        }
+    }
+
+    /// Whether the broker sees the names in the certificates of clients.
+    #[doc(hidden)]
+    pub fn has_issuer(&self) -> bool {
+        self.has_issuer
     }
 
     /// Whether the login of a client with this address must be read before it is forwarded.

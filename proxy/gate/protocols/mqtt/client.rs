@@ -1,6 +1,6 @@
 //! The client of a connection, as its CONNECT describes it.
 
-use parsers::mqtt::{Connect, QoS, Version};
+use parsers::mqtt::{Connect, Credentials, QoS, Version};
 
 use super::VhostSource;
 use crate::contract::{Limits, Side, VerdictKind};
@@ -97,7 +97,11 @@ impl Client {
 }
 
 /// Passes the names in a CONNECT to the guard.
-pub(super) fn log_in(guard: &mut Guard, connect: &Connect<'_>) -> Result<(), Breach> {
+pub(super) fn log_in(
+    guard: &mut Guard,
+    connect: &Connect<'_>,
+    credentials: Option<Credentials<'_>>,
+) -> Result<(), Breach> {
     if !connect.client_id.is_empty() {
         guard.names_mut().set_client(connect.client_id);
     }
@@ -115,6 +119,11 @@ pub(super) fn log_in(guard: &mut Guard, connect: &Connect<'_>) -> Result<(), Bre
             guard.names_mut().set_known_as(vhost, user);
             Login::named(&name, Some(user))
         }
+    };
+    // A broker may replace the user name by the name in the certificate, without a sign to the client.
+    let login = match credentials.filter(|_| guard.presented_subject().is_none()) {
+        Some(Credentials::Password(password)) => login.with_password(password),
+        Some(Credentials::Method) | None => login.unverified(),
     };
     guard.log_in(&login)
 }

@@ -2,7 +2,7 @@
 
 use parsers::Parsed;
 use parsers::mqtt::{
-    FixedHeader, PacketType, Version, connect, connect_start, keep_alive, packet_len,
+    FixedHeader, PacketType, Version, connect, connect_start, credentials, keep_alive, packet_len,
 };
 
 use super::Halt;
@@ -107,7 +107,11 @@ impl Connection {
             }
         };
         let client = self.client.insert(Client::new(version, &connect));
-        log_in(&mut self.guard, &connect)?;
+        log_in(
+            &mut self.guard,
+            &connect,
+            credentials(header, version, packet),
+        )?;
         self.guard.identify();
         if let (Some(will), Some(limits)) = (&connect.will, self.guard.limits()) {
             let topic = will.topic;

@@ -12,6 +12,7 @@
 //! | `memory` | No peer chooses how much memory is used. |
 
 mod logins;
+mod verified_names;
 mod words;
 
 use self::words::*;
