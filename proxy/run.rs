@@ -8,6 +8,7 @@ use std::thread;
 
 use certs::ListenerTls;
 use gate::protocols::PROTOCOLS;
+use ipnet::IpNet;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::select;
@@ -27,8 +28,8 @@ use crate::telemetry::{self, Metrics};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, OwnConnections, Route};
 
-/// The listening sockets of one thread, each with the route to its broker.
-type ListeningSockets = Vec<(std::net::TcpListener, Arc<Route>)>;
+/// The listening sockets of one thread, each with the route to its broker and its trusted HTTP proxies.
+type ListeningSockets = Vec<(std::net::TcpListener, Arc<Route>, Arc<[IpNet]>)>;
 
 /// A running sizegate whose ports are open.
 #[derive(Debug)]
@@ -150,7 +151,10 @@ impl Sidecar {
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         tokio::spawn(self.files.run(reload_signal, Arc::clone(&shared.metrics)));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
-        let routes = sockets.iter().map(|(_, route)| Arc::clone(route)).collect();
+        let routes = sockets
+            .iter()
+            .map(|(_, route, _)| Arc::clone(route))
+            .collect();
         let brokers =
             BrokerProbes::new(routes, Arc::clone(&shared.metrics), shared.connect_timeout);
         if let Some(socket) = self.admin_listener {
@@ -175,7 +179,7 @@ impl Sidecar {
             let user = rustix::process::geteuid().as_raw();
             tokio::spawn(live::socket::serve(listener, user, facts));
         }
-        let upstream = sockets.iter().map(|(_, route)| &route.destination);
+        let upstream = sockets.iter().map(|(_, route, _)| &route.destination);
         info!(
             listen = join(self.listen.iter()),
             upstream = join(upstream),
@@ -207,7 +211,7 @@ impl Sidecar {
 /// served.
 async fn serve(sockets: ListeningSockets, shared: &Arc<RelayContext>) -> Result<(), RunError> {
     let lifecycle = &shared.lifecycle;
-    for (socket, route) in sockets {
+    for (socket, route, http_proxies) in sockets {
         let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
         let stop = lifecycle.draining.clone();
         let (shared, client_counts) = (Arc::clone(shared), Arc::clone(&shared.client_counts));
@@ -217,7 +221,7 @@ async fn serve(sockets: ListeningSockets, shared: &Arc<RelayContext>) -> Result<
             stop,
             expected,
             move |client, peer| {
-                relay::serve(&shared, &route, client, peer);
+                relay::serve_behind(&shared, &route, Arc::clone(&http_proxies), client, peer);
             },
         ));
     }
@@ -263,7 +267,12 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
             })
         })
         .collect();
-    let with_routes = |sockets: Vec<_>| sockets.into_iter().zip(routes.iter().cloned()).collect();
+    let with_routes = |sockets: Vec<_>| {
+        let pairs = sockets.into_iter().zip(routes.iter().cloned());
+        pairs
+            .map(|(socket, route)| (socket, route, config.http_proxies.as_slice().into()))
+            .collect()
+    };
     let threads = threads.into_iter().map(with_routes).collect();
     Ok((listen, threads))
 }

@@ -90,10 +90,11 @@ fn a_refused_handshake_gets_an_http_status_and_a_helpful_text() {
             "may not connect",
         ),
         (
-            handshake(&format!("X: {}\r\n", "x".repeat(9_000))),
-            "400",
-            "malformed",
+            handshake(&format!("X: {}\r\n", "x".repeat(60_000))),
+            "431",
+            "too large",
         ),
+        (handshake(&"X: x\r\n".repeat(200)), "431", "too large"),
     ] {
         let mut client = Peer::connect(sidecar.listen());
         client.send(request);
@@ -259,4 +260,84 @@ fn frames_in_one_write_with_the_handshake_are_read() {
         broker.expect(first, "the first packet");
         broker
     });
+}
+
+#[test]
+fn a_handshake_may_have_32_kib() {
+    let conversation = Conversation::start(&WEBSOCKET);
+    for (len, status) in [(32_768, "101"), (32_769, "431")] {
+        let cookie = "x".repeat(len - handshake("Cookie: \r\n").len());
+        let mut client = conversation.connect();
+        client.send(handshake(&format!("Cookie: {cookie}\r\n")));
+        assert_eq!(&response(&mut client)[9..12], status);
+    }
+    conversation.sidecar.nth_line("ceiling exceeded", 1);
+}
+
+#[test]
+fn the_own_origin_is_allowed_unless_its_name_can_be_rebound() {
+    let certificates = Certificates::new();
+    certificates.server("server", &["own.example"], crate::generate::Valid::Now);
+    let flags = [
+        "--listen=wss://127.0.0.1:0",
+        "--websocket-origin=capacitor://app",
+        "--tls-cert",
+        "@server.crt",
+        "--tls-key",
+        "@server.key",
+    ];
+    let conversation = Conversation::start(&certificates.flags(&[&WEBSOCKET[..], &flags].concat()));
+    for (host, origin, statuses) in [
+        ("192.0.2.1:81", "http://192.0.2.1:81", ["101", "101"]),
+        ("[::1]:443", "https://[::1]", ["101", "101"]),
+        ("localhost:81", "http://localhost:81", ["101", "101"]),
+        ("here", "capacitor://app", ["101", "101"]),
+        ("own.example:81", "https://own.example:81", ["403", "101"]),
+        (
+            "own.example",
+            "http://own.example\r\nUser-Agent: a",
+            ["403", "403"],
+        ),
+        (
+            "other.example:81",
+            "https://other.example:81",
+            ["403", "403"],
+        ),
+        ("localhost:81", "http://localhost:82", ["403", "403"]),
+        ("localhost", "null", ["403", "403"]),
+    ] {
+        let [plain, secure] = [0, 1].map(|at| Peer::connect(conversation.sidecar.listeners[at]));
+        let secure = secure.secure(AsClient::of(&certificates).config(), "own.example");
+        for (mut client, status) in [plain, secure.unwrap()].into_iter().zip(statuses) {
+            client.send(handshake(&format!("Origin: {origin}\r\n")).replace("here", host));
+            assert_eq!(&response(&mut client)[9..12], status, "{origin}");
+        }
+    }
+}
+
+#[test]
+fn the_broker_and_the_log_get_the_address_from_a_trusted_http_proxy() {
+    let flags = [
+        "--forwarded-for-from=127.0.0.0/8",
+        "--send-proxy-protocol=v1",
+    ];
+    let conversation = Conversation::start(&[WEBSOCKET, flags].concat());
+    let request = handshake("X-Forwarded-For: 127.0.0.1, 192.0.2.7\r\n");
+    let [mut refused, mut client] = [(); 2].map(|()| conversation.connect());
+    refused.send(request.replace("GET", "PUT"));
+    assert_eq!(
+        field(&conversation.sidecar.nth_line("client rejected", 1), "peer"),
+        "192.0.2.7:0"
+    );
+    client.send(
+        [
+            request.into(),
+            binary(&Connect::new(Version::V5, "c").encode()),
+        ]
+        .concat(),
+    );
+    conversation
+        .broker
+        .accept()
+        .expect("PROXY TCP4 192.0.2.7 127.0.0.1 0 ", "the header");
 }

@@ -10,6 +10,7 @@ mod encode;
 mod fault;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod v1;
 mod v2;
 
@@ -17,6 +18,8 @@ use std::net::SocketAddr;
 
 pub use encode::encode;
 pub use fault::{Fault, Malformed};
+#[doc(hidden)]
+pub use tls::{ClientCertificate, TlsFields};
 
 use crate::Parsed;
 

@@ -45,6 +45,10 @@ define_flags! {
         "--proxy-protocol-from [ADDR:PORT=]CIDR" =>
             proxy_protocol_from: Vec<ForListener<IpNet>> = Repeated(values::proxies);
 
+        /// on WebSocket listeners, take the client's address from the X-Forwarded-For header of proxies in this
+        /// network. Repeatable
+        "--forwarded-for-from CIDR" => forwarded_for_from: Vec<IpNet> = Repeated(values::network);
+
         /// the version of the PROXY header that sends the client's address to the broker
         "--send-proxy-protocol none|v1|v2" =>
             send_proxy_protocol: Option<Version> = Once(values::send_proxy_protocol, "none");
@@ -131,8 +135,14 @@ define_flags! {
         "--tls-client-ca [ADDR:PORT=]FILE" =>
             tls_client_ca: Vec<ForListener<PathBuf>> = Repeated(values::client_ca);
 
+        /// the revocation lists for client certificates, one for each CA that issues them (PEM)
+        "--tls-client-crl FILE" => tls_client_crl: Option<PathBuf> = Optional(values::file);
+
         /// the oldest TLS version that clients may use
         "--tls-min-version 1.2|1.3" => tls_min_version: MinVersion = Once(values::tls_min_version, "1.2");
+
+        /// the largest TLS record that is sent to clients, for devices with small buffers
+        "--tls-max-record SIZE" => tls_max_record: Option<usize> = Optional(values::record_size);
 
         /// use TLS with the broker
         "--upstream-tls" => upstream_tls: bool = Switch;
@@ -143,6 +153,13 @@ define_flags! {
         /// the name that the broker's certificate must contain; by default the host of --upstream
         "--upstream-tls-name NAME" =>
             upstream_tls_name: Option<ServerName<'static>> = Optional(values::upstream_tls_name);
+
+        /// a CA that the broker trusts (PEM); it issues a short-lived certificate in the name of each client
+        /// that has a verified one
+        "--upstream-tls-issuer FILE" => upstream_tls_issuer: Option<PathBuf> = Optional(values::file);
+
+        /// the private key of --upstream-tls-issuer (PEM)
+        "--upstream-tls-issuer-key FILE" => upstream_tls_issuer_key: Option<PathBuf> = Optional(values::file);
 
         /// the client certificate for the broker, if it requests one (PEM)
         "--upstream-tls-cert FILE" => upstream_tls_cert: Option<PathBuf> = Optional(values::file);

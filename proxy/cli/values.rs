@@ -137,6 +137,14 @@ pub(super) fn size_or_auto(value: &str) -> Result<Option<ByteSize>, String> {
     (value != "auto").then(|| size(value)).transpose()
 }
 
+/// The size of a TLS record.
+pub(super) fn record_size(value: &str) -> Result<usize, String> {
+    match size(value)?.0 {
+        size @ 64..=16_384 => Ok(size as usize),
+        _ => Err("expected a size from 64 to 16Ki, such as 512".to_owned()),
+    }
+}
+
 pub(super) fn log_level(word: &str) -> Result<tracing::Level, String> {
     one_of(
         &[
@@ -213,11 +221,21 @@ pub(super) fn user(text: &str) -> Result<String, String> {
 /// An origin as browsers send it: without the default port (RFC 6454 §6.1).
 pub(super) fn origin(value: &str) -> Result<String, String> {
     let value = value.to_ascii_lowercase();
-    let host = [("http://", ":80"), ("https://", ":443")]
-        .iter()
-        .find_map(|(scheme, port)| Some((value.strip_prefix(scheme)?, port)));
-    host.filter(|(host, _)| !host.is_empty() && !host.contains(['/', '*']))
-        .map(|(_, port)| value.strip_suffix(port).unwrap_or(&value).to_owned())
+    // Pages in files, and some apps.
+    if value == "null" || value == "file://" {
+        return Ok(value);
+    }
+    let port = if value.starts_with("https:") {
+        ":443"
+    } else {
+        ":80"
+    };
+    // Apps have their own schemes, such as capacitor://localhost.
+    value
+        .split_once("://")
+        .filter(|(scheme, _)| !["", "*", "ws", "wss"].contains(scheme))
+        .filter(|(_, host)| !host.is_empty() && !host.contains(['/', '*']))
+        .map(|_| value.strip_suffix(port).unwrap_or(&value).to_owned())
         .ok_or_else(|| {
             "expected an origin without a path or wildcards, such as https://dashboard.example"
                 .to_owned()

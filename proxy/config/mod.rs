@@ -47,6 +47,8 @@ pub struct Config {
     pub max_connections: Option<NonZeroUsize>,
     /// The origins whose pages may connect by WebSocket; any if there are none.
     pub websocket_origins: Vec<String>,
+    /// The proxies whose `X-Forwarded-For` is trusted.
+    pub(crate) http_proxies: Vec<ipnet::IpNet>,
     /// The version of the PROXY header for the broker; none sends no header.
     pub send_proxy_protocol: Option<Version>,
     /// The settings for gates.
@@ -97,13 +99,15 @@ impl Config {
             _ => return Err(Problems(problems)),
         };
         let policy = limits::policy(args, &limits);
-        let warnings = warnings::find(args, &limits, &policy);
+        let mut warnings = tls::warnings(args, &listeners, upstream_tls.as_ref());
+        warnings.extend(warnings::find(args, &limits, &policy));
         Ok(Self {
             listeners,
             protocol: args.protocol,
             on_unknown: args.on_unknown,
             max_connections: NonZeroUsize::new(args.max_connections),
             websocket_origins: args.websocket_origin.clone(),
+            http_proxies: args.forwarded_for_from.clone(),
             send_proxy_protocol: args.send_proxy_protocol,
             settings: settings(args, policy),
             limits_file: limits_file.map(|file| file.with_warnings(warnings.clone())),
@@ -144,6 +148,10 @@ fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
 }
 
 fn settings(args: &Args, policy: Policy) -> Settings {
+    let policy = match args.upstream_tls_issuer {
+        Some(_) => policy.with_issuer(),
+        None => policy,
+    };
     Settings {
         may_change: args.limits_file.is_some(),
         max_control_size: args.max_control_size,

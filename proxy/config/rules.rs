@@ -23,7 +23,7 @@ pub(super) fn violations(args: &Args) -> Vec<Problem> {
     problems.extend(loops(args));
     problems.extend(taken("--admin", args.admin, args));
     problems.extend(taken("--live", args.live, args));
-    problems.extend(unused_origins(args));
+    problems.extend(unused_websocket_flags(args));
     problems.extend(unknown_listeners(args));
     problems.extend(repeated_cas(args));
     problems
@@ -201,13 +201,21 @@ fn repeated_cas(args: &Args) -> Option<Problem> {
     })
 }
 
-/// An origin has no effect without WebSocket.
-fn unused_origins(args: &Args) -> Option<Problem> {
+/// Origins and HTTP proxies have no effect without WebSocket.
+fn unused_websocket_flags(args: &Args) -> Option<Problem> {
     let is_used = args.listen.iter().any(|it| it.uses_websocket);
-    let value = args.websocket_origin.first().filter(|_| !is_used)?;
+    let origin = args
+        .websocket_origin
+        .first()
+        .map(|it| ("--websocket-origin", it.clone()));
+    let proxy = args
+        .forwarded_for_from
+        .first()
+        .map(|it| ("--forwarded-for-from", it.to_string()));
+    let (flag, value) = origin.or(proxy).filter(|_| !is_used)?;
     Some(Problem::Setting {
-        flag: "--websocket-origin",
-        value: value.clone(),
+        flag,
+        value,
         expected: "a ws:// or wss:// listener as well, such as --listen ws://0.0.0.0:8083"
             .to_owned(),
     })

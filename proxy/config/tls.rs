@@ -3,16 +3,17 @@
 //! The files are loaded here, so that `--check` finds errors in them. An expired certificate is no
 //! error; a warning is logged when it is used.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use certs::{
-    BrokerTls, BrokerTlsFiles, IdentityPaths, ListenerTls, ListenerTlsFiles, MinVersion,
-    TlsFileError, TrustedCas,
+    BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
+    ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
 };
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::{Listener, Problem};
+use super::{Listener, Problem, Warning};
 use crate::cli::{Args, ForListener, server_name};
 
 /// TLS with the broker.
@@ -35,6 +36,41 @@ pub(super) fn load(
     upstream(args, problems)
 }
 
+/// Warnings about usable TLS files.
+pub(super) fn warnings(
+    args: &Args,
+    listeners: &[Listener],
+    upstream: Option<&UpstreamTls>,
+) -> Vec<Warning> {
+    const VERSION_1: &str = "a certificate has X.509 version 1: it works as a CA, but a peer that \
+        presents it is refused; issue it again with an extension, such as subjectAltName";
+    let listeners = listeners.iter().filter_map(|it| it.tls.as_ref());
+    let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
+    caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
+    let caveats = caveats.into_iter().map(|caveat| match caveat {
+        Caveat::NoAlternativeName => (
+            "--tls-cert",
+            "the certificate has no subject alternative name, and many clients ignore its CN; \
+             issue it again with a subjectAltName",
+        ),
+        Caveat::OldClientCa => (CLIENT_FILES.ca, VERSION_1),
+        Caveat::OldBrokerCa => (UPSTREAM_FILES.ca, VERSION_1),
+        Caveat::OverdueRevocationList => (
+            "--tls-client-crl",
+            "a revocation list has expired and stays in force; replace it",
+        ),
+    });
+
+    let unused = (args.upstream_tls_issuer.is_some() && args.tls_client_ca.is_empty()).then_some((
+        ISSUER,
+        "no client has a verified certificate, so none is issued; add --tls-client-ca",
+    ));
+    caveats
+        .chain(unused)
+        .map(|(flag, hint)| Warning::effect(flag, hint))
+        .collect()
+}
+
 /// Violations of the rules between TLS flags.
 fn violations(args: &Args) -> Vec<Problem> {
     let min_version = (args.tls_min_version == MinVersion::Tls13).then_some("1.3");
@@ -49,12 +85,24 @@ fn violations(args: &Args) -> Vec<Problem> {
         &args.upstream_tls_ca,
     ];
     let [upstream_cert, upstream_key, upstream_ca] = upstream.map(text);
+    let [crl, issuer, issuer_key] = [
+        &args.tls_client_crl,
+        &args.upstream_tls_issuer,
+        &args.upstream_tls_issuer_key,
+    ]
+    .map(text);
+    let max_record = args.tls_max_record.map(|size| size.to_string());
     // A flag, its value, the flag that it requires, and whether that one is present.
     let needs = [
         ("--tls-cert", cert, "--tls-key", key.is_some()),
         ("--tls-key", key, "--tls-cert", cert.is_some()),
         ("--tls-client-ca", ca, "--tls-cert", tls),
         ("--tls-min-version", min_version, "--tls-cert", tls),
+        ("--tls-max-record", max_record.as_deref(), "--tls-cert", tls),
+        ("--tls-client-crl", crl, "--tls-client-ca", ca.is_some()),
+        (ISSUER, issuer, ISSUER_KEY, issuer_key.is_some()),
+        (ISSUER_KEY, issuer_key, ISSUER, issuer.is_some()),
+        (ISSUER, issuer, "--upstream-tls", args.upstream_tls),
         (
             "--upstream-tls-cert",
             upstream_cert,
@@ -166,8 +214,17 @@ fn load_clients(args: &Args, listeners: &mut [Listener], problems: &mut Vec<Prob
             client_ca: client_ca.cloned(),
             min_version: args.tls_min_version,
         };
-        listener.tls = match ListenerTls::load(files.clone()) {
+        let options = ListenerTlsOptions {
+            client_crl: client_ca.and(args.tls_client_crl.clone()),
+            max_record: args.tls_max_record,
+        };
+        listener.tls = match ListenerTls::load_with(files.clone(), options) {
             Ok(certificates) => Some(Arc::new(certificates)),
+            Err(error) if ListenerTls::load(files.clone()).is_ok() => {
+                let flag = "--tls-client-crl";
+                problems.push(Problem::File { flag, error });
+                None
+            }
             Err(error) => {
                 let identity = Some(files.identity);
                 let found = file_problems(error, &CLIENT_FILES, identity, files.client_ca);
@@ -193,11 +250,21 @@ fn upstream(args: &Args, problems: &mut Vec<Problem>) -> Option<UpstreamTls> {
         ),
         min_version: MinVersion::default(),
     };
-    match BrokerTls::load(files.clone()) {
+    let issuer = identity(
+        args.upstream_tls_issuer.as_ref(),
+        args.upstream_tls_issuer_key.as_ref(),
+    );
+    match BrokerTls::load_with(files.clone(), issuer.clone()) {
         Ok(certificates) => Some(UpstreamTls {
             certificates: Arc::new(certificates),
             name: args.upstream_tls_name.clone(),
         }),
+        Err(error) if BrokerTls::load(files.clone()).is_ok() => {
+            let is_key = issuer.is_some_and(|it| it.blames_key(&error));
+            let flag = if is_key { ISSUER_KEY } else { ISSUER };
+            problems.push(Problem::File { flag, error });
+            None
+        }
         Err(error) => {
             problems.extend(file_problems(
                 error,
@@ -266,6 +333,8 @@ fn file_problems(
     file_problems
 }
 
+const ISSUER: &str = "--upstream-tls-issuer";
+const ISSUER_KEY: &str = "--upstream-tls-issuer-key";
 const CLIENT_FILES: FileFlags = FileFlags {
     cert: "--tls-cert",
     key: "--tls-key",

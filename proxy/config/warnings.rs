@@ -27,7 +27,7 @@ pub(crate) struct Warning {
 }
 
 impl Warning {
-    fn effect(flag: &str, hint: &str) -> Self {
+    pub(super) fn effect(flag: &str, hint: &str) -> Self {
         Self {
             flag: flag.to_owned(),
             hint: hint.to_owned(),

@@ -9,17 +9,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use certs::ListenerTls;
+use gate::contract::Ceiling;
 use ipnet::IpNet;
 use parsers::proxy_protocol::Malformed;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::redirect::Redirect;
 use super::tls::{NegotiatedTls, accept_tls};
 use super::websocket::{HandshakeRefusal, accept_websocket};
 use super::{answer_http_check, is_http_check, proxy_header};
-use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical};
+use crate::transport::{ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical};
 
 /// What a listener requires before the client's protocol begins.
 #[derive(Debug, Default)]
@@ -57,35 +59,78 @@ pub struct IncomingClient {
 /// Negotiates with a client from address `peer`.
 pub async fn negotiate_client(
     listener_settings: &ListenerSettings,
-    mut client: TcpStream,
+    client: TcpStream,
     peer: SocketAddr,
 ) -> Result<IncomingClient, Rejection> {
-    let origin = match origin(listener_settings, &mut client, peer).await {
-        Ok(origin) => origin,
-        Err(
-            rejection @ (Rejection::NoHeader
-            | Rejection::NotRedirected(_)
-            | Rejection::OwnListener(_)),
-        ) => {
-            let check = Box::pin(timeout(CHECK_WAIT, finish_health_check(client))).await;
-            return Err(check.ok().flatten().unwrap_or(rejection));
+    Negotiation::new(peer, &[], &Semaphore::new(1))
+        .run(listener_settings, client)
+        .await
+}
+
+/// One negotiation. Its findings remain if it fails or times out.
+pub(crate) struct Negotiation<'a> {
+    /// The client's address, as far as it is known.
+    pub(crate) peer: SocketAddr,
+    pub(crate) tls: ClientTls,
+    /// The ceiling that the client has exceeded.
+    pub(crate) exceeded: Option<Ceiling>,
+    /// The proxies whose `X-Forwarded-For` is trusted.
+    pub(super) http_proxies: &'a [IpNet],
+    /// The budget for long handshakes.
+    pub(super) large_buffers: &'a Semaphore,
+}
+
+impl<'a> Negotiation<'a> {
+    pub(crate) fn new(
+        peer: SocketAddr,
+        http_proxies: &'a [IpNet],
+        large_buffers: &'a Semaphore,
+    ) -> Self {
+        Self {
+            peer,
+            tls: ClientTls::default(),
+            exceeded: None,
+            http_proxies,
+            large_buffers,
         }
-        Err(rejection) => return Err(rejection),
-    };
-    let secured = match &listener_settings.tls {
-        Some(server) => accept_tls(server, client).await?,
-        None => NegotiatedTls::plain(client),
-    };
-    let stream = match &listener_settings.websocket {
-        Some(origins) => accept_websocket(secured.stream, origins).await?,
-        None => secured.stream,
-    };
-    Ok(IncomingClient {
-        stream,
-        origin,
-        server_name: secured.server_name,
-        subject: secured.subject,
-    })
+    }
+
+    /// Takes all steps that a listener requires.
+    pub(crate) async fn run(
+        &mut self,
+        listener_settings: &ListenerSettings,
+        mut client: TcpStream,
+    ) -> Result<IncomingClient, Rejection> {
+        let mut origin =
+            match origin(listener_settings, &mut client, self.peer, &mut self.tls).await {
+                Ok(origin) => origin,
+                Err(
+                    rejection @ (Rejection::NoHeader
+                    | Rejection::NotRedirected(_)
+                    | Rejection::OwnListener(_)),
+                ) => {
+                    let check = Box::pin(timeout(CHECK_WAIT, finish_health_check(client))).await;
+                    return Err(check.ok().flatten().unwrap_or(rejection));
+                }
+                Err(rejection) => return Err(rejection),
+            };
+        self.peer = origin.peer;
+        let secured = match &listener_settings.tls {
+            Some(server) => accept_tls(server, client, &mut self.tls).await?,
+            None => NegotiatedTls::plain(client),
+        };
+        let stream = match &listener_settings.websocket {
+            Some(_) => Box::pin(accept_websocket(secured.stream, listener_settings, self)).await?,
+            None => secured.stream,
+        };
+        origin.peer = self.peer;
+        Ok(IncomingClient {
+            stream,
+            origin,
+            server_name: secured.server_name,
+            subject: secured.subject,
+        })
+    }
 }
 
 /// Ends a connection that cannot be served if it is only a health check; none if it is a client.
@@ -113,6 +158,7 @@ async fn origin(
     listener_settings: &ListenerSettings,
     client: &mut TcpStream,
     peer: SocketAddr,
+    tls: &mut ClientTls,
 ) -> Result<ClientOrigin, Rejection> {
     let destination = match &listener_settings.redirect {
         Some(redirect) => redirect.destination(client)?,
@@ -127,8 +173,9 @@ async fn origin(
         },
     };
     if listener_settings.requires_proxy_header(peer.ip())
-        && let Some(addresses) = proxy_header::read(client).await?
+        && let (Some(addresses), fields) = proxy_header::read(client).await?
     {
+        tls.fields = fields;
         origin.peer = canonical(addresses.source);
         origin.destination = canonical(addresses.destination);
     }
@@ -221,7 +268,9 @@ impl Rejection {
 }
 
 /// Ends the stream to the client, and discards its input until it closes the connection.
-async fn shut_and_drain(mut client: TcpStream) -> io::Result<()> {
+pub(super) async fn shut_and_drain(
+    mut client: impl AsyncRead + AsyncWrite + Unpin,
+) -> io::Result<()> {
     client.shutdown().await?;
     let mut room = [0; 1024];
     let mut left = MOST_DISCARDED;

@@ -3,9 +3,11 @@
 //!
 //! The relay receives each client after that and detects its protocol.
 
+mod forwarded_for;
 mod health_check;
 mod incoming;
 mod looks_like;
+mod page_origin;
 mod proxy_header;
 mod redirect;
 #[cfg(test)]
@@ -25,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 pub(crate) use health_check::{answer_http_check, is_http_check};
+pub(crate) use incoming::Negotiation;
 pub use incoming::{IncomingClient, ListenerSettings, Rejection, negotiate_client};
 pub use looks_like::looks_like;
 pub(crate) use proxy_header::read as read_proxy_header;

@@ -1,7 +1,7 @@
 //! The PROXY header of a client.
 
 use parsers::Parsed;
-use parsers::proxy_protocol::{self, Addresses, Fault, Malformed};
+use parsers::proxy_protocol::{self, Addresses, Fault, Malformed, TlsFields};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
@@ -32,7 +32,9 @@ pub fn match_proxy_header(bytes: &[u8]) -> ProxyHeaderMatch {
 ///
 /// Bytes are peeked at before they are read. If the header is incomplete, all available bytes belong to
 /// it and are read at once. Otherwise the socket would stay readable, and this loop would spin.
-pub(crate) async fn read(client: &mut TcpStream) -> Result<Option<Addresses>, Rejection> {
+pub(crate) async fn read(
+    client: &mut TcpStream,
+) -> Result<(Option<Addresses>, TlsFields), Rejection> {
     let mut bytes = Vec::new();
     let mut need = 0;
     loop {
@@ -56,7 +58,7 @@ pub(crate) async fn read(client: &mut TcpStream) -> Result<Option<Addresses>, Re
             .read_exact(bytes.get_mut(taken..end).unwrap_or_default())
             .await?;
         if let Some(header) = header {
-            return Ok(header.addresses);
+            return Ok((header.addresses, TlsFields::of(&header, &bytes)));
         }
     }
 }

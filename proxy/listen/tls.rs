@@ -7,14 +7,16 @@
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
 
 use certs::{ListenerTls, SubjectError};
+use parsers::proxy_protocol::{ClientCertificate, TlsFields};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ProtocolVersion;
 use tokio_rustls::server::TlsStream;
 
 use super::health_check::is_hello_check;
 use super::{Rejection, looks_like};
-use crate::transport::{HandshakeError, SocketStream, TlsSocket};
+use crate::transport::{ClientTls, HandshakeError, SocketStream, TlsSocket};
 
 /// A client after the TLS handshake.
 #[derive(Debug)]
@@ -39,10 +41,11 @@ impl NegotiatedTls {
     }
 }
 
-/// Completes the TLS handshake with a client.
+/// Completes the TLS handshake with a client, and describes it in `tls`.
 pub(super) async fn accept_tls(
     server: &ListenerTls,
     client: TcpStream,
+    tls: &mut ClientTls,
 ) -> Result<NegotiatedTls, Rejection> {
     let mut first = [0; FIRST_LEN];
     let len = client.peek(&mut first).await?;
@@ -50,7 +53,7 @@ pub(super) async fn accept_tls(
     let client = expect_client_hello(client, first).await?;
     let acceptor = TlsAcceptor::from(server.current());
     match acceptor.accept(client).into_fallible().await {
-        Ok(stream) => client_from_handshake(stream),
+        Ok(stream) => client_from_handshake(stream, tls),
         Err(_) if is_hello_check(first) => Err(Rejection::Left),
         Err((error, client)) => Err(match error.into() {
             // Health checks leave as soon as they have seen the server's part of the handshake.
@@ -105,7 +108,10 @@ async fn exchange_amqp_header(mut client: TcpStream) -> Result<TcpStream, Reject
 }
 
 /// Collects what the handshake revealed about the client.
-fn client_from_handshake(stream: TlsStream<TcpStream>) -> Result<NegotiatedTls, Rejection> {
+fn client_from_handshake(
+    stream: TlsStream<TcpStream>,
+    tls: &mut ClientTls,
+) -> Result<NegotiatedTls, Rejection> {
     let (_, connection) = stream.get_ref();
     let server_name = connection.server_name().map(Into::into);
     let certificate = connection.peer_certificates().and_then(<[_]>::first);
@@ -118,6 +124,20 @@ fn client_from_handshake(stream: TlsStream<TcpStream>) -> Result<NegotiatedTls, 
             return Err(Rejection::Subject { client });
         }
     };
+    tls.certificate = certificate.cloned();
+    // A load balancer that encrypts again has seen the real client.
+    if !tls.fields.has_handshake() {
+        let version = match connection.protocol_version() {
+            Some(ProtocolVersion::TLSv1_2) => "TLSv1.2",
+            _ => "TLSv1.3",
+        };
+        let name = certificate.and_then(certs::common_name);
+        let certificate = match certificate {
+            Some(_) => ClientCertificate::Verified(name.as_deref()),
+            None => ClientCertificate::Absent,
+        };
+        tls.fields = TlsFields::new(version, connection.server_name(), certificate);
+    }
     Ok(NegotiatedTls {
         stream: SocketStream::Tls(TlsSocket::server(stream)),
         server_name,

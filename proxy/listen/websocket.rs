@@ -3,28 +3,36 @@
 //! A client that is refused gets an HTTP error with a sentence that helps.
 
 use std::io;
+use std::time::Duration;
 
+use gate::contract::Ceiling;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::timeout;
 use tungstenite::Error;
 use tungstenite::error::ProtocolError;
+use tungstenite::handshake::headers::MAX_HEADERS;
 use tungstenite::handshake::machine::TryParse;
 use tungstenite::handshake::server::{Request, Response, create_response, write_response};
 use tungstenite::http::HeaderValue;
 use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE};
 
-use super::{Rejection, answer_http_check, is_http_check, looks_like};
+use super::incoming::shut_and_drain;
+use super::{
+    ListenerSettings, Negotiation, Rejection, answer_http_check, forwarded_for, is_http_check,
+    looks_like, page_origin,
+};
 use crate::transport::{SocketStream, WebSocket};
 
-/// Completes the handshake with a client. With `origins`, pages of other origins are refused.
+/// Completes the handshake with a client.
 pub(super) async fn accept_websocket(
     mut client: SocketStream,
-    origins: &[String],
+    settings: &ListenerSettings,
+    negotiation: &mut Negotiation<'_>,
 ) -> Result<SocketStream, Rejection> {
     let mut bytes = Vec::with_capacity(1024);
-    let answer = match read_request(&mut client, &mut bytes).await? {
-        Ok(request) => answer(&request, origins),
-        Err(refusal) => Err(refusal),
-    };
+    let answer = read_request(&mut client, &mut bytes, negotiation)
+        .await?
+        .and_then(|request| answer(&request, settings));
     match answer {
         Ok(response) => {
             let mut text = Vec::new();
@@ -35,8 +43,18 @@ pub(super) async fn accept_websocket(
             Ok(SocketStream::WebSocket(Box::new(stream)))
         }
         Err(refusal) => {
-            client.write_all(refusal.response().as_bytes()).await?;
-            client.shutdown().await?;
+            drop(bytes);
+            if negotiation.exceeded.is_some() {
+                let text = "The WebSocket handshake is too large. Send fewer cookies or headers.";
+                client
+                    .write_all(response("431 Request Header Fields Too Large", text).as_bytes())
+                    .await?;
+                // The unread rest of the request would cause a reset, which can destroy the answer.
+                let _ = timeout(DRAIN_WAIT, shut_and_drain(client)).await;
+            } else {
+                client.write_all(refusal.response().as_bytes()).await?;
+                client.shutdown().await?;
+            }
             Err(Rejection::WebSocket { refusal })
         }
     }
@@ -74,22 +92,45 @@ impl HandshakeRefusal {
             ),
             Self::Origin(_) => ("403 Forbidden", "Pages of this origin may not connect."),
         };
-        format!(
-            "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Type: text/plain\r\n\
-             Content-Length: {}\r\n\r\n{text}\n",
-            text.len() + 1
-        )
+        response(status, text)
     }
+}
+
+fn response(status: &str, text: &str) -> String {
+    format!(
+        "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Type: text/plain\r\n\
+         Content-Length: {}\r\n\r\n{text}\n",
+        text.len() + 1
+    )
 }
 
 /// Reads the request, but no more than [`MOST_REQUEST`] bytes. Input after the request remains in `bytes`.
 async fn read_request(
     client: &mut SocketStream,
     bytes: &mut Vec<u8>,
+    negotiation: &mut Negotiation<'_>,
 ) -> Result<Result<Request, HandshakeRefusal>, Rejection> {
+    let (proxy, mut large_buffer) = (negotiation.peer, None);
     loop {
-        if client.read_buf(bytes).await? == 0 {
+        let known = bytes.len();
+        if known >= SMALL_REQUEST && large_buffer.is_none() {
+            large_buffer = negotiation.large_buffers.acquire().await.ok();
+        }
+        let most = if known < SMALL_REQUEST {
+            SMALL_REQUEST
+        } else {
+            MOST_REQUEST
+        };
+        if client.take((most - known) as u64).read_buf(bytes).await? == 0 {
             return Err(Rejection::Left);
+        }
+        // A long line that arrives in small pieces is parsed once.
+        let ends_line = bytes.iter().skip(known).any(|&byte| byte == b'\n');
+        if (SMALL_REQUEST..MOST_REQUEST).contains(&bytes.len()) && !ends_line {
+            continue;
+        }
+        if ends_line && !negotiation.http_proxies.is_empty() {
+            negotiation.peer = forwarded_for::client(bytes, proxy, negotiation.http_proxies);
         }
         if !bytes.first().is_some_and(u8::is_ascii_uppercase) || bytes.starts_with(b"AMQP") {
             let looks_like = looks_like(bytes);
@@ -114,7 +155,14 @@ async fn read_request(
             Err(Error::Protocol(ProtocolError::WrongHttpMethod)) => {
                 return Ok(Err(HandshakeRefusal::NoUpgrade));
             }
-            _ => return Ok(Err(HandshakeRefusal::Malformed)),
+            unusable => {
+                negotiation.exceeded = match unusable {
+                    Ok(_) => Some(Ceiling::new("WebSocket handshake bytes", MOST_REQUEST)),
+                    Err(Error::Capacity(_)) => Some(Ceiling::new("WebSocket headers", MAX_HEADERS)),
+                    Err(_) => None,
+                };
+                return Ok(Err(HandshakeRefusal::Malformed));
+            }
         }
     }
 }
@@ -130,17 +178,20 @@ fn is_plain_request(bytes: &[u8]) -> bool {
             .any(|it| it.eq_ignore_ascii_case(HEADER))
 }
 
-fn answer(request: &Request, origins: &[String]) -> Result<Response, HandshakeRefusal> {
+fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, HandshakeRefusal> {
     let headers = request.headers();
     let version = headers.get(SEC_WEBSOCKET_VERSION);
     if !headers.contains_key(UPGRADE) || version.is_some_and(|version| version != "13") {
         return Err(HandshakeRefusal::NoUpgrade);
     }
     let mut response = create_response(request).map_err(|_| HandshakeRefusal::Malformed)?;
-    // Only browsers send an origin.
     let origin = headers.get(ORIGIN).map(HeaderValue::as_bytes);
-    let is_foreign = |origin: &&[u8]| !origins.iter().any(|known| known.as_bytes() == *origin);
-    if let Some(foreign) = origin.filter(is_foreign).filter(|_| !origins.is_empty()) {
+    let listed = settings.websocket.as_deref().unwrap_or_default();
+    let is_foreign = |origin: &&[u8]| {
+        let origin = String::from_utf8_lossy(origin);
+        !page_origin::is_allowed(&origin, headers, listed, settings.tls.as_deref())
+    };
+    if let Some(foreign) = origin.filter(is_foreign) {
         let name = foreign.get(..LONGEST_ORIGIN).unwrap_or(foreign);
         return Err(HandshakeRefusal::Origin(
             String::from_utf8_lossy(name).into(),
@@ -168,4 +219,8 @@ const SUBPROTOCOLS: [&str; 5] = ["mqtt", "mqttv3.1", "amqp", "AMQPWSB10", "binar
 /// The maximum length of an origin in the log.
 const LONGEST_ORIGIN: usize = 256;
 /// The maximum length of a request.
-const MOST_REQUEST: usize = 8 * 1024;
+const MOST_REQUEST: usize = 32 * 1024;
+/// A longer request needs one of the large buffers that all clients share.
+const SMALL_REQUEST: usize = 8 * 1024;
+/// How long the rest of an overlong request is discarded.
+const DRAIN_WAIT: Duration = Duration::from_millis(500);

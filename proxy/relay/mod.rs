@@ -33,6 +33,7 @@ use std::time::Duration;
 use gate::contract::Ceiling;
 use gate::protocols::{OnUnknown, ProtocolChoice, Settings};
 use gate::{Ending, Reason, Side};
+use ipnet::IpNet;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -45,7 +46,7 @@ use self::start::{StartedClient, StartedRelay, start_client};
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::{Metrics, contain};
-use crate::transport::{self, ClientOrigin, Duplex, SocketStream};
+use crate::transport::{self, ClientOrigin, ClientTls, Duplex, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
 
 /// State and settings that all connections share.
@@ -129,6 +130,17 @@ impl ClientCounts {
 
 /// Serves one client in a task of its own on this thread. A panic ends only this connection.
 pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
+    serve_behind(shared, route, Arc::default(), client, peer);
+}
+
+/// The same behind proxies whose `X-Forwarded-For` is trusted.
+pub(crate) fn serve_behind(
+    shared: &Arc<RelayContext>,
+    route: &Arc<Route>,
+    http_proxies: Arc<[IpNet]>,
+    client: TcpStream,
+    peer: SocketAddr,
+) {
     let connection = 1 + shared.client_counts.accepted_total.fetch_add(1, Relaxed) as u64;
     let record = ConnectionRecord::new(&shared.metrics, connection, peer);
     let slot = ConnectionSlot::take(shared);
@@ -148,8 +160,16 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
     // Boxed, so that the state of the start is freed once the connection is established.
     let starting = Box::pin(async move {
         let (shared, own_route) = (Arc::clone(&context), Arc::clone(&route));
-        let StartedClient { started, hop } =
-            start_client(shared, own_route, client, record, handshake, without_broker).await?;
+        let StartedClient { started, hop } = start_client(
+            shared,
+            own_route,
+            &http_proxies,
+            client,
+            record,
+            handshake,
+            without_broker,
+        )
+        .await?;
         establish(&context, started, route.broker(&hop)).await
     });
     shared.lifecycle.connections.spawn(async move {
@@ -192,10 +212,14 @@ async fn dial(
     shared: Arc<RelayContext>,
     route: Arc<Route>,
     origin: ClientOrigin,
+    tls: ClientTls,
     _without_broker: WithoutBroker,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let broker = route.broker(&origin.hop).to_string();
-    let connected = dial_again(&shared, &broker, || upstream::connect(&route, &origin)).await?;
+    let connected = dial_again(&shared, &broker, || {
+        upstream::connect_as(&route, &origin, &tls)
+    })
+    .await?;
     Ok(BrokerConnection {
         broker: connected.stream,
         entry: connected.entry.map(Box::new),
@@ -231,7 +255,10 @@ where
 
 /// Records what an attempt has shown about a broker.
 fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<&T, &ConnectError>) {
-    if !result.is_err_and(ConnectError::is_local) {
+    // With an issuer, a broker that refuses one client's lack of a certificate still serves the others.
+    let is_about_client =
+        |error: &ConnectError| shared.settings.policy.has_issuer() && error.may_lack_certificate();
+    if !result.is_err_and(|error| error.is_local() || is_about_client(error)) {
         shared.metrics.brokers().dialled(broker, &result);
     }
 }

@@ -208,6 +208,10 @@ impl ConnectionRecord {
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
         let fields = self.details.fields(gate.identity(), gate.limits());
+        let explained = crate::transport::fault(fault)
+            .map(certs::explain)
+            .map(io::Error::other);
+        let fault = explained.as_ref().unwrap_or(fault);
         telemetry::tls_failed(&fields, side, fault);
         let text = format!("{}: {fault}", side.as_str());
         self.problem("TLS failed", &text, Some(gate));

@@ -10,6 +10,7 @@ use std::time::Duration;
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
 use gate::{Ending, Gate, Reason, Side};
+use ipnet::IpNet;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
@@ -23,7 +24,7 @@ use super::pump::{Pump, PumpSettings};
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, RelayContext, WithoutBroker, broker_lost, dial};
 use crate::listen::{
-    self, ListenerSettings, Rejection, answer_http_check, is_http_check, looks_like,
+    self, ListenerSettings, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
 };
 use crate::transport::{Duplex, Hop, SocketStream, is_websocket_fault};
 use crate::upstream::{ConnectError, Route};
@@ -48,15 +49,27 @@ pub(super) struct StartedRelay<'a, C, B> {
 pub(super) async fn start_client(
     shared: Arc<RelayContext>,
     route: Arc<Route>,
+    http_proxies: &[IpNet],
     client: TcpStream,
     record: Box<ConnectionRecord>,
     mut handshake: Handshake,
     without_broker: WithoutBroker,
 ) -> Option<StartedClient> {
-    let (incoming, mut record) =
-        negotiate(&shared, &route.incoming, client, record, &mut handshake).await?;
+    let mut negotiation = Negotiation::new(
+        record.peer(),
+        http_proxies,
+        &shared.client_counts.large_buffers,
+    );
+    let (incoming, record) = negotiate(
+        &shared,
+        &route.incoming,
+        &mut negotiation,
+        client,
+        record,
+        &mut handshake,
+    )
+    .await?;
     let origin = incoming.origin;
-    record.set_peer(origin.peer);
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,
@@ -64,7 +77,13 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
-    let dial = Box::pin(dial(Arc::clone(&shared), route, origin, without_broker));
+    let dial = Box::pin(dial(
+        Arc::clone(&shared),
+        route,
+        origin,
+        negotiation.tls,
+        without_broker,
+    ));
     let started = start_relay(&shared, incoming.stream, record, &opening, handshake, dial).await?;
     let hop = origin.hop;
     Some(StartedClient { started, hop })
@@ -74,12 +93,19 @@ pub(super) async fn start_client(
 async fn negotiate(
     shared: &RelayContext,
     settings: &ListenerSettings,
+    negotiation: &mut Negotiation<'_>,
     client: TcpStream,
-    record: Box<ConnectionRecord>,
+    mut record: Box<ConnectionRecord>,
     handshake: &mut Handshake,
 ) -> Option<(listen::IncomingClient, Box<ConnectionRecord>)> {
-    let negotiate_client = listen::negotiate_client(settings, client, record.peer());
-    match shared.within_handshake(handshake, negotiate_client).await {
+    let negotiate_client = negotiation.run(settings, client);
+    let negotiated = shared.within_handshake(handshake, negotiate_client).await;
+    record.set_peer(negotiation.peer);
+    match negotiated {
+        Ok(Err(_)) if negotiation.exceeded.is_some() => {
+            record.exceeded(negotiation.exceeded, None);
+            record.close(Ending::by(Side::Client, Reason::WebSocket), None);
+        }
         Ok(Ok(incoming)) => return Some((incoming, record)),
         Ok(Err(rejection)) => Box::pin(reject(shared, rejection, record, handshake)).await,
         Err(ending) => {

@@ -19,6 +19,7 @@ use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
 pub use socket::{segment_len, tune};
+pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};
 pub use websocket::{WebSocket, is_websocket_fault};
 

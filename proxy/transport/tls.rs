@@ -8,7 +8,9 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use parsers::proxy_protocol::TlsFields;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{self, InvalidMessage};
 use tokio_rustls::{TlsStream, client, server};
 
@@ -79,6 +81,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
     }
 }
 
+/// What the broker may learn about the TLS of a client.
+#[derive(Debug, Default)]
+pub(crate) struct ClientTls {
+    /// The certificate that sizegate itself has verified.
+    pub(crate) certificate: Option<CertificateDer<'static>>,
+    /// The fields for a PROXY header.
+    pub(crate) fields: TlsFields,
+}
+
 /// The reason why a TLS handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
@@ -89,7 +100,7 @@ pub enum HandshakeError {
     #[error("the peer does not use TLS")]
     NotTls,
     /// The peers do not accept each other's version, ciphers or certificate.
-    #[error("{0}")]
+    #[error("{}", certs::explain(.0))]
     Fault(rustls::Error),
     /// The connection broke.
     #[error("{0}")]

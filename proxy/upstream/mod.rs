@@ -15,9 +15,11 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
-use parsers::proxy_protocol::Version;
+use certs::BrokerTls;
+use parsers::proxy_protocol::{TlsFields, Version};
 use rustix::io::Errno;
 use tokio::net::TcpStream;
+use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
@@ -27,7 +29,7 @@ use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
-use crate::transport::{ClientOrigin, HandshakeError, Hop, SocketStream, canonical};
+use crate::transport::{ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical};
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]
@@ -65,6 +67,15 @@ pub struct Connected {
 
 /// Connects a client to its broker, including the PROXY header and TLS.
 pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, ConnectError> {
+    connect_as(route, origin, &ClientTls::default()).await
+}
+
+/// The same, and passes on what is known about the TLS of the client.
+pub(crate) async fn connect_as(
+    route: &Route,
+    origin: &ClientOrigin,
+    client: &ClientTls,
+) -> Result<Connected, ConnectError> {
     let (broker, entry) = match &route.destination {
         Destination::Upstream(upstream) => {
             (connect_to_any(upstream, Purpose::Traffic).await?, None)
@@ -74,7 +85,8 @@ pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, 
             (broker, Some(entry))
         }
     };
-    let stream = negotiate(route, broker, origin).await?;
+    let config = |tls: &BrokerTls| tls.for_client(client.certificate.as_ref());
+    let stream = negotiate(route, broker, origin, &client.fields, config).await?;
     Ok(Connected { stream, entry })
 }
 
@@ -83,21 +95,22 @@ async fn negotiate(
     route: &Route,
     mut broker: TcpStream,
     origin: &ClientOrigin,
+    fields: &TlsFields,
+    config: impl FnOnce(&BrokerTls) -> Result<Arc<ClientConfig>, rustls::Error>,
 ) -> Result<SocketStream, ConnectError> {
     if let Some(version) = route.proxy_header {
-        proxy_header::write(&mut broker, version, origin)
+        proxy_header::write(&mut broker, version, origin, fields)
             .await
             .map_err(ConnectError::Unreachable)?;
     }
     let host = route.destination.upstream().map(|it| &*it.host);
-    Ok(match &route.tls {
-        Some(tls) => SocketStream::Tls(
-            connect_tls(tls, broker, host)
-                .await
-                .map_err(ConnectError::Tls)?,
-        ),
-        None => SocketStream::Plain(broker),
-    })
+    let Some(tls) = &route.tls else {
+        return Ok(SocketStream::Plain(broker));
+    };
+    let config =
+        config(&tls.certificates).map_err(|it| ConnectError::Tls(HandshakeError::Fault(it)))?;
+    let stream = connect_tls(tls, config, broker, host).await;
+    stream.map(SocketStream::Tls).map_err(ConnectError::Tls)
 }
 
 /// Connects to the original destination of a client, unless the client is sizegate itself.
@@ -162,6 +175,18 @@ impl ConnectError {
     /// certificate needs a configuration change.
     pub fn may_recover(&self) -> bool {
         !matches!(self, Self::Loop | Self::Tls(HandshakeError::Fault(_)))
+    }
+
+    /// Whether the broker has sent an alert with which servers refuse a client without a certificate.
+    pub(crate) fn may_lack_certificate(&self) -> bool {
+        use AlertDescription::{BadCertificate, CertificateRequired, HandshakeFailure};
+        let Self::Tls(HandshakeError::Fault(rustls::Error::AlertReceived(alert))) = self else {
+            return false;
+        };
+        matches!(
+            alert,
+            CertificateRequired | HandshakeFailure | BadCertificate
+        )
     }
 
     /// Whether this host has no ephemeral port left for the connection.

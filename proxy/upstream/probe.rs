@@ -5,19 +5,25 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use certs::BrokerTls;
+use parsers::proxy_protocol::TlsFields;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout};
+use tokio_rustls::rustls::SignatureScheme;
+use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
+use tokio_rustls::rustls::sign::CertifiedKey;
 use tracing::{info, warn};
 
 use super::socket::Purpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
 use crate::config::Upstream;
 use crate::telemetry::Metrics;
-use crate::transport::{ClientOrigin, Hop, fault};
+use crate::transport::{ClientOrigin, HandshakeError, Hop, fault};
 
 /// Finds out whether the brokers of all listeners are reachable.
 #[derive(Debug)]
@@ -152,8 +158,45 @@ impl BrokerProbes {
     }
 }
 
-/// Completes a TLS handshake as for a client with sizegate's own address, and closes the connection.
+/// Checks TLS. A probe never gets an issued certificate, so a broker that asks for one may refuse it.
 async fn check_tls(route: &Route, upstream: &Upstream) -> Result<(), ConnectError> {
+    let request = Arc::new(CertificateRequest::default());
+    let result = handshake(route, upstream, &request).await;
+    let is_refusal = |error: &ConnectError| {
+        // A reset can overtake the alert.
+        error.may_lack_certificate()
+            || matches!(
+                error,
+                ConnectError::Tls(HandshakeError::Left | HandshakeError::Broke(_))
+            )
+    };
+    match result {
+        Err(error) if request.0.load(Relaxed) && is_refusal(&error) => Ok(()),
+        result => result,
+    }
+}
+
+/// Presents no certificate, and records whether the broker has asked for one.
+#[derive(Debug, Default)]
+struct CertificateRequest(AtomicBool);
+
+impl ResolvesClientCert for CertificateRequest {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.0.store(true, Relaxed);
+        None
+    }
+
+    fn has_certs(&self) -> bool {
+        false
+    }
+}
+
+/// Completes a TLS handshake as for a client with sizegate's own address, and closes the connection.
+async fn handshake(
+    route: &Route,
+    upstream: &Upstream,
+    request: &Arc<CertificateRequest>,
+) -> Result<(), ConnectError> {
     let broker = connect_to_any(upstream, Purpose::Traffic).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
@@ -162,7 +205,16 @@ async fn check_tls(route: &Route, upstream: &Upstream) -> Result<(), ConnectErro
         destination: to,
         hop: Hop { from, to },
     };
-    let mut stream = negotiate(route, broker, &origin).await?;
+    let config = |tls: &BrokerTls| {
+        let mut config = tls.current();
+        if tls.has_issuer() && !config.client_auth_cert_resolver.has_certs() {
+            let config = Arc::make_mut(&mut config);
+            config.client_auth_cert_resolver = request.clone();
+            config.resumption = Resumption::disabled();
+        }
+        Ok(config)
+    };
+    let mut stream = negotiate(route, broker, &origin, &TlsFields::default(), config).await?;
     // With TLS 1.3, a broker rejects sizegate's certificate only after the handshake. Its alert can
     // still be read if the shutdown fails.
     let _ = stream.shutdown().await;

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use parsers::proxy_protocol::{Addresses, Version, encode};
+use parsers::proxy_protocol::{Addresses, TlsFields, Version};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::transport::ClientOrigin;
@@ -12,14 +12,13 @@ pub(super) async fn write<B: AsyncWrite + Unpin>(
     broker: &mut B,
     version: Version,
     origin: &ClientOrigin,
+    tls: &TlsFields,
 ) -> io::Result<()> {
     let addresses = Addresses {
         source: origin.peer,
         destination: origin.destination,
     };
-    let mut header = Vec::new();
-    encode(&mut header, version, &addresses);
-    broker.write_all(&header).await
+    broker.write_all(&tls.header(version, &addresses)).await
 }
 
 #[cfg(test)]
@@ -45,7 +44,9 @@ mod tests {
             },
         };
         let mut broker = Vec::new();
-        write(&mut broker, Version::V1, &origin).await.unwrap();
+        write(&mut broker, Version::V1, &origin, &TlsFields::default())
+            .await
+            .unwrap();
         assert_eq!(broker, b"PROXY TCP4 192.0.2.1 198.51.100.2 4711 1883\r\n");
     }
 }

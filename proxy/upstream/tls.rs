@@ -1,7 +1,10 @@
 //! TLS with the broker.
 
+use std::sync::Arc;
+
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::config::{UpstreamTls, server_name};
@@ -11,6 +14,7 @@ use crate::transport::{HandshakeError, TlsSocket};
 /// one.
 pub(super) async fn connect_tls(
     tls: &UpstreamTls,
+    config: Arc<ClientConfig>,
     broker: TcpStream,
     host: Option<&str>,
 ) -> Result<TlsSocket<TcpStream>, HandshakeError> {
@@ -19,7 +23,7 @@ pub(super) async fn connect_tls(
         (None, Some(name)) => name,
         (None, None) => ServerName::from(broker.peer_addr()?.ip()),
     };
-    let connector = TlsConnector::from(tls.certificates.current());
+    let connector = TlsConnector::from(config);
     // Boxed, because the state of a handshake is large and only needed for a short time.
     let stream = Box::pin(connector.connect(name, broker)).await?;
     Ok(TlsSocket::client(stream))

@@ -76,7 +76,7 @@ fn a_broker_without_a_valid_certificate_counts_as_unreachable() {
     certificates.server("late", &["127.0.0.1"], Valid::Past);
     let conversation = start(&certificates, &BROKER);
     for (count, (name, error)) in (1..).zip([
-        ("stranger-server", "UnknownIssuer"),
+        ("stranger-server", "unknown issuer"),
         ("late", "expired"),
         ("alice", "invalid peer certificate: "),
     ]) {

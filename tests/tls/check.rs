@@ -86,6 +86,22 @@ fn each_problem_of_the_tls_flags_is_one_line() {
             vec!["sizegate: --upstream \"broker:1 -broker:1\": expected one".to_owned(), "sizegate: --upstream \"-broker:1\": expected a host name that a certificate can".to_owned()],
         ),
         (
+            &["--tls-cert", "@server.crt", "--tls-key", "@server.key", "--tls-client-ca", "@ca.crt", "--tls-client-crl", "@ca.crt"],
+            vec!["sizegate: --tls-client-crl @ca.crt: no revocation list found".to_owned()],
+        ),
+        (
+            &["--upstream-tls", "--upstream-tls-ca", "@ca.crt", "--upstream-tls-issuer", "@alice.crt", "--upstream-tls-issuer-key", "@alice.key"],
+            vec!["sizegate: --upstream-tls-issuer @alice.crt: the first certificate is not a CA".to_owned()],
+        ),
+        (
+            &["--tls-client-crl", "@crl", "--upstream-tls-issuer", "@ca.crt"],
+            vec![
+                as_well("--tls-client-crl", "@crl", "--tls-client-ca"),
+                as_well("--upstream-tls-issuer", "@ca.crt", "--upstream-tls-issuer-key"),
+                as_well("--upstream-tls-issuer", "@ca.crt", "--upstream-tls"),
+            ],
+        ),
+        (
             &["--reload-interval", "99ms"],
             vec!["sizegate: --reload-interval \"99ms\": expected 0s to reload only after SIGHUP".to_owned()],
         ),
@@ -96,4 +112,19 @@ fn each_problem_of_the_tls_flags_is_one_line() {
             assert!(line.starts_with(problem), "{line}, not {problem}");
         }
     }
+}
+
+#[test]
+fn a_certificate_without_an_alternative_name_is_a_warning() {
+    let (code, lines) = check(
+        &Certificates::new(),
+        &["--tls-cert", "@alice.crt", "--tls-key", "@alice.key"],
+    );
+    assert_eq!(code, Some(0));
+    assert!(
+        lines
+            .iter()
+            .any(|it| it.starts_with("warning: --tls-cert") && it.contains("subjectAltName")),
+        "{lines:?}"
+    );
 }

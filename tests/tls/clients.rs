@@ -62,7 +62,7 @@ fn a_client_without_a_trusted_certificate_is_rejected_with_an_alert() {
     let nobody = AsClient::of(&certificates);
     for (count, (client, error)) in (1..).zip([
         (nobody.clone(), "peer sent no certificates"),
-        (AsClient::with(&certificates, "stranger"), "UnknownIssuer"),
+        (AsClient::with(&certificates, "stranger"), "unknown issuer"),
         (nobody.tls_12(), "peer is incompatible"),
     ]) {
         let alert = match connect(&conversation, &client, "localhost") {

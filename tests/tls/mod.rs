@@ -3,6 +3,7 @@
 mod broker;
 mod check;
 mod clients;
+mod identity;
 mod reload;
 
 use std::io;
