@@ -343,7 +343,6 @@ const OTHER: &str = "other";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gate::policy::Mode;
     use gate::{PeerClose, Phase, Step};
 
     /// A gate on which a side has closed the connection.
