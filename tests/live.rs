@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 
 use serde_json::{Value, json};
 
-use crate::support::mqtt::{Version, sized_publish};
+use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{Conversation, Sidecar, expect_quiet, field, message, program};
 
 /// The output of `sizegate top` for a sizegate.
@@ -147,6 +147,39 @@ fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
 
 #[test]
 #[cfg(target_os = "linux")]
+fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "--dry-run\n").unwrap();
+    let path = file.path().to_str().unwrap();
+    let conversation = Conversation::start(&[
+        "--limits-file",
+        path,
+        "--limit=client:c=1Ki",
+        "--limit=user:x=1Ki",
+    ]);
+    let (mut client, mut broker) = conversation.client(Version::V5, "c");
+    let message = sized_publish(Version::V5, 0, "t", 2049);
+    client.send(&message);
+    broker.expect(&message, "the message");
+    expect_quiet(&mut client, &mut broker);
+    std::fs::write(&file, "").unwrap();
+    conversation.sidecar.signal("HUP");
+    conversation.sidecar.nth_line("limits reloaded", 1);
+    let text = top(&conversation.sidecar, "--once");
+    assert!(!text.to_lowercase().contains("refused"), "{text}");
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    for row in [
+        "yes 1Ki --limit client:c=1Ki 1 in dry run (2.1Ki)",
+        "never 1Ki --limit user:x=1Ki 0",
+        "2.1Ki 1Ki 1 t (no user)",
+        "2.1Ki 1Ki 1 1 2.1Ki 0 c",
+    ] {
+        assert!(words.contains(row), "{row}: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
 fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let broker = SocketAddr::from(([127, 0, 0, 1], crate::support::free_port()));
@@ -179,6 +212,32 @@ fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
             "{shown}"
         );
         assert_eq!(shown.contains("line 1"), !text.is_empty(), "{shown}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_user_with_many_client_ids_is_one_row_in_each_table() {
+    let conversation = Conversation::start(&["--max-message-size=1Ki"]);
+    for id in (0..40).map(|it| format!("id{it}")) {
+        let connect = Connect {
+            user: Some("cam"),
+            ..Connect::new(Version::V5, &id)
+        };
+        let (mut client, mut broker) = conversation.client_with(&connect);
+        client.send(sized_publish(Version::V5, 0, "t", 2000));
+        expect_quiet(&mut client, &mut broker);
+    }
+    let report: Value = serde_json::from_str(&top(&conversation.sidecar, "--json")).unwrap();
+    for (table, count) in [
+        ("/by_user", "/sent/hour/refused"),
+        ("/by_address", "/over_limit"),
+        ("/oversized", "/messages"),
+        ("/sent/other_limits/0/day/clients", "/messages"),
+    ] {
+        let rows = report.pointer(table).unwrap().as_array().unwrap();
+        let counts: Vec<_> = rows.iter().filter_map(|it| it.pointer(count)).collect();
+        assert_eq!(counts, [&json!(40)], "{table}");
     }
 }
 

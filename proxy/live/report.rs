@@ -1,6 +1,7 @@
 //! The facts of the live page and of `sizegate top`, as they are sent in JSON.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -335,23 +336,11 @@ impl DirectionReport {
                 let sums = span(client.latest(direction));
                 sums.above(above)
             };
-            let mut clients: Vec<_> = affected
-                .iter()
-                .map(|client| (count(client), &client.1))
-                .filter(|(messages, _)| *messages > 0)
-                .collect();
-            clients.sort_by_key(|(messages, _)| Reverse(*messages));
+            let clients = affected.iter().map(|client| (count(client), &client.1));
             let exempt: u64 = exempt.iter().map(count).sum();
             OtherRefusals {
                 messages: span(sums).above(above).saturating_sub(exempt),
-                clients: clients
-                    .into_iter()
-                    .take(MOST_NAMED)
-                    .map(|(messages, client)| OtherRefusal {
-                        name: ClientName::new(client.client.clone(), client.peer).name,
-                        messages,
-                    })
-                    .collect(),
+                clients: most_refused(clients),
             }
         };
         let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
@@ -369,6 +358,25 @@ impl DirectionReport {
             other_limits: other_limits.into(),
         }
     }
+}
+
+/// The clients with the most messages. Several clients of a user appear together under the user's name.
+fn most_refused<'a>(clients: impl Iterator<Item = (u64, &'a ClientSums)>) -> Vec<OtherRefusal> {
+    let mut users = BTreeMap::new();
+    for (messages, sums) in clients.filter(|(messages, _)| *messages > 0) {
+        let ClientName { name, user, .. } = ClientName::new(sums.client.clone(), sums.peer);
+        let user = user.unwrap_or_else(|| name.clone());
+        users
+            .entry(user.clone())
+            .and_modify(|it: &mut OtherRefusal| {
+                (it.name, it.messages) = (user, it.messages + messages)
+            })
+            .or_insert(OtherRefusal { name, messages });
+    }
+    let mut users: Vec<_> = users.into_values().collect();
+    users.sort_by_key(|it| Reverse(it.messages));
+    users.truncate(MOST_NAMED);
+    users
 }
 
 /// The limit for messages without an address.

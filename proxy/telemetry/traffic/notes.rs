@@ -36,8 +36,10 @@ impl Traffic {
             connection.latest = Some(LatestNote { address, size });
             let limit = limits.map_or(0, |it| it.limit(direction, large.address.as_bytes()).size.0);
             let message = flow(fields, &large.address, size, limit);
+            let before = connection.largest;
             change = self.add_message(connection, fields, direction, message);
-            let is_news = change != FlowChange::None || size > self.large.load(Relaxed);
+            let is_due = connection.notes < MOST_NOTES || connection.largest != before;
+            let is_news = change != FlowChange::None || is_due && size > self.large.load(Relaxed);
             if let Some(limits) = limits.filter(|_| is_news) {
                 self.add_large(NotedMessage::allowed(fields, large, limits));
             }
@@ -91,10 +93,13 @@ impl Traffic {
         direction: Direction,
         message: Flow,
     ) -> FlowChange {
-        if let Some(largest) = connection.largest.get_mut(direction as usize) {
+        // The first note of a second also finds a user that has been listed since.
+        if let Some(largest) = connection.largest.get_mut(direction as usize)
+            && (message.largest > *largest || connection.notes == 0)
+        {
             *largest = message.largest.max(*largest);
+            self.add_largest(connection, fields);
         }
-        self.add_largest(connection, fields);
         match direction {
             Direction::ToBroker if fields.is_accepted => return self.add_flow(fields, message),
             Direction::ToBroker => keep_early(&mut connection.early, message),
