@@ -2,6 +2,7 @@
 //!
 //! `sizegate-bench [TEXT]` prints the table of docs/performance.md, or the rows that contain the text.
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
+//! `sizegate-bench issuing` measures what issued certificates add to a connection.
 //! `sizegate-bench start` measures the start of the program.
 
 #![allow(
@@ -15,6 +16,7 @@
 mod deliver;
 mod discard;
 mod flood;
+mod issuing;
 mod load;
 mod proxies;
 mod sink;
@@ -28,10 +30,11 @@ fn main() {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     match words[..] {
         ["start"] => start::measure(),
+        ["issuing"] => issuing::print(),
         ["flood"] => flood::print(),
         ["discard", address] => discard::serve(address),
         [] => table::print(""),
         [text] => table::print(text),
-        _ => panic!("expected a text, `flood` or `start`"),
+        _ => panic!("expected a text, `flood`, `issuing` or `start`"),
     }
 }

@@ -16,6 +16,7 @@ mod support;
 
 mod choose_a_limit;
 mod deploy;
+mod devices;
 mod drain;
 mod faults;
 mod limits;

@@ -54,6 +54,11 @@ impl RabbitMq {
     /// Starts a broker on free ports and waits until it accepts clients. On another host, it requires
     /// PROXY headers.
     pub fn start(release: Release, host: Option<&Host>) -> Self {
+        Self::start_with(release, host, &[], "")
+    }
+
+    /// The same with further plugins and lines of configuration.
+    pub fn start_with(release: Release, host: Option<&Host>, plugins: &[&str], more: &str) -> Self {
         let prefix = release.prefix();
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path();
@@ -64,9 +69,9 @@ impl RabbitMq {
         }
         // Small frames, so that most messages need several.
         let mut lines = format!("listeners.tcp.default = 127.0.0.1:{port}\nframe_max = 8192\n");
-        let mut plugins = "[].\n";
+        let mut plugins = plugins.to_vec();
         if release == Release::V3 {
-            plugins = "[rabbitmq_amqp1_0,rabbitmq_mqtt].\n";
+            plugins.extend(["rabbitmq_amqp1_0", "rabbitmq_mqtt"]);
             lines +=
                 &format!("mqtt.listeners.tcp.1 = 127.0.0.1:{mqtt}\nmqtt.allow_anonymous = true\n");
         }
@@ -75,8 +80,12 @@ impl RabbitMq {
             // The default user may only connect from localhost otherwise.
             lines += "proxy_protocol = true\nmqtt.proxy_protocol = true\nloopback_users = none\n";
         }
-        fs::write(path.join("enabled_plugins"), plugins).unwrap();
-        fs::write(path.join("rabbitmq.conf"), lines).unwrap();
+        fs::write(
+            path.join("enabled_plugins"),
+            format!("[{}].\n", plugins.join(",")),
+        )
+        .unwrap();
+        fs::write(path.join("rabbitmq.conf"), lines + more).unwrap();
         let at = |name: &str| path.join(name).to_str().unwrap().to_owned();
         let environment = vec![
             (
