@@ -241,6 +241,28 @@ fn a_user_with_many_client_ids_is_one_row_in_each_table() {
     }
 }
 
+#[test]
+#[cfg(target_os = "linux")]
+fn a_name_that_cannot_raise_a_limit_gets_a_rule_by_address() {
+    let conversation = Conversation::start(&[]);
+    // A token without a subject.
+    let password = Some("eyJhbGciOiJIUzI1NiJ9.e30.x");
+    let connect = Connect {
+        user: Some("cam"),
+        password,
+        ..Connect::new(Version::V5, "c")
+    };
+    let (mut client, mut broker) = conversation.client_with(&connect);
+    let messages = [100, 20_000]
+        .map(|size| sized_publish(Version::V5, 0, "t", size))
+        .concat();
+    client.send(&messages);
+    broker.expect(&messages, "the messages");
+    expect_quiet(&mut client, &mut broker);
+    let report = top(&conversation.sidecar, "--json");
+    assert!(report.contains("--limit address:t=32Ki"), "{report}");
+}
+
 /// The status, the head and the body of an answer.
 fn ask(page: SocketAddr, method: &str, path: &str, host: &str) -> (u16, String, String) {
     let mut stream = TcpStream::connect(page).unwrap();

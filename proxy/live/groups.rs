@@ -112,6 +112,7 @@ pub(super) fn by_address(flows: &[Flow]) -> Vec<AddressReport> {
         let user = String::from(match &flow.sender {
             Sender::User(name) => name,
             Sender::Anonymous => NO_USER,
+            Sender::Unverified => "(unverified user)",
             Sender::Many => "(many users)",
         });
         match rows.iter_mut().find(|it| it.address == address) {

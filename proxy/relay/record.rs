@@ -276,9 +276,12 @@ impl ConnectionRecord {
                 if let Some(policy) = gate.limits().map(Limits::policy) {
                     policy.count_excess(refusal.direction, &refusal.rule, mode, refusal.size);
                 }
-                self.metrics
-                    .traffic()
-                    .note_oversized(&mut self.traffic, &fields, &refusal);
+                self.metrics.traffic().note_oversized(
+                    &mut self.traffic,
+                    &fields,
+                    &refusal,
+                    gate.limits(),
+                );
                 let log = self.metrics.refusals();
                 if gate.is_lower_bound(position) {
                     log.unfinished(Instant::now(), &fields, refusal);

@@ -91,6 +91,11 @@ impl Names {
             },
             syntax,
         );
+        let limits = if self.is_unverified {
+            limits.with_unverified_user()
+        } else {
+            limits
+        };
         match self.known_as.as_deref() {
             Some([vhost, user]) => limits.or_known_as(&Identity {
                 vhost: Some(vhost),

@@ -26,6 +26,7 @@ pub struct Limits {
     labels: Labels,
     /// The lookups that only find out which rules apply.
     samples: Samples,
+    has_unverified_user: bool,
 }
 
 impl Limits {
@@ -47,6 +48,7 @@ impl Limits {
             other: None,
             labels,
             samples: Samples::default(),
+            has_unverified_user: false,
         };
         limits.with_samples()
     }
@@ -62,6 +64,19 @@ impl Limits {
         lower(&mut self.reach.to_client, &other.to_client);
         self.other = Some(Box::new(other));
         self.with_samples()
+    }
+
+    pub(crate) fn with_unverified_user(self) -> Self {
+        Self {
+            has_unverified_user: true,
+            ..self
+        }
+    }
+
+    /// Whether a rule for the user name of the client can only lower its limits.
+    #[doc(hidden)]
+    pub fn has_unverified_user(&self) -> bool {
+        self.has_unverified_user
     }
 
     fn with_samples(self) -> Self {

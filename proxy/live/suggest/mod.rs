@@ -117,6 +117,7 @@ fn evidence(flows: &[&Flow]) -> Vec<String> {
 fn describe(flow: &Flow) -> String {
     let sender = match &flow.sender {
         Sender::User(name) => format!(" from {name:?}"),
+        Sender::Unverified => " from an unverified user".to_owned(),
         Sender::Anonymous | Sender::Many => String::new(),
     };
     let address = match &*flow.address {

@@ -78,10 +78,10 @@ impl<'a> Plan<'a> {
         let mut has_raised = false;
         for flow in flows {
             let applied = rules.applied_to(flow);
-            let is_vague = flow.is_prefix || lacks_address(flow);
             for (at, exception) in self.exceptions.iter_mut().enumerate() {
-                let applies = applied == Some(at) || is_vague && exception.scope.may_overlap(flow);
-                if applies && exception.size() < with_room(flow.largest) {
+                if exception.size() < with_room(flow.largest)
+                    && (applied == Some(at) || exception.scope.may_overlap(flow))
+                {
                     exception.flows.push(flow);
                     has_raised = true;
                 }

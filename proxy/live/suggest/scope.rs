@@ -40,8 +40,19 @@ impl Scope<'_> {
             .is_some_and(|it| it.applied_to(flow).is_some())
     }
 
-    /// Whether it may match one of the unknown addresses of a flow.
+    /// Whether it may match the unknown user or one of the unknown addresses of a flow.
     pub(super) fn may_overlap(&self, flow: &Flow) -> bool {
+        if !flow.is_prefix && !lacks_address(flow) {
+            let as_user = |user: &str| {
+                self.matches(&Flow {
+                    sender: Sender::User(user.into()),
+                    ..flow.clone()
+                })
+            };
+            return flow.sender == Sender::Unverified
+                && self.address.is_some()
+                && self.user.is_some_and(as_user);
+        }
         let stem = self
             .address
             .as_deref()
@@ -58,7 +69,7 @@ impl Scope<'_> {
             && self.user.is_none_or(|own| match &flow.sender {
                 Sender::User(name) => name.ends_with(own),
                 Sender::Anonymous => false,
-                Sender::Many => self.address.is_some(),
+                Sender::Unverified | Sender::Many => self.address.is_some(),
             })
     }
 }

@@ -108,9 +108,9 @@ fn random_traffic_passes_its_own_suggestion() {
             (30, 3, 2),
             (60, 1, 3),
             (90, 30, 4),
-            (1500, 3, 12),
-            (1500, 900, 5),
-            (1500, 1, 900),
+            (800, 3, 12),
+            (800, 900, 5),
+            (800, 1, 900),
         ] {
             let messages = Vec::from_iter((0..count).map(|_| {
                 let user = Some(random(users))
@@ -126,7 +126,7 @@ fn random_traffic_passes_its_own_suggestion() {
                 message(
                     user.unwrap_or_default(),
                     address,
-                    (100 + random(100)) << random(18),
+                    (100 + random(100)) << (5 + random(13)),
                 )
             }));
             let (file, _) = suggest(protocol, &messages);

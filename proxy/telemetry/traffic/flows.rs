@@ -26,11 +26,13 @@ pub(crate) struct Flow {
 }
 
 /// The user of a flow.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Sender {
     User(Box<str>),
     /// Clients without a user name.
     Anonymous,
+    /// Clients whose user name cannot raise a limit.
+    Unverified,
     /// Too many users to keep track of.
     Many,
 }

@@ -35,7 +35,7 @@ impl Traffic {
         if !is_repeated || is_small && size > connection.largest_small {
             connection.latest = Some(LatestNote { address, size });
             let limit = limits.map_or(0, |it| it.limit(direction, large.address.as_bytes()).size.0);
-            let message = flow(fields, &large.address, size, limit);
+            let message = flow(fields, limits, &large.address, size, limit);
             let before = connection.largest;
             change = self.add_message(connection, fields, direction, message);
             let is_due = connection.notes < MOST_NOTES || connection.largest != before;
@@ -61,11 +61,12 @@ impl Traffic {
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
         refusal: &Refusal,
+        limits: Option<&Limits>,
     ) {
         let address = refusal.address.as_deref().unwrap_or_default();
         let message = Flow {
             over_limit: 1,
-            ..flow(fields, address, refusal.size, refusal.limit)
+            ..flow(fields, limits, address, refusal.size, refusal.limit)
         };
         self.add_message(connection, fields, refusal.direction, message);
         self.refused(fields, refusal);
@@ -134,8 +135,12 @@ impl Traffic {
 
     fn add_flow(&self, fields: &ConnectionFields<'_>, mut flow: Flow) -> FlowChange {
         let user = fields.identity.user.filter(|it| !it.is_empty());
-        flow.sender = user.map_or(Sender::Anonymous, |it| Sender::User((*bounded(it)).into()));
-        let key = self.hasher.hash_one((user, &flow.address, flow.syntax));
+        if let (Some(user), Sender::Anonymous) = (user, &flow.sender) {
+            flow.sender = Sender::User((*bounded(user)).into());
+        }
+        let key = self
+            .hasher
+            .hash_one((&flow.sender, &flow.address, flow.syntax));
         lock(&self.flows).add(key, flow)
     }
 }
@@ -148,10 +153,19 @@ pub(super) struct LatestNote {
     size: u64,
 }
 
-/// A flow of one message, without its user.
-fn flow(fields: &ConnectionFields<'_>, address: &str, largest: u64, limit: u64) -> Flow {
+/// A flow of one message, without the name of its user.
+fn flow(
+    fields: &ConnectionFields<'_>,
+    limits: Option<&Limits>,
+    address: &str,
+    largest: u64,
+    limit: u64,
+) -> Flow {
     Flow {
-        sender: Sender::Anonymous,
+        sender: match limits.is_some_and(Limits::has_unverified_user) {
+            true => Sender::Unverified,
+            false => Sender::Anonymous,
+        },
         address: (*bounded(address)).into(),
         is_prefix: address.is_empty(),
         syntax: match fields.protocol {
