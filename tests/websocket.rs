@@ -341,3 +341,28 @@ fn the_broker_and_the_log_get_the_address_from_a_trusted_http_proxy() {
         .accept()
         .expect("PROXY TCP4 192.0.2.7 127.0.0.1 0 ", "the header");
 }
+
+#[test]
+fn unusual_handshakes_that_mosquitto_accepts_are_accepted() {
+    let conversation =
+        Conversation::start(&[WEBSOCKET, ["--websocket-origin", "https://a.example"]].concat());
+    for (usual, unusual) in [
+        ("1.1", "1.0"),
+        ("/mqtt", ""),
+        ("/mqtt", "a/<é>?b"),
+        ("ZQ==", "ZQAAAAAA"),
+        ("here", "here\r\nConnection: keep-alive"),
+        ("here", "here\r\nSec-WebSocket-Protocol: \r\nOrigin: "),
+    ] {
+        let mut client = conversation.connect();
+        client.send(
+            [
+                handshake("").replace(usual, unusual).into(),
+                frame(0x89, b""),
+            ]
+            .concat(),
+        );
+        assert_eq!(&response(&mut client)[9..12], "101", "{unusual}");
+        client.expect([0x8A, 0], "a pong");
+    }
+}

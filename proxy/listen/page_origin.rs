@@ -25,7 +25,7 @@ pub(super) fn is_allowed(
         let [a, b] = [a, b].map(|it| it.strip_suffix(default_port).unwrap_or(it));
         a.eq_ignore_ascii_case(b)
     };
-    if listed.is_empty() || listed.iter().any(|it| is_same(it, &origin)) {
+    if origin.is_empty() || listed.is_empty() || listed.iter().any(|it| is_same(it, &origin)) {
         return true;
     }
     let host = headers.get(HOST).and_then(|it| it.to_str().ok());

@@ -10,11 +10,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tungstenite::Error;
 use tungstenite::error::ProtocolError;
+use tungstenite::handshake::derive_accept_key;
 use tungstenite::handshake::headers::MAX_HEADERS;
 use tungstenite::handshake::machine::TryParse;
-use tungstenite::handshake::server::{Request, Response, create_response, write_response};
-use tungstenite::http::HeaderValue;
-use tungstenite::http::header::{ORIGIN, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE};
+use tungstenite::handshake::server::{Request, Response, write_response};
+use tungstenite::http::header::{
+    CONNECTION, ORIGIN, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
+    SEC_WEBSOCKET_VERSION, UPGRADE,
+};
+use tungstenite::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
 use super::incoming::shut_and_drain;
 use super::{
@@ -146,7 +150,7 @@ async fn read_request(
             client.shutdown().await?;
             return Err(Rejection::Left);
         }
-        match Request::try_parse(bytes) {
+        match parse(bytes) {
             Ok(None) if bytes.len() < MOST_REQUEST => {}
             Ok(Some((len, request))) => {
                 *bytes = bytes.split_off(len);
@@ -167,6 +171,52 @@ async fn read_request(
     }
 }
 
+/// Parses a request whatever its target is. Libraries send the configured path unchecked, and nginx
+/// forwards with HTTP/1.0 by default.
+fn parse(bytes: &[u8]) -> Result<Option<(usize, Request)>, Error> {
+    const LINE: &[u8] = b"GET / HTTP/1.1";
+    if !bytes.starts_with(b"GET ") {
+        return Request::try_parse(bytes);
+    }
+    let Some(end) = bytes.iter().position(|it| b"\r\n".contains(it)) else {
+        return Ok(None);
+    };
+    let (line, headers) = bytes.split_at(end);
+    if !line.ends_with(b" HTTP/1.1") && !line.ends_with(b" HTTP/1.0") {
+        return Err(ProtocolError::WrongHttpVersion.into());
+    }
+    let parsed = Request::try_parse(&[LINE, headers].concat())?;
+    Ok(parsed.map(|(len, request)| (len - LINE.len() + end, request)))
+}
+
+/// Accepts an upgrade. Like mosquitto, it allows a long key and several `Connection` headers.
+fn switch_protocols(headers: &HeaderMap) -> Option<Response> {
+    let has = |name, word| list(headers, name).any(|it| it.eq_ignore_ascii_case(word));
+    let is_upgrade =
+        has(CONNECTION, "upgrade") && has(UPGRADE, "websocket") && has(SEC_WEBSOCKET_VERSION, "13");
+    let key = headers
+        .get(SEC_WEBSOCKET_KEY)
+        .filter(|key| is_upgrade && key.len() >= MIN_KEY)?;
+    Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(CONNECTION, "Upgrade")
+        .header(UPGRADE, "websocket")
+        .header(SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()))
+        .body(())
+        .ok()
+}
+
+/// The words in all headers with a name.
+fn list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let values = headers
+        .get_all(name)
+        .iter()
+        .filter_map(|it| it.to_str().ok());
+    values
+        .flat_map(|it| it.split([',', ' ', '\t']))
+        .filter(|it| !it.is_empty())
+}
+
 /// Whether this is a complete request of a health check. If a proxy has removed the upgrade from a
 /// client's request, the other WebSocket headers are still there.
 fn is_plain_request(bytes: &[u8]) -> bool {
@@ -184,7 +234,7 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
     if !headers.contains_key(UPGRADE) || version.is_some_and(|version| version != "13") {
         return Err(HandshakeRefusal::NoUpgrade);
     }
-    let mut response = create_response(request).map_err(|_| HandshakeRefusal::Malformed)?;
+    let mut response = switch_protocols(headers).ok_or(HandshakeRefusal::Malformed)?;
     let origin = headers.get(ORIGIN).map(HeaderValue::as_bytes);
     let listed = settings.websocket.as_deref().unwrap_or_default();
     let is_foreign = |origin: &&[u8]| {
@@ -197,12 +247,7 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
             String::from_utf8_lossy(name).into(),
         ));
     }
-    let offers = headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter();
-    let offers = offers.filter_map(|offer| offer.to_str().ok());
-    let mut offers = offers
-        .flat_map(|offer| offer.split(','))
-        .map(str::trim)
-        .peekable();
+    let mut offers = list(headers, SEC_WEBSOCKET_PROTOCOL).peekable();
     if offers.peek().is_some() {
         let known = offers.find_map(|offer| SUBPROTOCOLS.iter().find(|known| **known == offer));
         let known = known.ok_or(HandshakeRefusal::Subprotocol)?;
@@ -216,6 +261,8 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
 
 /// The subprotocols of MQTT (MQTT 5.0 §6) and AMQP. Some clients use `binary` for both.
 const SUBPROTOCOLS: [&str; 5] = ["mqtt", "mqttv3.1", "amqp", "AMQPWSB10", "binary"];
+/// The length of 16 bytes in base64.
+const MIN_KEY: usize = 24;
 /// The maximum length of an origin in the log.
 const LONGEST_ORIGIN: usize = 256;
 /// The maximum length of a request.
