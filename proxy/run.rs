@@ -149,7 +149,11 @@ impl Sidecar {
     async fn run_first(self, sockets: ListeningSockets) -> Result<DrainOutcome, RunError> {
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
-        tokio::spawn(self.files.run(reload_signal, Arc::clone(&shared.metrics)));
+        tokio::spawn(self.files.run_for(
+            Arc::clone(&shared.lifecycle),
+            reload_signal,
+            Arc::clone(&shared.metrics),
+        ));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
         let routes = sockets
             .iter()

@@ -52,6 +52,12 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateTooManyConnections"}', value: 1}]
   - interval: 1m
+    input_series: [{series: 'sizegate_throttled_total{event="delayed"}', values: 0+1x90}]
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateClientsThrottled"})
+        eval_time: 90m
+        exp_samples: [{labels: '{alertname="SizegateClientsThrottled"}', value: 1}]
+  - interval: 1m
     input_series: [{series: 'sizegate_connections_closed_total{reason="panic"}', values: 0x85 1x5}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegatePanicked"})

@@ -35,6 +35,7 @@ mod log;
 mod memory;
 mod presettled;
 mod proxy_protocol;
+mod quotas;
 mod released;
 mod rules;
 mod tls;

@@ -75,6 +75,13 @@ define_flags! {
         /// the same for messages that clients receive. Repeatable
         "--receive-limit RULE" => receive_limit: Vec<String> = Repeated(values::text);
 
+        /// a rate above which the messages of certain clients are delayed, such as user:*=1Mi/s or
+        /// client:sensor-*=20msg/s; 0 is no limit. Repeatable
+        "--rate RULE" => rate: Vec<String> = Repeated(values::text);
+
+        /// the most connections of certain clients, such as user:*=100; 0 is no limit. Repeatable
+        "--connections RULE" => connections: Vec<String> = Repeated(values::text);
+
         /// the users in a group, for rules: VHOST/NAME=USER[,USER...]. Repeatable
         "--group GROUP" => group: Vec<String> = Repeated(values::text);
 

@@ -134,8 +134,9 @@ fn find(word: &OsStr) -> Option<&'static Flag> {
 /// Whether a word is the unit of the number before it, as in `1 MiB` without quotation marks.
 fn is_unit(word: &str) -> bool {
     let one = format!("1{}", word.split('/').next().unwrap_or(word));
-    word.starts_with(char::is_alphabetic)
-        && (values::size(&one).is_ok() || values::duration(&one).is_ok())
+    word.starts_with("msg")
+        || word.starts_with(char::is_alphabetic)
+            && (values::size(&one).is_ok() || values::duration(&one).is_ok())
 }
 
 /// Names the flag that was probably meant.

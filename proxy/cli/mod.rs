@@ -25,6 +25,7 @@ pub use argv::TypedFlag;
 pub use flags::{Flag, flags, in_effect, typed_flags};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
+pub(crate) use values::duration;
 pub use values::{Shell, server_name};
 
 use self::addresses::without_password;

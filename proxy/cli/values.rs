@@ -242,7 +242,7 @@ pub(super) fn origin(value: &str) -> Result<String, String> {
         })
 }
 
-pub(super) fn duration(value: &str) -> Result<Duration, String> {
+pub(crate) fn duration(value: &str) -> Result<Duration, String> {
     if value
         .split(|c: char| !c.is_alphabetic())
         .any(|unit| unit == "M")

@@ -117,6 +117,28 @@ impl Config {
                 _ => paragraphs.push(paragraph(&amqp, "")),
             }
         }
+        let syntax = match self.protocol {
+            ProtocolChoice::Only(name) if name != "mqtt" => AddressSyntax::Node,
+            _ => AddressSyntax::Topic,
+        };
+        let question = self.question(message, Direction::ToBroker, syntax);
+        for (kind, spec, policy) in self
+            .settings
+            .policy
+            .quotas()
+            .iter()
+            .flat_map(|it| it.searches())
+        {
+            let Explanation { limit, others } = policy.explain(spec, &question);
+            let others = others.iter().filter(|(other, _)| other.size.0 > 0);
+            let others = others.map(|(other, reason)| format!("\n  {}: {reason}", other.rule));
+            paragraphs.push(format!(
+                "{}: {}{}",
+                kind.name(),
+                limit.rule,
+                others.collect::<String>()
+            ));
+        }
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
@@ -135,6 +157,17 @@ impl Config {
         direction: Direction,
         syntax: AddressSyntax,
     ) -> Explanation<'_> {
+        self.settings
+            .policy
+            .explain(&self.limits, &self.question(message, direction, syntax))
+    }
+
+    fn question<'a>(
+        &self,
+        message: &'a Message,
+        direction: Direction,
+        syntax: AddressSyntax,
+    ) -> Question<'a> {
         let who = message.identity();
         let parts = who
             .user
@@ -149,14 +182,13 @@ impl Config {
             VhostSource::UserName => (split.unwrap_or(who), None),
             VhostSource::ServerName | VhostSource::Nowhere => (who, split),
         };
-        let question = Question {
+        Question {
             who,
             known_as,
             direction,
             address: message.name("address"),
             syntax,
-        };
-        self.settings.policy.explain(&self.limits, &question)
+        }
     }
 }
 

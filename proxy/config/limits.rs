@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::iter::repeat;
 
 use gate::policy::{
-    Limit, Mode, Policy, PolicySpec, Selector, group_spec, limit_spec, unadvertised_spec,
+    Limit, Mode, Policy, PolicySpec, Quotas, Selector, group_spec, limit_spec, unadvertised_spec,
 };
 use gate::protocols::mqtt::VhostSource;
 
-use super::Problem;
-use crate::cli::{Args, CommandLine};
+use super::{Problem, quotas};
+use crate::cli::CommandLine;
 
 /// Reads all limits and groups, and adds any problems to `problems`.
 pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
@@ -49,6 +49,7 @@ pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> Po
         problems,
         |text| check_unadvertised(text, &spec),
     );
+    quotas::read(line, &spec.groups, problems);
     spec
 }
 
@@ -71,7 +72,9 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
 }
 
 /// Compiles the limits of a command line without problems.
-pub(super) fn policy(args: &Args, spec: &PolicySpec) -> Policy {
+pub(super) fn policy(line: &CommandLine, spec: &PolicySpec) -> Policy {
+    let args = &line.args;
+    let quotas = quotas::read(line, &spec.groups, &mut Vec::new());
     let rules = args
         .no_advertise_to
         .iter()
@@ -80,7 +83,9 @@ pub(super) fn policy(args: &Args, spec: &PolicySpec) -> Policy {
         VhostSource::ServerName => Policy::compile(spec).with_server_names(),
         VhostSource::UserName | VhostSource::Nowhere => Policy::compile(spec),
     };
-    policy.with_unadvertised(rules.collect(), &spec.groups)
+    policy
+        .with_unadvertised(rules.collect(), &spec.groups)
+        .with_quotas(Quotas::new(quotas, &spec.groups))
 }
 
 /// Checks a value of `--no-advertise-to`.

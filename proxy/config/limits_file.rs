@@ -174,7 +174,7 @@ fn make(
 ) -> Result<(Settings, Vec<Warning>), Problems> {
     let spec = check_values(merged, &mut problems);
     if problems.is_empty() {
-        let policy = limits::policy(&merged.args, &spec);
+        let policy = limits::policy(merged, &spec);
         let warnings = warnings::find(&merged.args, &spec, &policy);
         Ok((settings(&merged.args, policy), warnings))
     } else {

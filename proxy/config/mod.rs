@@ -8,6 +8,7 @@ mod explain;
 mod limits;
 mod limits_file;
 mod problem;
+mod quotas;
 mod report;
 mod rules;
 mod setting;
@@ -98,7 +99,7 @@ impl Config {
             Some(threads) if problems.is_empty() => threads,
             _ => return Err(Problems(problems)),
         };
-        let policy = limits::policy(args, &limits);
+        let policy = limits::policy(&merged, &limits);
         let mut warnings = tls::warnings(args, &listeners, upstream_tls.as_ref());
         warnings.extend(warnings::find(args, &limits, &policy));
         Ok(Self {

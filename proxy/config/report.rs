@@ -69,11 +69,13 @@ impl Config {
 }
 
 /// The flags that set limits.
-const LIMITS: [&str; 5] = [
+const LIMITS: [&str; 7] = [
     "--max-message-size",
     "--max-receive-size",
     "--limit",
     "--receive-limit",
+    "--rate",
+    "--connections",
     "--group",
 ];
 /// The maximum number of limits in that field.

@@ -93,21 +93,25 @@ pub(super) fn find(args: &Args, limits: &PolicySpec, policy: &Policy) -> Vec<War
             .filter(|(name, _)| review.allows(name))
             .map(|&(_, it)| it),
     );
-    let mistaken = limits
-        .send_rules
-        .iter()
-        .chain(&limits.receive_rules)
-        .filter_map(|rule| {
-            let unmatched = || {
-                rule.selectors()
-                    .iter()
-                    .find_map(|it| review.unmatched(it))
-                    .map(str::to_owned)
-            };
-            Some((rule, rule.mistake(&syntaxes).or_else(unmatched)?))
-        });
-    let rules = mistaken.chain(policy.shadowed(limits, &syntaxes));
-    warnings.extend(rules.map(|(rule, hint)| Warning::rule(&rule.limit().rule, hint)));
+    let quotas = policy.quotas().into_iter().flat_map(|it| it.searches());
+    let quotas = quotas.map(|(_, limits, policy)| (limits, &**policy));
+    for (limits, policy) in [(limits, policy)].into_iter().chain(quotas) {
+        let mistaken = limits
+            .send_rules
+            .iter()
+            .chain(&limits.receive_rules)
+            .filter_map(|rule| {
+                let unmatched = || {
+                    rule.selectors()
+                        .iter()
+                        .find_map(|it| review.unmatched(it))
+                        .map(str::to_owned)
+                };
+                Some((rule, rule.mistake(&syntaxes).or_else(unmatched)?))
+            });
+        let rules = mistaken.chain(policy.shadowed(limits, &syntaxes));
+        warnings.extend(rules.map(|(rule, hint)| Warning::rule(&rule.limit().rule, hint)));
+    }
     for (group, text) in limits.groups.iter().zip(&args.group) {
         warnings.extend(
             group

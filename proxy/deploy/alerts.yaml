@@ -93,11 +93,22 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: clients are rejected because of --max-connections
+          summary: clients are rejected because of --max-connections or --connections
           description: >-
             {{ $value | humanize }} connections were closed in five minutes, because there are too
             many clients, or too many that have not finished their handshake. The log shows their
             addresses.
+
+      - alert: SizegateClientsThrottled
+        expr: increase(sizegate_throttled_total{event=~"delayed|held"}[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: clients keep exceeding a rate or a connection limit
+          description: >-
+            For ten minutes, clients have been {{ $labels.event }} by {{ $labels.rule }}. The log and
+            sizegate top show which ones.
 
       - alert: SizegatePanicked
         expr: >-

@@ -8,9 +8,9 @@ mod drain;
 mod reload;
 mod signals;
 
-use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -38,6 +38,10 @@ pub struct Lifecycle {
     pub cut: CancellationToken,
     /// One task for each open connection.
     pub connections: TaskTracker,
+    /// The number of notices to all connections: new limits, or a new stage.
+    notices: AtomicU32,
+    /// Cancelled at the next notice.
+    next_notice: Mutex<CancellationToken>,
     /// When connections end; set at the beginning of the drain.
     schedule: OnceLock<DrainSchedule>,
     /// The number of connections that have asked for their end time.
@@ -118,6 +122,32 @@ impl Lifecycle {
 
     fn advance_to(&self, stage: ShutdownStage) {
         self.stage.fetch_max(stage as u8, Release);
+        self.notify_connections();
+    }
+
+    /// Wakes all connections, also idle ones, to look at the limits and the stage.
+    pub(crate) fn notify_connections(&self) {
+        let mut next = self
+            .next_notice
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        self.notices.fetch_add(1, Release);
+        std::mem::take(&mut *next).cancel();
+    }
+
+    /// The number of notices so far.
+    #[inline]
+    pub(crate) fn notices(&self) -> u32 {
+        self.notices.load(Acquire)
+    }
+
+    /// The same, and a token that is cancelled at the next one.
+    pub(crate) fn next_notice(&self) -> (u32, CancellationToken) {
+        let next = self
+            .next_notice
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        (self.notices(), next.clone())
     }
 
     /// Records that a connection was cut.

@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::ReloadSignal;
+use super::{Lifecycle, ReloadSignal};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
 use crate::telemetry::Metrics;
 
@@ -50,7 +50,17 @@ enum ReloadTrigger {
 
 impl FileReloader {
     /// Checks and reloads the files until the program ends.
-    pub async fn run(mut self, mut reload_signal: ReloadSignal, metrics: Arc<Metrics>) {
+    pub async fn run(self, reload_signal: ReloadSignal, metrics: Arc<Metrics>) {
+        self.run_for(Arc::default(), reload_signal, metrics).await;
+    }
+
+    /// The same, and notifies the connections of new limits.
+    pub(crate) async fn run_for(
+        mut self,
+        lifecycle: Arc<Lifecycle>,
+        mut reload_signal: ReloadSignal,
+        metrics: Arc<Metrics>,
+    ) {
         self.log_lifetimes(&metrics);
         if let Some(limits) = &self.limits {
             metrics.limits_read();
@@ -80,6 +90,9 @@ impl FileReloader {
                     self.log_reloads(&reloads, trigger, &metrics);
                 }
                 if let (Some(limits), Some(reload)) = (&limits, reload) {
+                    if let LimitsReload::Reloaded { .. } = reload {
+                        lifecycle.notify_connections();
+                    }
                     limits.log(reload, trigger, &metrics);
                 }
                 self.limits = limits;

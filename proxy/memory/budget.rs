@@ -76,27 +76,27 @@ impl Budget {
 
 /// Whether the receiver of a connection has shown that it keeps up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Pace {
+pub(crate) enum Pace {
     Slow,
     Fast,
 }
 
 /// A part of [`BUDGET`], which is returned when this is dropped.
 #[derive(Debug, Default)]
-pub(super) struct Loan(usize);
+pub(crate) struct Loan(usize);
 
 impl Loan {
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.0
     }
 
     /// Raises the loan to `wanted` bytes, or as far as the budget allows.
-    pub(super) fn raise(&mut self, wanted: usize, pace: Pace) {
+    pub(crate) fn raise(&mut self, wanted: usize, pace: Pace) {
         self.0 = BUDGET.lend(self.0, wanted, pace);
     }
 
     /// Returns everything above `needed` bytes.
-    pub(super) fn lower(&mut self, needed: usize) {
+    pub(crate) fn lower(&mut self, needed: usize) {
         if needed < self.0 {
             BUDGET.used.fetch_sub(self.0 - needed, Relaxed);
             self.0 = needed;

@@ -11,5 +11,5 @@ pub(crate) mod options;
 mod socket;
 
 pub(crate) use allowance::{Allowance, QUIET, Sockets};
-pub(crate) use budget::BUDGET;
+pub(crate) use budget::{BUDGET, Loan, Pace};
 pub(crate) use container::default_budget;

@@ -6,6 +6,7 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::ops::Range;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -90,6 +91,28 @@ impl ReceiveBuffer {
         Some(self.with_capacity(self.bytes().len()))
     }
 
+    /// The size of the memory that the buffer owns.
+    pub(super) fn owned(&self) -> usize {
+        match self.source {
+            BufferSource::Own => self.bytes.len(),
+            BufferSource::Pool => 0,
+        }
+    }
+
+    /// Moves these parts of the unprocessed bytes before all others. The ranges are in ascending order.
+    pub(super) fn move_to_front(&mut self, parts: &[Range<usize>]) {
+        let bytes = self.bytes.get_mut(self.start..self.end).unwrap_or_default();
+        let moved = parts.iter().filter_map(|part| bytes.get(part.clone()));
+        let moved = moved.collect::<Vec<_>>().concat();
+        let (mut parts, mut shift) = (parts.iter().rev().peekable(), 0);
+        while let Some(part) = parts.next() {
+            let start = parts.peek().map_or(0, |before| before.end);
+            shift += part.len();
+            bytes.copy_within(start..part.start, start + shift);
+        }
+        bytes.split_at_mut(shift).0.copy_from_slice(&moved);
+    }
+
     /// Makes space after the held bytes, up to a total of `window`.
     fn make_room(&mut self, window: usize) {
         if self.source == BufferSource::Own && self.bytes().len() <= SMALL {
@@ -110,7 +133,7 @@ impl ReceiveBuffer {
     }
 
     /// A copy that owns its memory.
-    fn with_capacity(&self, capacity: usize) -> Self {
+    pub(super) fn with_capacity(&self, capacity: usize) -> Self {
         let mut own = Self {
             bytes: vec![0; capacity].into_boxed_slice(),
             start: 0,

@@ -47,12 +47,17 @@ impl Handshake {
     /// connection ends, the slot can be evicted again.
     pub(super) fn update(&mut self, gate: &dyn Gate, broker_has_spoken: bool, is_ending: bool) {
         if is_ending {
-            self.slot.iter_mut().for_each(UnidentifiedSlot::occupy);
+            self.allow_eviction();
         } else if gate.phase() > Phase::Unidentified {
             self.pause();
         } else if broker_has_spoken {
             self.resume();
         }
+    }
+
+    /// Counts the client among those that may be closed to make room.
+    pub(super) fn allow_eviction(&mut self) {
+        self.slot.iter_mut().for_each(UnidentifiedSlot::occupy);
     }
 
     /// Sets a new deadline for a rejected client to close its connection.

@@ -12,6 +12,7 @@ mod forwarder;
 mod handshake;
 mod pipes;
 mod pump;
+mod quota;
 mod record;
 mod start;
 mod timers;
@@ -107,6 +108,8 @@ pub struct ClientCounts {
     unidentified: Arc<UnidentifiedClients>,
     /// Free large buffers for clients that the broker has not accepted.
     large_buffers: Arc<Semaphore>,
+    /// What clients have used of their rates and connection limits.
+    usage: Arc<quota::Usage>,
 }
 
 impl Default for ClientCounts {
@@ -116,6 +119,7 @@ impl Default for ClientCounts {
             accepted_total: AtomicUsize::default(),
             without_broker: AtomicU64::default(),
             unidentified: Arc::default(),
+            usage: Arc::default(),
             large_buffers: Arc::new(Semaphore::new(LARGE_BUFFERS)),
         }
     }

@@ -205,6 +205,14 @@ impl ConnectionRecord {
         self.metrics.traffic().problems().add(kind, &fields, text);
     }
 
+    /// Counts and logs what a quota has done to the client.
+    pub(super) fn restrained(&self, event: &telemetry::QuotaEvent, gate: &dyn Gate) {
+        event.report(
+            &self.metrics,
+            &self.details.fields(gate.identity(), gate.limits()),
+        );
+    }
+
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
         let fields = self.details.fields(gate.identity(), gate.limits());

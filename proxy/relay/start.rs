@@ -20,7 +20,7 @@ use super::detect::{
 };
 use super::forwarder::Forwarder;
 use super::handshake::{Handshake, HandshakeMemory};
-use super::pump::{Pump, PumpSettings};
+use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, RelayContext, WithoutBroker, broker_lost, dial};
 use crate::listen::{
@@ -154,7 +154,7 @@ async fn reject(
 
 /// Detects the protocol and creates the gate and the pump; `None` if the connection ended.
 pub(super) async fn start_relay<'a, C, B>(
-    shared: &RelayContext,
+    shared: &Arc<RelayContext>,
     mut client: C,
     mut record: Box<ConnectionRecord>,
     opening: &Opening<'_>,
@@ -215,18 +215,14 @@ where
         }
         None => {}
     }
-    let settings = PumpSettings {
-        linger: shared.linger,
-        handshake,
-        lifecycle: Arc::clone(&shared.lifecycle),
-    };
     // Boxed, because a task reserves space for each value twice when the value moves.
     let pump = Box::new(Pump::new(
         client,
         [forwarder, to_client],
         gate,
         record,
-        settings,
+        handshake,
+        Arc::clone(shared),
     ));
     Some(StartedRelay {
         pump,

@@ -16,6 +16,8 @@ pub(super) enum Timer {
     HangUp,
     /// The gate needs a call without new input.
     Gate,
+    /// A delayed message may pass, or a held client asks for a place again.
+    Quota,
     /// Borrowed memory may be returned.
     Repay,
     /// The sockets are closed, whatever the peers do.
@@ -84,7 +86,13 @@ impl Timers {
     }
 }
 
-const ALL: [Timer; 4] = [Timer::HangUp, Timer::Gate, Timer::Repay, Timer::Cut];
+const ALL: [Timer; 5] = [
+    Timer::HangUp,
+    Timer::Gate,
+    Timer::Quota,
+    Timer::Repay,
+    Timer::Cut,
+];
 
 #[cfg(test)]
 mod tests {

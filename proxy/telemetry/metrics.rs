@@ -34,6 +34,7 @@ pub struct Metrics {
     certificate_expiry: IntGaugeVec,
     certificate_reloads: [IntCounter; 2],
     draining: IntGauge,
+    pub(super) throttled: IntCounterVec,
     buffer_limit: IntGaugeVec,
     buffer_used: IntGaugeVec,
     limits_reloads: [IntCounter; 2],
@@ -99,6 +100,7 @@ impl Metrics {
             certificate_reloads: RELOAD_RESULTS
                 .map(|result| certificate_reloads.with_label_values(&[result])),
             draining: DRAINING.gauges(&registry)?.with_label_values::<&str>(&[]),
+            throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
             buffer_used: BUFFER_USED.gauges(&registry)?,
             limits_reloads: RELOAD_RESULTS
@@ -112,6 +114,9 @@ impl Metrics {
             traffic: Traffic::new(Instant::now()),
             registry,
         };
+        for event in ["delayed", "held"] {
+            metrics.throttled.with_label_values(&[event, OTHER]);
+        }
         metrics.add_labels(vhosts, groups);
         Ok(metrics)
     }
@@ -436,6 +441,11 @@ pub(super) static DROPPED_LINES: LazyLock<IntCounter> = LazyLock::new(|| {
     let help = "Log lines that exceeded the rate limit, or that standard error did not accept.";
     IntCounter::new("sizegate_log_lines_dropped_total", help).expect("a valid name")
 });
+const THROTTLED: MetricSpec = MetricSpec {
+    name: "sizegate_throttled_total",
+    help: "Messages that a rate delayed, and clients that a connection limit held.",
+    labels: &["event", "rule"],
+};
 const DRAINING: MetricSpec = MetricSpec {
     name: "sizegate_draining",
     help: "1 while sizegate shuts down, else 0.",

@@ -11,6 +11,7 @@ mod metrics;
 mod panics;
 mod protocol;
 mod queue;
+mod quotas;
 mod refusals;
 mod report;
 mod sizes;
@@ -23,6 +24,7 @@ pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
+pub(crate) use quotas::{QuotaEvent, Restraint};
 pub use refusals::{Flush, RefusalLog};
 pub use report::{
     ConnectionFields, ConnectionSummary, closed, control_oversize, malformed, panicked, tls_failed,

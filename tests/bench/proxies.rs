@@ -184,7 +184,9 @@ fn nginx(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) 
     let (ssl, tls) = match uses_tls {
         true => (
             " ssl",
-            format!("ssl_certificate {folder}/both.pem; ssl_certificate_key {folder}/both.pem;"),
+            format!(
+                "ssl_protocols TLSv1.3; ssl_certificate {folder}/both.pem; ssl_certificate_key {folder}/both.pem;"
+            ),
         ),
         false => ("", String::new()),
     };

@@ -23,6 +23,7 @@ mod limits;
 mod local_user;
 mod network;
 mod quick_start;
+mod rates;
 mod real;
 mod restarts;
 mod soak;

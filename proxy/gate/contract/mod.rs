@@ -10,6 +10,7 @@ mod ceiling;
 pub(crate) mod harness;
 mod login;
 mod meter;
+mod paced;
 mod step;
 
 use std::time::Instant;
@@ -22,6 +23,8 @@ pub use meter::{
     Histogram, LargeMessage, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal,
     Report, VerdictKind,
 };
+#[doc(hidden)]
+pub use paced::{FrameRole, Outline, Paced, Standing};
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
 pub use crate::policy::{Direction, Identity, Limits};
@@ -47,6 +50,12 @@ pub trait Gate: Send {
     #[doc(hidden)]
     fn drop_unseen(&mut self, _from: Side, _bytes: u64) -> u64 {
         0
+    }
+
+    /// The part of the gate for rates and connection limits; none if it reads no frames.
+    #[doc(hidden)]
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        None
     }
 
     /// Begins the shutdown: the gate ends the connection between two frames. The client is sent no

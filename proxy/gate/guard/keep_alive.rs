@@ -30,6 +30,14 @@ impl KeepAlive {
         self.is_owed = self.delay > 0;
     }
 
+    /// Records that bytes for this side wait under a rate. The time counts from the last bytes sent.
+    pub(crate) fn delayed(&mut self) {
+        if !self.is_owed {
+            self.timer = Timer::default();
+        }
+        self.dropped();
+    }
+
     /// Records that bytes were sent to this side.
     #[inline]
     pub(crate) fn sent(&mut self) {

@@ -27,7 +27,8 @@ pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 use crate::contract::{
-    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, VerdictKind,
+    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, Standing,
+    VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode};
 use crate::protocols::{Advertise, Opening, Settings};
@@ -120,6 +121,24 @@ impl Guard {
         self.names.identity()
     }
 
+    /// All names under which rules see the client.
+    pub(crate) fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax) {
+        let (own, other) = self.names.verified();
+        (
+            [own].into_iter().chain(other).collect(),
+            self.grammar.addresses,
+        )
+    }
+
+    /// How far these names can be trusted.
+    pub(crate) fn standing(&self) -> Standing {
+        match self.limits {
+            None => Standing::Unnamed,
+            Some(_) if self.admission.is_accepted() => Standing::Accepted,
+            Some(_) => Standing::Claimed,
+        }
+    }
+
     /// The names of the client, to be completed before [`Guard::identify`].
     pub(crate) fn names_mut(&mut self) -> &mut Names {
         &mut self.names
@@ -193,7 +212,8 @@ impl Guard {
         let is_known =
             self.admission.is_accepted() && self.limits.is_some() && self.check_logged_in().is_ok();
         if is_known && !self.grammar.repeats_login {
-            !self.refuses.client && !self.refuses.broker
+            let paces = self.enforces() && self.settings.policy.quotas().is_some();
+            !self.refuses.client && !self.refuses.broker && !paces
         } else {
             self.settings.policy.only_observes() && !self.checks_login()
         }

@@ -71,12 +71,8 @@ impl Names {
         }
     }
 
-    /// The limits for these names.
-    pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
-        let claimed = Identity {
-            client: self.client.as_deref().filter(|_| !self.is_assigned),
-            ..self.identity()
-        };
+    /// The names that the broker verifies, and the other reading of them if there is one.
+    pub(super) fn verified(&self) -> (Identity<'_>, Option<Identity<'_>>) {
         let verified = |user| {
             if self.is_unverified {
                 self.subject.as_deref()
@@ -84,25 +80,32 @@ impl Names {
                 user
             }
         };
-        let limits = policy.identify(
-            &Identity {
-                user: verified(claimed.user),
-                ..claimed
-            },
-            syntax,
-        );
-        let limits = if self.is_unverified {
-            limits.with_unverified_user()
-        } else {
-            limits
+        let own = Identity {
+            user: verified(self.user.as_deref()),
+            client: self.client.as_deref().filter(|_| !self.is_assigned),
+            ..self.identity()
         };
-        match self.known_as.as_deref() {
-            Some([vhost, user]) => limits.or_known_as(&Identity {
-                vhost: Some(vhost),
-                user: verified(Some(user)),
-                ..claimed
-            }),
-            None if self.is_unverified => limits.or_known_as(&claimed),
+        let other = self.known_as.as_deref().map(|[vhost, user]| Identity {
+            vhost: Some(vhost),
+            user: verified(Some(user)),
+            ..own
+        });
+        (own, other)
+    }
+
+    /// The limits for these names. A name that is not verified can only lower them.
+    pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
+        let (own, other) = self.verified();
+        let claimed = Identity {
+            user: self.user.as_deref(),
+            ..own
+        };
+        let mut limits = policy.identify(&own, syntax);
+        if self.is_unverified {
+            limits = limits.with_unverified_user();
+        }
+        match other.or(self.is_unverified.then_some(claimed)) {
+            Some(other) => limits.or_known_as(&other),
             None => limits,
         }
     }

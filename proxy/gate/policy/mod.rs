@@ -19,6 +19,7 @@ mod listing;
 mod mistakes;
 mod pattern;
 mod precedence;
+mod quota;
 mod rule;
 mod scope_index;
 mod shadows;
@@ -40,6 +41,8 @@ pub use limit::{ByteSize, Limit, Verdict};
 pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
 pub use limits::Limits;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
+#[doc(hidden)]
+pub use quota::{Quota, QuotaKind, Quotas};
 pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
 pub use size::SizeError;
 pub use spec::{PolicySpec, UndeclaredGroup};
@@ -74,6 +77,8 @@ pub struct Policy {
     has_issuer: bool,
     /// A policy that limits exactly the clients to which no limit is advertised.
     unadvertised: Option<Arc<Self>>,
+    /// The rules for rates and connections.
+    quotas: Option<Quotas>,
 }
 
 impl Policy {
@@ -106,6 +111,7 @@ impl Policy {
             local_users: Vec::new(),
             has_issuer: false,
             unadvertised: None,
+            quotas: None,
         }
     }
 
@@ -164,6 +170,18 @@ impl Policy {
         self.has_issuer
     }
 
+    /// The same policy with rules for rates and connections.
+    #[doc(hidden)]
+    pub fn with_quotas(self, quotas: Option<Quotas>) -> Self {
+        Self { quotas, ..self }
+    }
+
+    /// The rules for rates and connections, if there are any.
+    #[doc(hidden)]
+    pub fn quotas(&self) -> Option<&Quotas> {
+        self.quotas.as_ref()
+    }
+
     /// Whether the login of a client with this address must be read before it is forwarded.
     #[doc(hidden)]
     pub fn checks_login(&self, peer: IpAddr) -> bool {
@@ -185,10 +203,11 @@ impl Policy {
         self.mode
     }
 
-    /// Whether no message is ever refused: in a dry run, or without any limit.
+    /// Whether no message is ever refused or delayed: in a dry run, or without any limit.
     pub fn only_observes(&self) -> bool {
         let is_unlimited = |&direction: &Direction| self.names.get(direction).is_unlimited();
-        self.mode == Mode::DryRun || Direction::ALL.iter().all(is_unlimited)
+        self.mode == Mode::DryRun
+            || Direction::ALL.iter().all(is_unlimited) && self.quotas.is_none()
     }
 
     /// Finds the limits for a client. This is done once per connection.

@@ -11,11 +11,13 @@
 //! ```
 
 mod handler;
+mod paced;
 
 use std::sync::Arc;
 use std::time::Instant;
 
 pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream};
+pub(crate) use self::paced::PacedHandler;
 use crate::contract::{Meter, Side, Step};
 use crate::guard::Breach;
 use crate::protocols::Settings;

@@ -42,7 +42,7 @@ impl Forwarder {
 
     /// Whether the source still sends, and its bytes still reach the sink.
     pub(in crate::relay) fn is_healthy(&self) -> bool {
-        self.state == Open && self.sink != SinkState::Discarding
+        self.state == Open && (self.sink != SinkState::Discarding || self.outlives_sink)
     }
 
     /// Whether the forwarder has ended only because its source closed its stream.

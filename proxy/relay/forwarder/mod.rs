@@ -4,9 +4,11 @@
 //! before it asks for the next one. It reads only as fast as the sink accepts bytes, so it never holds
 //! more than one buffer.
 
+mod backlog;
 mod budget;
 mod discard;
 mod ending;
+mod pace;
 mod sink;
 mod splice;
 
@@ -19,6 +21,7 @@ use gate::{Gate, Meter, Reason, Report, Side, Step};
 use self::budget::charge_time_slice;
 use self::discard::Dropping;
 use self::ending::ForwarderState;
+pub(super) use self::pace::Pacer;
 pub(super) use self::sink::SinkShutdown;
 use self::sink::SinkState;
 use self::splice::{PEEK_LEN, SpliceResult, SpliceState};
@@ -34,6 +37,10 @@ pub(super) struct Forwarder {
     from: Side,
     /// Limits the buffer until the broker has accepted the client.
     memory: Option<Box<HandshakeMemory>>,
+    /// Delays or holds the client; none unless a quota may apply to it.
+    pacer: Option<Box<Pacer>>,
+    /// Whether a failure of the sink is put off, because the sink's own bytes still wait under a rate.
+    outlives_sink: bool,
     /// Limits what is read for the sink.
     allowance: Allowance,
     /// Received bytes that are not processed yet; none while nothing is pending.
@@ -107,6 +114,8 @@ impl Forwarder {
         Self {
             from,
             memory: None,
+            pacer: None,
+            outlives_sink: false,
             allowance: Allowance::default(),
             buffer: None,
             run: RunningStep::Idle,
@@ -144,6 +153,7 @@ impl Forwarder {
             && self.run == RunningStep::Idle
             && self.inject.is_empty()
             && !self.splicing.holds_bytes()
+            && !self.pacer.as_ref().is_some_and(|pacer| pacer.blocks_gate())
     }
 
     /// Whether the gate took a step during the last [`Forwarder::poll`].
@@ -187,6 +197,11 @@ impl Forwarder {
         source: &mut R,
         sink: Option<&W>,
     ) -> Poll<io::Result<usize>> {
+        if let (Some(pacer), ForwarderState::Open) = (&mut self.pacer, self.state)
+            && let Some(end) = pacer.backlog.catch_up()
+        {
+            return Poll::Ready(end);
+        }
         let held = self.undecided().len();
         let most = match &mut self.memory {
             Some(memory) => ready!(memory.poll_capacity(cx, held)),
@@ -242,13 +257,11 @@ impl Forwarder {
             }
             match (self.state, self.run) {
                 (ForwarderState::Open | ForwarderState::Settling(_), RunningStep::Idle) if ask => {
-                    let input = self.buffer.as_ref().map_or(&[][..], ReceiveBuffer::bytes);
-                    let step = gate.step(self.from, input, meter, &mut self.inject);
-                    debug_assert!(
-                        !matches!(step, Step::More(bytes) if bytes <= input.len()),
-                        "no wait without need"
-                    );
-                    match self.take(step) {
+                    let start = match self.pacer {
+                        None => self.step(gate, meter),
+                        Some(_) => self.paced_step(cx, source.as_deref_mut(), gate, meter),
+                    };
+                    match start {
                         StepStart::Taken => {}
                         StepStart::Short => ask = false,
                         StepStart::Waits => return ForwarderHalt::Waiting,
@@ -378,10 +391,28 @@ impl Forwarder {
             return StepStart::Short;
         };
         let input = room.get(..len).unwrap_or_default();
-        let step = gate.step(self.from, input, meter, &mut self.inject);
+        let mut ask = |meter: &mut Meter| gate.step(self.from, input, meter, &mut self.inject);
+        let step = match self.pacer.as_mut().map(|pacer| (pacer.tenant.now(), pacer)) {
+            None => ask(meter),
+            Some((now, pacer)) if pacer.tenant.safe_len(now) >= len => {
+                pacer.charged(now, meter, ask)
+            }
+            Some(_) => return StepStart::Short,
+        };
         let taken = self.take(step);
         self.update_peeks();
         taken
+    }
+
+    /// Asks the gate about all received bytes.
+    fn step(&mut self, gate: &mut dyn Gate, meter: &mut Meter) -> StepStart {
+        let input = self.buffer.as_ref().map_or(&[][..], ReceiveBuffer::bytes);
+        let step = gate.step(self.from, input, meter, &mut self.inject);
+        debug_assert!(
+            !matches!(step, Step::More(bytes) if bytes <= input.len()),
+            "no wait without need"
+        );
+        self.take(step)
     }
 
     /// Starts a step.

@@ -104,11 +104,29 @@ impl Forwarder {
     /// the broker.
     pub(super) fn handle_sink_failure(&mut self, gate: &mut dyn Gate) {
         self.sink = SinkState::Shut;
-        if self.state == ForwarderState::Open && self.from == Side::Broker && gate.client_left() {
+        if self.state == ForwarderState::Open
+            && self.from == Side::Broker
+            && (self.outlives_sink || gate.client_left())
+        {
             self.sink = SinkState::Discarding;
         } else {
             self.end(Ending::by(self.from.other(), Reason::Reset));
         }
+    }
+
+    /// Puts off the handling of a failed sink.
+    pub(in crate::relay) fn outlive_sink(&mut self) {
+        self.outlives_sink = true;
+    }
+
+    /// Stops doing so; returns whether a failure is now to be handled.
+    pub(in crate::relay) fn stop_outliving_sink(&mut self) -> bool {
+        let has_failed =
+            std::mem::take(&mut self.outlives_sink) && self.sink == SinkState::Discarding;
+        if has_failed {
+            self.sink = SinkState::Failed;
+        }
+        has_failed
     }
 
     /// Records `len` written bytes.

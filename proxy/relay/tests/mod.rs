@@ -4,6 +4,7 @@ mod ends;
 mod greetings;
 mod outage;
 mod protocols;
+mod rates;
 mod relay;
 mod splice;
 mod stalls;

@@ -11,7 +11,7 @@ use crate::upstream::ConnectError;
 
 /// Relays between a client and the broker that `dial` connects to.
 pub(super) async fn relay<C, B, D>(
-    shared: &RelayContext,
+    shared: &std::sync::Arc<RelayContext>,
     client: C,
     dial: impl Fn() -> D + Send,
     record: Box<ConnectionRecord>,

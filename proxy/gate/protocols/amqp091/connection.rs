@@ -13,7 +13,7 @@ use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::repeats::Streak;
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, PerSide, Phase,
     Reason, Side, Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
@@ -50,6 +50,8 @@ pub(super) struct Connection {
     pub(super) ending: Option<Ending>,
     /// The first close that a peer sent.
     pub(super) closed_by: Option<PeerClose>,
+    /// Whether the client's open had to wait for a place.
+    pub(super) was_held: bool,
 }
 
 /// One side of the connection.
@@ -96,8 +98,6 @@ pub(super) enum Layer {
 pub(super) struct Partial {
     /// Its header.
     pub(super) header: FrameHeader,
-    /// Bytes before its frame-end that are still to be dropped; 0 if it is forwarded.
-    pub(super) left: usize,
     /// Whether it is forwarded.
     pub(super) passes: bool,
 }
@@ -129,6 +129,7 @@ impl Connection {
             pending_close: None,
             ending: None,
             closed_by: None,
+            was_held: false,
         }
     }
 
@@ -285,6 +286,10 @@ impl Gate for Connection {
         walk::count_dropped(self, from, bytes)
     }
 
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        Some(self)
+    }
+
     fn hang_up(&mut self) {
         self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down");
     }
@@ -295,6 +300,7 @@ impl Gate for Connection {
         if self.is_within_frame(Side::Client) || awaits_open || self.guard.is_unread() {
             return false;
         }
+        self.sides.client.stream.abandon_frame();
         let ending = Ending::by(Side::Client, Reason::Closed);
         self.leave(ending, "The client has left");
         self.sides.broker.owes_close_ok

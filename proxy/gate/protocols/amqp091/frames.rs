@@ -104,6 +104,10 @@ impl Connection {
             if header.size > 0 {
                 self.guard.check_unreadable(from)?;
             }
+            // A heartbeat before open-ok is fatal to amqplib and aio-pika.
+            if self.was_held && from == Side::Broker && !self.is_accepted() {
+                return self.drop_frame(from, header, input);
+            }
             return self.pass(from, header, input);
         }
         let is_closing = from == Side::Client && self.sides.client.layer == Layer::Closing;
@@ -166,7 +170,6 @@ impl Connection {
             Parsed::NeedMore(_) => {
                 self.sides.of_mut(from).partial = Some(Partial {
                     header: *header,
-                    left: 0,
                     passes: true,
                 });
                 Ok(header.end_at())
@@ -187,29 +190,22 @@ impl Connection {
                 Err(Halt::drop(frame.len()))
             }
             Parsed::NeedMore(_) => {
-                let there = input.len().min(header.end_at());
                 self.sides.of_mut(from).partial = Some(Partial {
                     header: *header,
-                    left: header.end_at() - there,
                     passes: false,
                 });
-                Err(Halt::drop(there))
+                Err(Halt::drop(header.end_at()))
             }
         }
     }
 
-    /// Reads more of a frame that has arrived in part.
+    /// Reads the frame-end of a frame that has arrived in part.
     fn rest_of_frame(&mut self, from: Side, input: &[u8]) -> Result<usize, Halt> {
         let peer = self.sides.of_mut(from);
-        let (Some(partial), Some(&next)) = (&mut peer.partial, input.first()) else {
+        let (Some(partial), Some(&next)) = (&peer.partial, input.first()) else {
             return Err(Halt::NeedMore(1));
         };
-        if partial.left > 0 {
-            let there = input.len().min(partial.left);
-            partial.left -= there;
-            return Err(Halt::drop(there));
-        }
-        let Partial { header, passes, .. } = *partial;
+        let Partial { header, passes } = *partial;
         if let Err(fault) = header.check_end(next) {
             let other = self.sides.of_mut(from.other());
             other.is_cut |= passes;

@@ -16,6 +16,7 @@ mod handshake;
 mod incoming;
 mod methods;
 mod oversize;
+mod paced;
 mod queues;
 mod refuse;
 mod repeats;

@@ -16,8 +16,8 @@ use super::pings::Pings;
 use super::refuse::{Answer, Answers, ClosePacket, Connack, PendingClose, SendClose};
 use super::{Halt, VhostSource};
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, Phase, Reason, Side,
-    Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Reason,
+    Side, Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
@@ -334,6 +334,10 @@ impl Gate for Connection {
 
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         walk::count_dropped(self, from, bytes)
+    }
+
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        Some(self)
     }
 
     fn hang_up(&mut self) {

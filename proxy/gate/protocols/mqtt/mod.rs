@@ -17,6 +17,7 @@ mod from_client;
 mod long_properties;
 mod measure;
 mod outstanding;
+mod paced;
 mod packet_ids;
 mod packets;
 mod peer;

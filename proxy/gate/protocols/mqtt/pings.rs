@@ -1,6 +1,7 @@
 //! Signs of life in MQTT: PINGREQ to the broker, and an early PINGRESP to the client.
 //!
-//! The client gets exactly one PINGRESP for each of its own PINGREQs.
+//! The client gets exactly one PINGRESP for each of its own PINGREQs, and more only while a rate keeps
+//! these from being read.
 
 use crate::contract::Side;
 
@@ -17,6 +18,11 @@ impl Pings {
     /// Records a PINGREQ of the client.
     pub(super) fn requested(&mut self) {
         self.awaited = self.awaited.saturating_add(1);
+    }
+
+    /// Records that a PINGREQ of the client may be among bytes that are not read.
+    pub(super) fn may_be_unread(&mut self) {
+        self.awaited = self.awaited.max(1);
     }
 
     /// Records a PINGRESP of the broker. Returns whether it is forwarded.

@@ -254,7 +254,7 @@ impl Connection {
 
     /// The session on a side's channel.
     #[inline]
-    fn place(&self, from: Side, channel: Channel) -> Option<SessionKey> {
+    pub(super) fn place(&self, from: Side, channel: Channel) -> Option<SessionKey> {
         self.sides.of(from).channels.get(&channel).copied()
     }
 }

@@ -7,6 +7,7 @@ mod context;
 mod ending;
 mod frames;
 mod handshake;
+mod paced;
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -23,7 +24,7 @@ use super::store::{SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, PeerClose, PerSide, Phase,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, PerSide, Phase,
     Reason, Side, Step,
 };
 use crate::guard::{Breach, Grammar, Guard};
@@ -316,6 +317,10 @@ impl Gate for Connection {
 
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         walk::count_dropped(self, from, bytes)
+    }
+
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        Some(self)
     }
 
     fn hang_up(&mut self) {

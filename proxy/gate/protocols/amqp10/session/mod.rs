@@ -133,6 +133,12 @@ impl Session {
         self.deliveries.of_mut(from).window.forward_second_half();
     }
 
+    /// Whether the client has begun a delivery on a link and not finished it.
+    pub(super) fn is_within_delivery(&self, handle: Handle) -> bool {
+        let key = self.key(Side::Client, handle);
+        key.is_some_and(|key| self.links[key].current().is_some())
+    }
+
     /// The link of a side's handle.
     #[inline]
     fn key(&self, side: Side, handle: Handle) -> Option<LinkKey> {

@@ -3,25 +3,27 @@
 //! One task polls both forwarders, because a step in one direction can allow the gate to send something
 //! in the other. [`Closing`] decides when and why the connection ends.
 
+mod quotas;
+
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use gate::contract::Ceiling;
 use gate::{Ending, Gate, Meter, Phase, Reason, Side};
 use tokio::time::Instant;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
+use super::RelayContext;
 use super::closing::{Closing, sink_shutdown};
 use super::forwarder::{Forwarder, ForwarderHalt, SinkShutdown};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Timer, Timers};
-use crate::lifecycle::{Lifecycle, ShutdownStage};
+use crate::lifecycle::ShutdownStage;
 use crate::memory::QUIET;
 use crate::transport::Duplex;
 
@@ -39,14 +41,13 @@ pub(super) struct Pump<C, B> {
     handshake: Option<Box<Handshake>>,
     closing: Closing,
     timers: Timers,
-    /// The shutdown stage of the program.
-    lifecycle: Arc<Lifecycle>,
+    shared: Arc<RelayContext>,
     /// The shutdown stage that this connection has handled.
     stage: ShutdownStage,
-    /// Wakes the task at the next shutdown stage.
-    next_stage: Pin<Box<WaitForCancellationFutureOwned>>,
-    /// Whether `next_stage` has been polled and so will wake the task.
-    next_stage_is_polled: bool,
+    /// Wakes the task for new limits and at the next shutdown stage.
+    next_notice: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    /// The number of such notices that this connection has handled; none before its first turn.
+    notices: Option<u32>,
 }
 
 /// The reason why the pump returned.
@@ -72,14 +73,6 @@ pub(super) enum PumpOutcome {
     Cut,
 }
 
-/// The settings of a pump.
-pub(super) struct PumpSettings {
-    /// The time that peers have for closing the connection after it was ended.
-    pub(super) linger: Duration,
-    pub(super) handshake: Handshake,
-    pub(super) lifecycle: Arc<Lifecycle>,
-}
-
 impl<C, B> Pump<C, B>
 where
     C: Duplex,
@@ -91,7 +84,8 @@ where
         [to_broker, to_client]: [Forwarder; 2],
         gate: Box<dyn Gate>,
         record: Box<ConnectionRecord>,
-        settings: PumpSettings,
+        handshake: Handshake,
+        shared: Arc<RelayContext>,
     ) -> Self {
         Self {
             client,
@@ -100,13 +94,13 @@ where
             to_broker,
             to_client,
             record,
-            handshake: Some(Box::new(settings.handshake)),
-            closing: Closing::new(settings.linger),
+            handshake: Some(Box::new(handshake)),
+            closing: Closing::new(shared.linger),
             timers: Timers::default(),
-            next_stage: Box::pin(settings.lifecycle.draining.clone().cancelled_owned()),
-            lifecycle: settings.lifecycle,
+            shared,
             stage: ShutdownStage::Running,
-            next_stage_is_polled: false,
+            next_notice: None,
+            notices: None,
         }
     }
 
@@ -157,8 +151,9 @@ where
     pub(super) fn close(mut self, outcome: PumpOutcome) {
         let is_whole = self.to_broker.has_ended() && self.to_client.has_ended();
         if outcome == PumpOutcome::Cut && self.stage >= ShutdownStage::Draining && !is_whole {
-            self.lifecycle.record_cut();
+            self.shared.lifecycle.record_cut();
         }
+        self.end_quotas();
         let ending = self.closing.ending(&*self.gate);
         let mut meter = self.record.meter();
         self.gate.finish(&mut meter);
@@ -250,6 +245,9 @@ where
                 || to_broker == ForwarderHalt::Waiting && self.to_client.made_progress()
                 || to_client == ForwarderHalt::Waiting && self.to_broker.made_progress();
             if !can_continue && !self.flush(cx) {
+                if self.to_broker.pacer().is_some() && self.settle_quotas(to_broker) {
+                    continue;
+                }
                 self.settle_memory();
                 return self
                     .poll_time(cx)
@@ -276,30 +274,26 @@ where
         Some(fault)
     }
 
-    /// Handles new shutdown stages; ready if the connection ends immediately.
+    /// Handles new limits and shutdown stages; ready if the connection ends immediately.
     fn poll_stage(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        while !self.next_stage_is_polled || self.lifecycle.stage() != self.stage {
-            let stage = self.lifecycle.stage();
+        while self.notices != Some(self.shared.lifecycle.notices()) {
+            let (notices, token) = self.shared.lifecycle.next_notice();
+            let stage = self.shared.lifecycle.stage();
             if stage >= ShutdownStage::Draining && self.stage < ShutdownStage::Draining {
                 if self.gate.phase() == Phase::Unidentified {
                     self.closing.record(Ending::ours(Reason::Drain));
                     return Poll::Ready(());
                 }
                 self.timers
-                    .set(Timer::HangUp, Some(self.lifecycle.next_end()));
+                    .set(Timer::HangUp, Some(self.shared.lifecycle.next_end()));
             }
             if stage == ShutdownStage::Cut {
                 self.closing.record(Ending::ours(Reason::Drain));
             }
             self.stage = stage;
-            let token = if stage < ShutdownStage::Draining {
-                &self.lifecycle.draining
-            } else {
-                &self.lifecycle.cut
-            };
-            self.next_stage.set(token.clone().cancelled_owned());
-            self.next_stage_is_polled =
-                self.next_stage.as_mut().poll(cx).is_pending() || stage == ShutdownStage::Cut;
+            self.apply_quotas();
+            let next = self.next_notice.insert(Box::pin(token.cancelled_owned()));
+            self.notices = next.as_mut().poll(cx).is_pending().then_some(notices);
         }
         Poll::Pending
     }
@@ -323,6 +317,14 @@ where
         if let Some(handshake) = &mut self.handshake {
             let has_spoken = self.to_client.has_received();
             handshake.update(&*self.gate, has_spoken, self.closing.is_lingering());
+            if self
+                .to_broker
+                .pacer()
+                .as_ref()
+                .is_some_and(|it| it.tenant.is_held())
+            {
+                handshake.allow_eviction();
+            }
             if let Poll::Ready(ending) = handshake.poll(cx) {
                 self.record
                     .exceeded(handshake.exceeded(), Some(&*self.gate));
@@ -339,8 +341,10 @@ where
         match ready!(self.timers.poll(cx)) {
             Timer::Cut => return Poll::Ready(()),
             Timer::Gate => self.gate.tick(now.into_std()),
+            Timer::Quota => {}
+            Timer::HangUp if self.puts_off_hang_up(now) => {}
             Timer::HangUp => {
-                let last_end = self.lifecycle.last_end();
+                let last_end = self.shared.lifecycle.last_end();
                 self.closing
                     .hang_up(&mut *self.gate, &mut self.timers, last_end);
             }

@@ -1,0 +1,36 @@
+//! Which packets wait under a rate, and which overtake them.
+
+use parsers::Parsed;
+use parsers::mqtt::{PacketType, fixed_header};
+
+use super::connection::{Connection, Stage};
+use crate::contract::{FrameRole, Outline};
+use crate::walk::PacedHandler;
+
+impl PacedHandler for Connection {
+    const TAKES_OVER: bool = true;
+
+    fn next_outline(&self, input: &[u8]) -> Outline {
+        use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
+        if let Some(properties) = &self.from_client.long_properties {
+            return Outline::Part(properties.left);
+        }
+        match fixed_header(input) {
+            _ if self.stage == Stage::Disconnected => Outline::REST,
+            Ok(Parsed::Value(header)) => {
+                let role = match header.packet_type {
+                    Publish => FrameRole::Message,
+                    Pingreq | Puback | Pubrec | Pubrel | Pubcomp => FrameRole::Overtakes,
+                    _ => FrameRole::Other,
+                };
+                Outline::Frame(header.packet_len(), role)
+            }
+            _ => Outline::UNKNOWN,
+        }
+    }
+
+    fn reassure_client(&mut self) {
+        self.pings.may_be_unread();
+        self.from_client.walk.keep_alive.dropped();
+    }
+}

@@ -1,0 +1,333 @@
+//! Rates and connection limits (`--rate`, `--connections`).
+//!
+//! A [`Tenant`] decides whether its client is held, and whether its next message waits. The forwarder does the
+//! waiting. A connection to which no such rule applies has no tenant, and pays nothing.
+
+mod buckets;
+mod places;
+mod rates;
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::task::Context;
+use std::time::Duration;
+
+use gate::contract::{Paced, Standing};
+use gate::policy::{Mode, Policy, Quota, QuotaKind};
+use tokio::time::Instant;
+
+use self::buckets::{Buckets, Nanos};
+use self::places::{Place, Places, Request, Shortage};
+use self::rates::{Rate, Rates};
+use crate::telemetry::{QuotaEvent, Restraint};
+
+/// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
+#[derive(Debug)]
+pub(super) struct Usage {
+    buckets: Buckets,
+    places: Arc<Places>,
+    hasher: RandomState,
+    start: Instant,
+}
+
+impl Default for Usage {
+    fn default() -> Self {
+        Self {
+            buckets: Buckets::default(),
+            places: Arc::default(),
+            hasher: RandomState::new(),
+            start: Instant::now(),
+        }
+    }
+}
+
+/// One client under the quotas.
+#[derive(Debug)]
+pub(super) struct Tenant {
+    usage: Arc<Usage>,
+    policy: Arc<Policy>,
+    connection: u64,
+    /// How long the client may be held.
+    max_hold: Duration,
+    /// The standing with which the client has its places.
+    admitted: Standing,
+    hold: Option<Hold>,
+    places: Vec<Place>,
+    /// Whether a rate applies, or will once the broker has accepted the client.
+    has_rate: bool,
+    rates: Rates,
+    /// Whether the delay of the next message has been reported.
+    is_reported: bool,
+    /// What has happened since [`Tenant::take_events`].
+    events: Vec<QuotaEvent>,
+    /// When the next delay is logged; further ones are only counted.
+    next_log: Nanos,
+}
+
+/// A client that waits for a place.
+#[derive(Debug)]
+struct Hold {
+    since: Instant,
+    /// When all places were last seen taken, and not merely claimed.
+    last_taken: Instant,
+    /// The rule, once it has been reported.
+    rule: Option<Arc<str>>,
+}
+
+impl Tenant {
+    pub(super) fn new(
+        usage: &Arc<Usage>,
+        policy: Arc<Policy>,
+        connection: u64,
+        max_hold: Duration,
+    ) -> Self {
+        Self {
+            usage: Arc::clone(usage),
+            policy,
+            connection,
+            max_hold,
+            admitted: Standing::Unnamed,
+            hold: None,
+            places: Vec::new(),
+            has_rate: false,
+            rates: Rates::default(),
+            is_reported: false,
+            events: Vec::new(),
+            next_log: 0,
+        }
+    }
+
+    /// Applies new rules. A client that is not held keeps its connection, even over a new limit.
+    pub(super) fn apply(&mut self, policy: Arc<Policy>, gate: &mut dyn Paced) {
+        self.policy = policy;
+        if self.hold.is_none() {
+            self.admit(gate, Some(Shortage::Taken));
+        }
+    }
+
+    /// Requests places when the client has sent its names, and again when the broker has accepted them.
+    #[inline]
+    pub(super) fn update(&mut self, gate: &mut dyn Paced) {
+        if self.admitted < Standing::Accepted && gate.standing() > self.admitted {
+            self.seek_admission(gate);
+        }
+    }
+
+    #[cold]
+    fn seek_admission(&mut self, gate: &mut dyn Paced) {
+        let now = Instant::now();
+        let overrides = match &self.hold {
+            _ if self.is_dry_run() => Some(Shortage::Taken),
+            // Logins that the broker never accepts must not keep a client out.
+            Some(hold) if now - hold.last_taken > self.max_hold / 2 => Some(Shortage::Claimed),
+            _ => None,
+        };
+        let Some((shortage, rule)) = self.admit(gate, overrides) else {
+            return;
+        };
+        let mut is_new = self.admitted == Standing::Accepted;
+        if Some(shortage) > overrides {
+            gate.client_held();
+            let hold = self.hold.get_or_insert(Hold {
+                since: now,
+                last_taken: now,
+                rule: None,
+            });
+            if shortage == Shortage::Taken {
+                hold.last_taken = now;
+                is_new = hold.rule.replace(Arc::clone(&rule)).is_none();
+            }
+        }
+        if is_new {
+            self.report(Restraint::Held, rule);
+        }
+    }
+
+    /// Takes the client's places and rates, unless a shortage forbids that. Returns the shortage and its rule.
+    fn admit(
+        &mut self,
+        gate: &dyn Paced,
+        overrides: Option<Shortage>,
+    ) -> Option<(Shortage, Arc<str>)> {
+        let (standing, hasher) = (gate.standing(), &self.usage.hasher);
+        let (identities, syntax) = gate.identities();
+        let holder = match identities
+            .first()
+            .filter(|who| gate.takes_over() && who.client.is_some())
+        {
+            Some(who) => hasher.hash_one((who.vhost, who.user, who.client)),
+            None => self.connection,
+        };
+        let mut shares: Vec<(&Quota, u64)> = Vec::new();
+        for who in identities.iter().filter(|_| standing > Standing::Unnamed) {
+            for quota in self
+                .policy
+                .quotas()
+                .into_iter()
+                .flat_map(|it| it.of(who, syntax))
+            {
+                let share = (quota, hasher.hash_one((&quota.selectors, quota.owner(who))));
+                if quota.amount > 0 && !shares.contains(&share) {
+                    shares.push(share);
+                }
+            }
+        }
+        let (mut places, mut found) = (Vec::new(), None);
+        for (quota, owner) in
+            shares.extract_if(.., |(quota, _)| quota.kind == QuotaKind::Connections)
+        {
+            let request = Request {
+                owner,
+                holder,
+                standing,
+                most: quota.amount,
+                overrides,
+            };
+            let (place, shortage) = self.usage.places.request(request);
+            found = shortage.map(|it| (it, Arc::clone(&quota.rule))).or(found);
+            match place {
+                Some(place) => places.push(place),
+                None => return found,
+            }
+        }
+        // A name that the broker has not accepted is charged nothing.
+        let accepted = shares.iter().filter(|_| standing == Standing::Accepted);
+        let rates = accepted.map(|&(quota, owner)| {
+            let keys =
+                [Some(owner), None].map(|it| hasher.hash_one((quota, it, self.is_dry_run())));
+            Rate {
+                kind: quota.kind,
+                rule: Arc::clone(&quota.rule),
+                bucket: self.usage.buckets.get(quota, keys, self.now()),
+            }
+        });
+        self.rates = Rates::new(rates.collect());
+        self.has_rate = !shares.is_empty();
+        (self.places, self.admitted, self.hold) = (places, standing, None);
+        found
+    }
+
+    /// Whether the client waits for a place.
+    pub(super) fn is_held(&self) -> bool {
+        self.hold.is_some()
+    }
+
+    /// Whether the client has been held for too long, which is then reported.
+    pub(super) fn is_turned_away(&mut self) -> bool {
+        let Some(hold) = self
+            .hold
+            .take_if(|hold| hold.since.elapsed() >= self.max_hold)
+        else {
+            return false;
+        };
+        hold.rule
+            .into_iter()
+            .for_each(|rule| self.report(Restraint::TurnedAway, rule));
+        true
+    }
+
+    /// Whether no rule applies to the client.
+    pub(super) fn is_exempt(&self) -> bool {
+        self.admitted == Standing::Accepted && self.places.is_empty() && self.rates.is_empty()
+    }
+
+    /// The time for the calls of one step.
+    #[inline]
+    pub(super) fn now(&self) -> Nanos {
+        self.usage.start.elapsed().as_nanos() as Nanos
+    }
+
+    /// A number of bytes that the gate may be given, whatever they contain.
+    #[inline]
+    pub(super) fn safe_len(&self, now: Nanos) -> usize {
+        match self.admitted {
+            Standing::Accepted => self.rates.safe_len(now),
+            _ => 0,
+        }
+    }
+
+    /// Whether the next message has to wait for the broker to accept the client. It could otherwise not be
+    /// charged, and each new connection would bring free messages.
+    pub(super) fn awaits_acceptance(&self) -> bool {
+        self.has_rate && self.admitted < Standing::Accepted && !self.is_dry_run()
+    }
+
+    /// The rule for which the next message has to wait, if any.
+    pub(super) fn poll_delay(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<Arc<str>> {
+        let rule = Arc::clone(match self.is_dry_run() {
+            true => self.rates.exhausted(now),
+            false => self.rates.poll_blocking(cx, now),
+        }?);
+        if !std::mem::replace(&mut self.is_reported, true) {
+            self.report(Restraint::Delayed, Arc::clone(&rule));
+        }
+        (!self.is_dry_run()).then_some(rule)
+    }
+
+    /// Records that the gate has begun the next message.
+    pub(super) fn begun(&mut self) {
+        self.is_reported = false;
+        self.rates.begun();
+    }
+
+    /// Charges messages that have passed.
+    #[inline]
+    pub(super) fn charge(&mut self, now: Nanos, messages: u64, bytes: u64) {
+        self.rates.charge(now, messages, bytes);
+    }
+
+    /// Records bytes that have passed, which may belong to an unfinished message.
+    pub(super) fn forwarded(&mut self, bytes: u64) {
+        self.rates.forwarded(bytes);
+    }
+
+    /// Lets the owner's other connections go first, because this one cannot send now.
+    pub(super) fn stand_back(&mut self) {
+        self.rates.stand_back();
+    }
+
+    /// When the task has to run again.
+    pub(super) fn deadline(&mut self) -> Option<Instant> {
+        if let Some(hold) = &self.hold {
+            return Some((Instant::now() + RETRY).min(hold.since + self.max_hold));
+        }
+        let start = self.usage.start;
+        let deadline = self
+            .rates
+            .deadline(|| start.elapsed().as_nanos() as Nanos)?;
+        Some(start + Duration::from_nanos(deadline))
+    }
+
+    /// Frees the places and ends all delays and holds, because the connection or the program ends.
+    pub(super) fn release(&mut self) {
+        (self.has_rate, self.admitted, self.max_hold) = (false, Standing::Accepted, Duration::ZERO);
+        (self.places, self.rates) = Default::default();
+    }
+
+    /// What has happened since the last call.
+    pub(super) fn take_events(&mut self) -> Vec<QuotaEvent> {
+        std::mem::take(&mut self.events)
+    }
+
+    fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+        let is_logged = restraint != Restraint::Delayed || self.now() >= self.next_log;
+        if is_logged && restraint == Restraint::Delayed {
+            self.next_log = self.now() + LOG_INTERVAL;
+        }
+        self.events.push(QuotaEvent {
+            restraint,
+            rule,
+            mode: self.policy.mode(),
+            is_logged,
+        });
+    }
+
+    fn is_dry_run(&self) -> bool {
+        self.policy.mode() == Mode::DryRun
+    }
+}
+
+/// The time between two requests of a held client.
+const RETRY: Duration = Duration::from_millis(50);
+/// The shortest time between two log lines about the delays of one connection.
+const LOG_INTERVAL: Nanos = 60_000_000_000;

@@ -1,0 +1,159 @@
+//! The rates of one connection: whether its next message may pass, and when.
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use gate::policy::QuotaKind;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio_util::sync::PollSemaphore;
+
+use super::buckets::{Bucket, Nanos};
+
+/// A rate that applies to a client.
+#[derive(Debug)]
+pub(super) struct Rate {
+    pub(super) kind: QuotaKind,
+    pub(super) rule: Arc<str>,
+    pub(super) bucket: Arc<Bucket>,
+}
+
+/// All rates of a client. A message waits for one after the other.
+#[derive(Debug, Default)]
+pub(super) struct Rates {
+    rates: Vec<Rate>,
+    /// The number of rates that the next message has passed.
+    passed: usize,
+    /// At least the bytes that have passed of a message that is charged only at its end.
+    uncharged: u64,
+    turn: Turn,
+}
+
+/// The connection's place among those that wait for one bucket.
+///
+/// ```text
+/// None --no credit--> Queued --> First --credit--> Passing --the message is charged--> None
+/// ```
+#[derive(Debug, Default)]
+enum Turn {
+    #[default]
+    None,
+    Queued(PollSemaphore),
+    First(OwnedSemaphorePermit),
+    /// The others wait until the message is charged, but no longer than this.
+    Passing {
+        until: Nanos,
+        _permit: OwnedSemaphorePermit,
+    },
+}
+
+impl Rates {
+    pub(super) fn new(rates: Vec<Rate>) -> Self {
+        Self {
+            rates,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.rates.is_empty()
+    }
+
+    /// A number of bytes that cannot contain more than the credit allows.
+    #[inline]
+    pub(super) fn safe_len(&self, now: Nanos) -> usize {
+        if !matches!(self.turn, Turn::None) {
+            return 0;
+        }
+        let lens = self.rates.iter().map(|rate| match rate.kind {
+            QuotaKind::Messages => rate.bucket.credit(now).saturating_mul(MIN_MESSAGE),
+            _ => rate.bucket.credit(now).saturating_sub(self.uncharged),
+        });
+        lens.min()
+            .and_then(|len| len.try_into().ok())
+            .unwrap_or(usize::MAX)
+    }
+
+    /// The rule for which the next message has to wait, if any. The task is woken for its turn, and has to
+    /// wake itself at [`Rates::deadline`].
+    pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&Arc<str>> {
+        while let Some(Rate { bucket, rule, .. }) = self.rates.get(self.passed) {
+            if let Turn::Queued(queue) = &mut self.turn {
+                match queue.poll_acquire(cx) {
+                    Poll::Ready(Some(permit)) => self.turn = Turn::First(permit),
+                    _ => return Some(rule),
+                }
+            }
+            if bucket.credit(now) > 0 {
+                self.passed += 1;
+                self.turn = match std::mem::take(&mut self.turn) {
+                    Turn::First(_permit) => Turn::Passing {
+                        until: now + MAX_PASSING,
+                        _permit,
+                    },
+                    turn => turn,
+                };
+            } else if let Turn::First(_) = self.turn {
+                return Some(rule);
+            } else {
+                self.turn = Turn::Queued(PollSemaphore::new(bucket.turn()));
+            }
+        }
+        None
+    }
+
+    /// Records that the gate has begun the message that passed.
+    pub(super) fn begun(&mut self) {
+        self.passed = 0;
+    }
+
+    /// When the task has to run again. Gives up a turn that has lasted too long.
+    pub(super) fn deadline(&mut self, now: impl FnOnce() -> Nanos) -> Option<Nanos> {
+        let deadline = match self.turn {
+            Turn::None | Turn::Queued(_) => return None,
+            Turn::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
+            Turn::Passing { until, .. } => until,
+        };
+        if deadline <= now() && matches!(self.turn, Turn::Passing { .. }) {
+            self.turn = Turn::None;
+        }
+        Some(deadline)
+    }
+
+    /// Leaves the queue, because the connection is held up by something else.
+    pub(super) fn stand_back(&mut self) {
+        if matches!(self.turn, Turn::Queued(_) | Turn::First(_)) {
+            self.turn = Turn::None;
+        }
+    }
+
+    /// Charges messages that have passed.
+    #[inline]
+    pub(super) fn charge(&mut self, now: Nanos, messages: u64, bytes: u64) {
+        self.uncharged = 0;
+        for rate in &self.rates {
+            let is_bytes = rate.kind == QuotaKind::Bytes;
+            rate.bucket
+                .charge(now, if is_bytes { bytes } else { messages });
+        }
+        if let Turn::Passing { .. } = self.turn {
+            self.turn = Turn::None;
+        }
+    }
+
+    /// Records bytes that have passed, which may belong to an unfinished message.
+    pub(super) fn forwarded(&mut self, bytes: u64) {
+        self.uncharged = self.uncharged.saturating_add(bytes);
+    }
+
+    /// The rule that would delay the next message, in a dry run.
+    pub(super) fn exhausted(&self, now: Nanos) -> Option<&Arc<str>> {
+        self.rates.iter().for_each(|rate| rate.bucket.forgive(now));
+        let rate = self.rates.iter().find(|rate| rate.bucket.credit(now) == 0);
+        rate.map(|rate| &rate.rule)
+    }
+}
+
+/// The shortest message of any protocol, in bytes.
+const MIN_MESSAGE: u64 = 4;
+/// How long the others wait for a message whose size is known only at its end.
+const MAX_PASSING: Nanos = 250_000_000;

@@ -1,0 +1,66 @@
+//! The log lines and counters for delayed and held clients.
+
+use std::sync::Arc;
+
+use gate::policy::Mode;
+use tracing::warn;
+
+use super::Metrics;
+use super::report::{ConnectionFields, names};
+
+/// What a rate or a connection limit has done to a client, or would have in a dry run.
+#[derive(Debug)]
+pub(crate) struct QuotaEvent {
+    pub(crate) restraint: Restraint,
+    pub(crate) rule: Arc<str>,
+    pub(crate) mode: Mode,
+    /// Whether it gets a log line as well as a count.
+    pub(crate) is_logged: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Restraint {
+    /// A message waits.
+    Delayed,
+    /// The client waits for a place.
+    Held,
+    /// No place became free in time.
+    TurnedAway,
+    /// The connection ended while messages waited. This many received bytes did not reach the broker.
+    Ended(u64),
+}
+
+impl QuotaEvent {
+    /// Counts and logs the event, and lists it in `sizegate top`.
+    #[cold]
+    pub(crate) fn report(&self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
+        let (event, message) = match (self.restraint, self.mode) {
+            (Restraint::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
+            (Restraint::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
+            (Restraint::Held, Mode::Enforce) => ("held", "client held"),
+            (Restraint::Held, Mode::DryRun) => ("would-hold", "client would be held"),
+            (Restraint::TurnedAway, _) => ("closed", "held client closed"),
+            (Restraint::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
+        };
+        let rule = &*self.rule;
+        metrics.throttled.with_label_values(&[event, rule]).inc();
+        if !self.is_logged {
+            return;
+        }
+        metrics.traffic().problems().add(message, fields, rule);
+        let [vhost, user, group, client, claimed_name] = names(fields);
+        warn!(
+            connection = fields.connection,
+            peer = %fields.peer,
+            protocol = fields.protocol,
+            vhost = vhost.as_deref(),
+            user = user.as_deref(),
+            group = group.as_deref(),
+            client = client.as_deref(),
+            claimed_name = claimed_name.as_deref(),
+            rule,
+            lost_bytes = if let Restraint::Ended(lost) = self.restraint { Some(lost) } else { None },
+            "{message}"
+        );
+    }
+}

@@ -1,0 +1,220 @@
+//! Rates and connection limits. A period of an hour stops a client until the test lets it continue.
+
+use tempfile::NamedTempFile;
+
+use crate::support::mqtt::{Connect, PINGREQ, Version};
+use crate::support::{Conversation, From, PROTOCOLS, Peer, field, greeting, message, program};
+
+fn counts(conversation: &Conversation, event: &str, count: usize) {
+    let sidecar = &conversation.sidecar;
+    sidecar.metric_becomes(
+        "sizegate_throttled_total",
+        &[("event", event)],
+        count as f64,
+    );
+}
+
+/// A frame that overtakes waiting messages.
+fn ping(protocol: &str) -> &'static [u8] {
+    match protocol {
+        "mqtt" => &PINGREQ,
+        "amqp10" => &[0, 0, 0, 8, 2, 0, 0, 0],
+        _ => &[8, 0, 0, 0, 0, 0, 0, 0xCE],
+    }
+}
+
+fn messages(protocol: &str, ids: std::ops::Range<u32>) -> Vec<u8> {
+    ids.flat_map(|id| message(protocol, id, 20_000 + id as usize))
+        .collect()
+}
+
+/// A sizegate with a limits file, and a function that replaces the file.
+fn with_file(text: &str, flags: &[&str]) -> (Conversation, impl Fn(&Conversation, &str) + use<>) {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    let own = ["--limits-file", file.path().to_str().unwrap()];
+    let conversation = Conversation::start(&[&own, flags].concat());
+    (
+        conversation,
+        move |conversation: &Conversation, text: &str| {
+            let (sidecar, name) = (&conversation.sidecar, "sizegate_limits_reloads_total");
+            let before = sidecar.metrics().value(name, &[]);
+            std::fs::write(&file, text).unwrap();
+            sidecar.signal("HUP");
+            sidecar.metric_becomes(name, &[("result", "success")], before + 1.0);
+        },
+    )
+}
+
+#[test]
+fn messages_over_a_rate_wait_whole_and_in_order_while_pings_overtake() {
+    for protocol in PROTOCOLS {
+        for rate in ["2msg/1h", "30k/1h"] {
+            let (conversation, reload) = with_file("", &[]);
+            let (mut client, mut broker) = conversation.greeted(protocol);
+            let rule = format!("--rate peer:127.0.0.0/8={rate}");
+            reload(&conversation, &rule);
+            for ids in [0..3, 3..4, 4..45] {
+                client.send([&messages(protocol, ids), ping(protocol)].concat());
+            }
+            broker.expect(messages(protocol, 0..2), "the burst");
+            broker.expect(ping(protocol).repeat(3), "the pings");
+            let line = conversation.sidecar.nth_line("client delayed", 1);
+            assert_eq!(field(&line, "rule"), rule);
+            reload(&conversation, "");
+            broker.expect(messages(protocol, 2..45), "the backlog");
+        }
+    }
+}
+
+#[test]
+fn a_backlog_arrives_after_its_client_has_left_and_at_a_shutdown() {
+    for protocol in PROTOCOLS {
+        for rate in ["1msg/20ms", "1msg/1h"] {
+            let rule = format!("--rate=peer:127.0.0.1={rate}");
+            let conversation = Conversation::start(&[&rule, "--drain-timeout=0s"]);
+            let (mut client, mut broker) = conversation.greeted(protocol);
+            let all: Vec<_> = (0..20).map(|id| message(protocol, id, 100)).collect();
+            client.send(all.concat());
+            broker.expect(&all[0], "the burst");
+            client.reset();
+            broker.send(if protocol == "mqtt" {
+                &[0x40, 2, 0, 7]
+            } else {
+                ping(protocol)
+            });
+            if rate == "1msg/1h" {
+                conversation.sidecar.signal("TERM");
+            }
+            broker.expect(all[1..].concat(), "the backlog");
+        }
+    }
+}
+
+#[test]
+fn an_allowance_outlasts_its_connection_and_belongs_to_one_name() {
+    let conversation = Conversation::start(&["--rate=client:*=1msg/1h", "--threads=2"]);
+    let publish = message("mqtt", 0, 100);
+    let mut peers = Vec::new();
+    for (id, first) in [("a", &publish[..]), ("b", &publish), ("a", &PINGREQ)] {
+        let (mut client, mut broker) = conversation.client(Version::V5, id);
+        client.send([&publish[..], &PINGREQ].concat());
+        broker.expect(first, id);
+        peers = vec![client];
+    }
+    let line = conversation
+        .sidecar
+        .nth_line("connection ended while delayed", 1);
+    assert_eq!(field(&line, "lost_bytes"), publish.len().to_string());
+    drop(peers);
+}
+
+#[test]
+fn a_name_that_the_broker_has_not_accepted_uses_nothing_up() {
+    let flags = [
+        "--rate=peer:127.0.0.1=1msg/1h",
+        "--connections=peer:127.0.0.1=1",
+    ];
+    let conversation = Conversation::start(&flags);
+    let publish = message("mqtt", 0, 100);
+    let (mut stranger, _silent) = conversation.client_waiting(&Connect::new(Version::V5, "x"));
+    stranger.send(&publish);
+    let (mut client, mut broker) = conversation.client(Version::V5, "a");
+    client.send(&publish);
+    broker.expect(&publish, "the burst");
+}
+
+/// A client that has sent its names, the broker's end if there is one, and the frame with the names.
+fn named(conversation: &Conversation, protocol: &str) -> (Peer, Option<Peer>, Vec<u8>) {
+    let mut steps = greeting(protocol);
+    match protocol {
+        "mqtt" => steps = vec![(From::Client, Connect::new(Version::V5, "other").encode())],
+        "amqp10" => steps.truncate(3),
+        _ => steps.truncate(5),
+    }
+    let (_, names) = steps.pop().unwrap();
+    let (mut client, broker) = conversation.play(&steps);
+    client.send(&names);
+    (client, broker, names)
+}
+
+#[test]
+fn a_client_over_the_limit_is_admitted_when_a_place_frees() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("", &["--connect-timeout=1h"]);
+        let first = conversation.greeted(protocol);
+        reload(&conversation, "--connections peer:127.0.0.1=1");
+        let (_client, broker, names) = named(&conversation, protocol);
+        counts(&conversation, "held", 1);
+        // The broker sees this take-over before the held client.
+        let again = (protocol == "mqtt").then(|| conversation.greeted(protocol));
+        drop((first, again));
+        let mut broker = broker.unwrap_or_else(|| conversation.broker.accept());
+        broker.expect(names, "the names of the held client");
+    }
+}
+
+#[test]
+fn a_client_that_gets_no_place_is_closed_in_silence() {
+    for protocol in PROTOCOLS {
+        let flags = ["--connections=peer:127.0.0.1=1", "--connect-timeout=1s"];
+        let conversation = Conversation::start(&flags);
+        let _first = conversation.greeted(protocol);
+        let (mut client, mut broker, names) = named(&conversation, protocol);
+        counts(&conversation, "held", 1);
+        if let ("amqp091", Some(broker)) = (protocol, &mut broker) {
+            broker.send(ping(protocol));
+        }
+        client.expect_eof("no answer, and no heartbeat");
+        assert!(broker.is_none_or(|mut it| it.read_to_the_end().0 < names.len()));
+        counts(&conversation, "closed", 1);
+    }
+}
+
+#[test]
+fn a_dry_run_delays_and_holds_no_client() {
+    let rules = [
+        "--rate=peer:127.0.0.1=1msg/1h",
+        "--connections=peer:127.0.0.1=1",
+        "--dry-run",
+    ];
+    let conversation = Conversation::start(&rules);
+    let _connected = PROTOCOLS.map(|protocol| {
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        client.send(messages(protocol, 0..2));
+        broker.expect(messages(protocol, 0..2), "all messages");
+        (client, broker)
+    });
+    counts(&conversation, "would-delay", 5);
+    counts(&conversation, "would-hold", 2);
+}
+
+#[test]
+fn rules_are_checked_and_explained() {
+    for (words, code, expected) in [
+        ("--check --rate user:*=1Mi", 78, "such as 1Mi/s"),
+        ("--check --rate user:*=1,5Mi/s", 78, "1.5Mi or 15Mi"),
+        ("--check --rate user:*=1Mi/0s", 78, "at least 1ms"),
+        ("--check --rate address:a=1Mi/s", 78, "not possible here"),
+        ("--check --connections user:*=1Mi", 78, "whole number"),
+        ("--check --connections group:a/b=1", 78, "no group"),
+        ("--check --rate user:*=20 msg/min", 0, "20msg/min"),
+        (
+            "explain --rate user:*=1Mi/s --rate user:a=0 user:a",
+            0,
+            "byte rate: --rate user:a=0",
+        ),
+        (
+            "explain --connections user:*=3 user:a",
+            0,
+            "connections: --connections user:*=3",
+        ),
+    ] {
+        let output = program().args(words.split(' ')).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(
+            output.status.code() == Some(code) && text.contains(expected),
+            "{words}: {text}"
+        );
+    }
+}

@@ -1,0 +1,64 @@
+//! Real libraries that send a backlog without acknowledgements, faster than their rate.
+//!
+//! `SIZEGATE_BACKLOG=300` runs the long form, which lasts six keep-alives.
+
+use crate::support::mqtt::{Connect, Version};
+use crate::support::{Mosquitto, Peer, RabbitMq, Release, Running, Sidecar, wait_for};
+
+const MQTT: [&str; 3] = ["paho", "mosquitto_pub", "mqttjs"];
+const AMQP: [&str; 6] = ["pika", "aio_pika", "kombu", "proton", "amqplib", "rhea"];
+
+#[test]
+fn libraries_deliver_their_backlog_whether_they_stay_or_close() {
+    let count: u64 = std::env::var("SIZEGATE_BACKLOG").map_or(60, |it| it.parse().unwrap());
+    let send = |library: &str, port: u16, queue: &str, stay: u64| {
+        let is_node = ["mqttjs", "amqplib", "rhea"].contains(&library);
+        let script = if is_node { "backlog.js" } else { "backlog.py" };
+        let [port, count, stay] = [port.into(), count, stay].map(|it| it.to_string());
+        Running::client(script, &[library, &port, queue, &count, &stay], &[])
+    };
+    let cases = |libraries: &[&'static str]| -> Vec<_> {
+        let both =
+            |&name| [0, count / 10].map(|stay| (name, stay, format!("backlog-{name}-{stay}")));
+        libraries.iter().flat_map(both).collect()
+    };
+    let (mosquitto, rabbitmq) = (Mosquitto::start(""), RabbitMq::shared(Release::V4));
+    let queues: Vec<_> = cases(&AMQP).into_iter().map(|(.., queue)| queue).collect();
+    let declared = send("declare", rabbitmq.address.port(), &queues.join(" "), 0).finish();
+    assert_eq!(declared.code, Some(0), "{}", declared.errors);
+    let mut subscriber = Peer::connect(mosquitto.address);
+    subscriber.send(Connect::new(Version::V311, "subscriber").encode());
+    subscriber.send(b"\x82\x06\0\x01\0\x01#\0");
+    subscriber.expect(b"\x20\x02\0\0\x90\x03\0\x01\0", "CONNACK and SUBACK");
+
+    let mut running = Vec::new();
+    for (libraries, broker) in [(&MQTT[..], mosquitto.address), (&AMQP, rabbitmq.address)] {
+        for (library, stay, queue) in cases(libraries) {
+            let sidecar = Sidecar::start(broker, &["--rate=peer:127.0.0.1=20kB/s"]);
+            running.push((
+                send(library, sidecar.listen().port(), &queue, stay),
+                sidecar,
+                queue,
+            ));
+        }
+    }
+    for (client, sidecar, queue) in running {
+        let errors = client.finish().errors;
+        sidecar.nth_line("connection closed", 1);
+        let metrics = sidecar.metrics();
+        let seen = ["messages", "connections"]
+            .map(|it| metrics.value(&format!("sizegate_{it}_total"), &[]));
+        assert_eq!(seen, [count as f64, 1.0], "{queue}: {errors}");
+        sidecar.nth_line("client delayed", 1);
+    }
+    for _ in 0..count * cases(&MQTT).len() as u64 {
+        assert!(subscriber.read_packet().len() > 2_000);
+    }
+    wait_for("all messages in their queues", || {
+        let lengths = rabbitmq.queues();
+        queues
+            .iter()
+            .all(|queue| lengths[queue] == count)
+            .then_some(())
+    });
+}
