@@ -3,6 +3,7 @@
 //! `sizegate-bench [TEXT]` prints the table of docs/performance.md, or the rows that contain the text.
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
+//! `sizegate-bench rate` measures a rate that ten connections share.
 //! `sizegate-bench start` measures the start of the program.
 
 #![allow(
@@ -19,6 +20,7 @@ mod flood;
 mod issuing;
 mod load;
 mod proxies;
+mod rate;
 mod sink;
 mod start;
 mod table;
@@ -32,9 +34,10 @@ fn main() {
         ["start"] => start::measure(),
         ["issuing"] => issuing::print(),
         ["flood"] => flood::print(),
+        ["rate"] => rate::measure(),
         ["discard", address] => discard::serve(address),
         [] => table::print(""),
         [text] => table::print(text),
-        _ => panic!("expected a text, `flood`, `issuing` or `start`"),
+        _ => panic!("expected a text, `flood`, `rate`, `issuing` or `start`"),
     }
 }
