@@ -16,7 +16,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use gate::{Direction, Meter};
 
-use super::history::{History, Period, Sums};
+use super::history::{CompactSums, History, Period, Sums};
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::ConnectionFields;
 use crate::telemetry::sizes::{SizeHistogram, plausible};
@@ -120,7 +120,7 @@ struct ListedClient {
     /// The difference between its weight and its bytes: what it is assumed to have sent before it was
     /// listed, less what it sent long ago.
     handicap: i64,
-    history: Box<[History; 2]>,
+    history: Box<[History<CompactSums>; 2]>,
 }
 
 /// The messages of a listed client.
@@ -282,7 +282,7 @@ impl ListedClients {
         for listed in self.lock().values_mut() {
             let sums = self.sums(listed);
             for (history, sums) in listed.history.iter_mut().zip(sums) {
-                history.begin(period, sums);
+                history.begin(period, CompactSums::new(sums));
             }
             if period == Period::Hour {
                 listed.handicap -= self.weight(listed) / FORGOTTEN;
@@ -299,7 +299,8 @@ impl ListedClients {
             let sums = ClientSums {
                 client: client.clone(),
                 peer: listed.peer,
-                sums: [sent_before.latest(sent), received_before.latest(received)],
+                sums: [(sent_before, sent), (received_before, received)]
+                    .map(|(before, now)| before.earliest().map(|it| it.until(now))),
             };
             let largest = self.counters.get(listed.place).map(ClientCounters::largest);
             (sums, largest.unwrap_or_default())
@@ -325,7 +326,7 @@ impl ListedClients {
     }
 }
 
-/// The most clients with counters. With the longest names, they take 3.1 MiB.
+/// The most clients with counters. With the longest names, they take 2.7 MiB.
 pub(super) const MOST_CLIENTS: usize = 512;
 /// The part of its weight that a client loses in each period: half of it in seven hours.
 const FORGOTTEN: i64 = 32;
