@@ -1,8 +1,8 @@
-//! The metrics of pre-settled deliveries that are sent to the broker unsettled.
+//! The metrics of pre-settled deliveries that are sent to the broker unsettled, and of detached links.
 
 use crate::contract::{Meter, OwnMetric, OwnMetricKind};
 
-/// The metrics, in the order of [`UNSETTLED`], [`PresettledOutcome`] and [`RESTORED`].
+/// The metrics, in the order of [`UNSETTLED`], [`PresettledOutcome`], [`RESTORED`] and [`DROPPED`].
 pub(crate) static METRICS: &[OwnMetric] = &[
     OwnMetric {
         name: "sizegate_presettled_unsettled",
@@ -34,6 +34,10 @@ pub(crate) static METRICS: &[OwnMetric] = &[
     counter(
         "sizegate_presettled_restored_total",
         "Messages that were settled again on the way to a client.",
+    ),
+    counter(
+        "sizegate_messages_dropped_after_detach_total",
+        "AMQP 1.0 messages of any size that arrived on a link that sizegate had detached.",
     ),
 ];
 
@@ -86,3 +90,5 @@ impl PresettledOutcome {
 pub(crate) const UNSETTLED: usize = 0;
 /// The place of the number of deliveries that were settled again for a client.
 pub(crate) const RESTORED: usize = 6;
+/// The place of the number of deliveries on links that sizegate has detached.
+pub(crate) const DROPPED: usize = 7;

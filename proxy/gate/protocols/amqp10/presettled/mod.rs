@@ -15,7 +15,7 @@ mod unsettled;
 use parsers::amqp10::encode::binary;
 
 pub(super) use change::{DeliveryChange, How, Rewrite, change};
-pub(crate) use metrics::{METRICS, RESTORED};
+pub(crate) use metrics::{DROPPED, METRICS, RESTORED};
 #[cfg(test)]
 pub(super) use metrics::{PresettledOutcome, UNSETTLED};
 pub(super) use outcomes::{PresettledState, note, outcome};

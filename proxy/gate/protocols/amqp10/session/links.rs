@@ -90,6 +90,7 @@ impl Session {
         self.handles.of_mut(from).remove(&detach.handle);
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
         let (sender, cause) = (link.sender(), link.closed_for().cloned());
+        let address = cause.as_ref().and(link.address()).map(Box::from);
         if link.is_gone() {
             let link = self.links.remove(key);
             let deliveries = self.deliveries.of_mut(sender);
@@ -108,7 +109,14 @@ impl Session {
             if retired.len() >= MAX_LINKS {
                 retired.pop_first();
             }
-            retired.insert(detach.handle, RetiredLink { cause, unfinished });
+            retired.insert(
+                detach.handle,
+                RetiredLink {
+                    cause,
+                    unfinished,
+                    address,
+                },
+            );
         }
         // This side answers sizegate's detach, so the other side is not sent it.
         Err(Halt::drop(len))

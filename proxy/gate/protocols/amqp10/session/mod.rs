@@ -45,6 +45,7 @@ struct RetiredLink {
     cause: Cause,
     /// The id of its unfinished delivery.
     unfinished: Option<u32>,
+    address: Option<Box<str>>,
 }
 
 /// The deliveries of one direction.

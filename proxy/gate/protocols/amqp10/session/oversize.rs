@@ -6,12 +6,13 @@
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
 use super::super::incoming::{IncomingTransfer, txn_id};
+use super::super::presettled::DROPPED;
 use super::super::refuse::{Cause, OwnFrame};
 use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{Meter, Side};
+use crate::contract::{Meter, NotAccepted, Report, Side};
 use crate::policy::{Action, OnOversize};
 use crate::walk::Decision;
 
@@ -122,21 +123,22 @@ impl Session {
         &mut self,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
+        meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let IncomingTransfer { from, transfer, .. } = *incoming;
         let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
         let ended = match link.filter(|link| link.sender() == from) {
             Some(link) => link
                 .drops_for()
-                .map(|cause| (cause, link.current().map(Delivery::id))),
+                .map(|cause| (cause, link.current().map(Delivery::id), link.address())),
             None => self
                 .retired
                 .of(from)
                 .get(&transfer.handle)
-                .map(|it| (&it.cause, it.unfinished)),
+                .map(|it| (&it.cause, it.unfinished, it.address.as_deref())),
         };
         let deliveries = self.deliveries.of_mut(from);
-        let Some((cause, unfinished)) = ended else {
+        let Some((cause, unfinished, address)) = ended else {
             deliveries.window.pass(1);
             if let (Some(translator), Some(id)) = (&mut deliveries.translator, transfer.delivery_id)
             {
@@ -150,6 +152,10 @@ impl Session {
         deliveries.window.receive();
         // A delivery that was sent before the detach arrived has used up a delivery-id.
         if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
+            // Further frames of a delivery may repeat its id.
+            if deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
+                record_dropped(incoming, address, meter);
+            }
             deliveries.number_from(id).refuse(id);
         }
         if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
@@ -157,5 +163,18 @@ impl Session {
         }
         self.keep_window_open(from, cx);
         Err(Halt::drop(incoming.len()))
+    }
+}
+
+/// Counts a delivery on a detached link. A client's pre-settled one is also logged, because the client
+/// misses no outcome and does not send it again.
+fn record_dropped(incoming: &IncomingTransfer<'_>, address: Option<&str>, meter: &mut Meter) {
+    meter.own[DROPPED] += 1;
+    if incoming.from == Side::Client && incoming.transfer.settled == Some(true) {
+        meter.reports.push(Report::NotAccepted(NotAccepted {
+            outcome: "dropped",
+            messages: 1,
+            address: address.map(str::to_owned),
+        }));
     }
 }

@@ -75,12 +75,12 @@ impl Session {
             return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
         }
         let Some(key) = self.link_of(incoming) else {
-            return self.stray(incoming, cx);
+            return self.stray(incoming, cx, meter);
         };
         if self.links[key].is_next(incoming.transfer) {
             self.answer(key, cx);
             if !self.links[key].carries(from) {
-                return self.stray(incoming, cx);
+                return self.stray(incoming, cx, meter);
             }
         }
         let refusal = match self.links[key].is_control() {

@@ -10,7 +10,7 @@ mod translate;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use super::presettled::{PresettledOutcome, RESTORED, UNSETTLED};
+use super::presettled::{DROPPED, PresettledOutcome, RESTORED, UNSETTLED};
 use super::{METRICS, Presettled};
 use crate::contract::Side;
 use crate::contract::harness::Harness;
@@ -43,6 +43,10 @@ fn each_metric_of_pre_settled_messages_has_its_index() {
     }
     assert_eq!(METRICS[UNSETTLED].name, "sizegate_presettled_unsettled");
     assert_eq!(METRICS[RESTORED].name, "sizegate_presettled_restored_total");
+    assert_eq!(
+        METRICS[DROPPED].name,
+        "sizegate_messages_dropped_after_detach_total"
+    );
 }
 
 /// The settings of a gate.

@@ -1,5 +1,6 @@
 //! Links that sizegate detaches because of a message over the limit.
 
+use super::super::DROPPED;
 use super::*;
 
 /// A gate that has detached link `out` after the second frame of delivery 1.
@@ -61,4 +62,32 @@ fn transfers_after_the_answer_to_a_detach_are_dropped_until_the_handle_is_attach
     raw.is_kept(Side::Client, &message(2, 10));
     raw.attach(&link("out", OUT, Role::Sender));
     raw.becomes(Side::Client, &message(3, 10), &message(2, 10));
+}
+
+#[test]
+fn deliveries_after_a_detach_are_counted_once_and_logged_if_settled() {
+    let settled = |id| Transfer {
+        settled: Some(true),
+        ..first(id)
+    };
+    let mut raw = detached();
+    for frame in [first(1), more(first(2)), first(2), settled(3)] {
+        raw.is_kept(Side::Client, &transfer(frame, 10));
+    }
+    raw.is_kept(Side::Client, &detach(CLIENT, OUT));
+    raw.is_kept(Side::Broker, &detach(BROKER, OUT_AT_BROKER));
+    raw.is_kept(Side::Client, &transfer(settled(4), 10));
+    assert_eq!(raw.gate.meter.own[DROPPED], 3);
+    let [
+        Report::Refused(refused),
+        Report::NotAccepted(early),
+        Report::NotAccepted(late),
+    ] = &raw.gate.meter.reports[..]
+    else {
+        panic!("{:?}", raw.gate.meter.reports);
+    };
+    assert_eq!((early.outcome, early.messages), ("dropped", 1));
+    assert!(early.address.is_some());
+    assert_eq!(early.address.as_deref(), refused.address.as_deref());
+    assert_eq!(early, late);
 }
