@@ -1,7 +1,7 @@
-# An image with only the static program and the CA certificates. It has no shell, runs without root,
-# and writes no files.
+# An image with only the static program, its licence notices and the CA certificates. It has no shell,
+# runs without root, and writes no files.
 #
-# BUILD_IMAGE can be any image with Rust 1.88 and a C compiler, with musl or glibc.
+# BUILD_IMAGE can be any image with Rust 1.88 from rustup and a C compiler, with musl or glibc.
 ARG BUILD_IMAGE=docker.io/library/rust:1-alpine
 
 FROM ${BUILD_IMAGE} AS build
@@ -15,12 +15,14 @@ COPY . .
 ENV RUSTFLAGS="-C target-feature=+crt-static"
 RUN target=$(rustc --print host-tuple) \
     && cargo build --release --locked --bin sizegate --target "$target" \
-    && install "target/$target/release/sizegate" /usr/local/bin/sizegate
+    && install "target/$target/release/sizegate" /usr/local/bin/sizegate \
+    && sh proxy/deploy/collect-licenses /licenses
 
 FROM scratch
 # The default CAs for --upstream-tls.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /usr/local/bin/sizegate /sizegate
+COPY --from=build /licenses /licenses
 # A number, so that Kubernetes can verify that the user is not root.
 USER 65532:65532
 ENTRYPOINT ["/sizegate"]

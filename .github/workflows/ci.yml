@@ -43,9 +43,11 @@ jobs:
       - name: Build the image and extract its static program
         run: |
           docker build --tag sizegate .
-          docker cp "$(docker create sizegate):/sizegate" sizegate
+          container=$(docker create sizegate)
+          docker cp "$container:/sizegate" sizegate
+          docker cp "$container:/licenses" licenses
           test "$(./sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v}"
-          tar -czf "sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" sizegate LICENSE
+          tar -czf "sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" sizegate LICENSE licenses
       - name: Push the image
         env:
           GH_TOKEN: ${{ github.token }}
