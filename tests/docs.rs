@@ -1,6 +1,8 @@
-//! The reference pages: their tables list all flags and all metrics of the program, and no others.
+//! The manual: its links resolve, and its tables list all flags and all metrics of the program, and no others.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
 use std::time::SystemTime;
 
 use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
@@ -101,4 +103,52 @@ fn the_text_lists_all_counted_reasons() {
         .chain(metrics)
         .map(str::to_owned);
     assert_eq!(codes(sentence), counted.collect());
+}
+
+/// The anchors of a page's headings, as GitHub forms them.
+fn anchors(page: &Path) -> Vec<String> {
+    let text = fs::read_to_string(page).unwrap().to_lowercase();
+    let headings = text
+        .lines()
+        .filter_map(|line| line.strip_prefix('#')?.split_once(' '));
+    let is_dropped = |c: char| !c.is_alphanumeric() && !" -_".contains(c);
+    headings
+        .map(|(_, it)| it.replace(is_dropped, "").replace(' ', "-"))
+        .collect()
+}
+
+#[test]
+fn all_links_resolve_and_each_page_is_linked() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .canonicalize()
+        .unwrap();
+    let mut pages = vec![root.join("README.md"), root.join("CHANGELOG.md")];
+    pages.extend(
+        fs::read_dir(root.join("docs"))
+            .unwrap()
+            .map(|it| it.unwrap().path()),
+    );
+    pages.retain(|page| page.extension().is_some_and(|it| it == "md"));
+    let mut unlinked = pages.clone();
+    for page in &pages {
+        let text = fs::read_to_string(page).unwrap();
+        let links = text
+            .split("](")
+            .skip(1)
+            .filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = match file {
+                "" => Ok(page.clone()),
+                _ => page.with_file_name(file).canonicalize(),
+            };
+            let target = target.unwrap_or_else(|error| panic!("{page:?}: {link}: {error}"));
+            assert!(
+                anchor.is_empty() || anchors(&target).contains(&anchor.to_owned()),
+                "{page:?}: {link}: no such heading"
+            );
+            unlinked.retain(|it| *it != target || it == page);
+        }
+    }
+    assert!(unlinked.is_empty(), "no link to {unlinked:?}");
 }

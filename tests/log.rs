@@ -1,5 +1,7 @@
 //! The log: what it contains, and what it never contains.
 
+use std::io::{self, Read};
+
 use crate::support::mqtt::{Connect, PUBACK, Version, publish, sized_publish};
 use crate::support::{Conversation, field, pass};
 
@@ -85,4 +87,51 @@ fn credentials_and_payloads_are_not_logged_at_any_level() {
             }
         }
     }
+}
+
+#[test]
+fn a_setting_with_side_effects_is_a_warning_at_the_start() {
+    for (flag, value, effect) in [
+        ("--max-receive-size", "1Ki", "auto-ack"),
+        ("--presettled", "unsettled", "prefetch"),
+    ] {
+        let conversation = Conversation::start(&[flag, value]);
+        let line = conversation.sidecar.nth_line("setting has side effects", 1);
+        assert_eq!(field(&line, "level"), "WARN");
+        assert!(field(&line, "flag").starts_with(flag), "{line}");
+        assert!(field(&line, "hint").contains(effect), "{line}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_ceiling_of_unidentified_clients_is_named() {
+    sizegate::transport::descriptors::raise_limit();
+    let conversation = Conversation::start(&["--handshake-timeout=10m"]);
+    let silent: Vec<_> = (0..=2_000)
+        .map(|_| std::net::TcpStream::connect(conversation.sidecar.listen()).unwrap())
+        .collect();
+    let line = conversation.sidecar.nth_line("ceiling exceeded", 1);
+    assert_eq!(field(&line, "ceiling"), "unidentified clients");
+    assert_eq!(field(&line, "limit"), "2000");
+    assert_eq!(
+        field(&line, "peer"),
+        silent[0].local_addr().unwrap().to_string()
+    );
+}
+
+#[test]
+fn the_ceiling_of_discarded_bytes_is_named() {
+    let conversation = Conversation::start(&[
+        "--max-message-size=16",
+        "--on-oversize=close",
+        "--linger=10m",
+    ]);
+    let (mut client, _broker) = conversation.client(Version::V311, "flood");
+    client.send(sized_publish(Version::V311, 1, "t", 20));
+    io::copy(&mut io::repeat(0).take(256 << 20), &mut client.socket()).unwrap_err();
+    let line = conversation.sidecar.nth_line("ceiling exceeded", 1);
+    assert_eq!(field(&line, "ceiling"), "discarded bytes");
+    assert_eq!(field(&line, "limit"), "67108864");
+    assert_eq!(field(&line, "client"), "flood");
 }
