@@ -18,6 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
+pub(crate) use socket::is_readable;
 pub use socket::{segment_len, tune};
 pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};
@@ -83,6 +84,7 @@ impl Duplex for SocketStream {
     #[inline]
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<()> {
         match self {
+            Self::Plain(socket) if is_readable(socket) => Poll::Ready(()),
             // The next read returns the error, if there is one.
             Self::Plain(socket) => socket.poll_read_ready(cx).map(|_| ()),
             Self::Tls(_) => Poll::Ready(()),

@@ -3,6 +3,7 @@
 use std::io;
 
 use socket2::SockRef;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 /// Disables Nagle's algorithm.
@@ -14,6 +15,12 @@ use tokio::net::TcpStream;
 pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
     let socket = socket.into();
     socket.set_tcp_nodelay(true)
+}
+
+/// Whether the runtime has seen input that is not known to be read. Cheaper than polling, and wakes no task.
+#[inline]
+pub(crate) fn is_readable(socket: &TcpStream) -> bool {
+    socket.try_io(Interest::READABLE, || Ok(())).is_ok()
 }
 
 /// The segment size of a socket's connection, if the kernel provides it.

@@ -44,7 +44,7 @@ impl Forwarder {
     }
 
     /// Settles the memory before the task sleeps: only a loan pays for keeping a pooled buffer.
-    #[inline]
+    #[inline(always)]
     pub(in crate::relay) fn end_turn<R: Duplex, W: Duplex>(
         &mut self,
         source: Option<&R>,

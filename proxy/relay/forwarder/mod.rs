@@ -17,6 +17,7 @@ use std::num::NonZeroUsize;
 use std::task::{Context, Poll, ready};
 
 use gate::{Gate, Meter, Reason, Report, Side, Step};
+use tokio::task::coop::has_budget_remaining;
 
 use self::budget::charge_time_slice;
 use self::discard::Dropping;
@@ -28,7 +29,7 @@ use self::splice::{PEEK_LEN, SpliceResult, SpliceState};
 use super::buffers::{ReceiveBuffer, window};
 use super::handshake::HandshakeMemory;
 use crate::memory::Allowance;
-use crate::transport::{self, Duplex, segment_len};
+use crate::transport::{self, Duplex, is_readable, segment_len};
 
 /// One direction of a connection.
 #[derive(Debug)]
@@ -67,6 +68,8 @@ pub(super) struct Forwarder {
     has_received: bool,
     /// The TLS error of the source.
     fault: Option<io::Error>,
+    /// Whether the last turn ended between two steps, without any bytes, and the source will wake the task.
+    is_parked: bool,
     /// Whether the gate took a step during the last [`Forwarder::poll`].
     made_progress: bool,
 }
@@ -130,6 +133,7 @@ impl Forwarder {
             discarded: 0,
             has_received: false,
             fault: None,
+            is_parked: false,
             made_progress: false,
         }
     }
@@ -191,6 +195,7 @@ impl Forwarder {
     }
 
     /// Reads once, and no more than the sink has room for; 0 is the end of the stream.
+    #[inline(always)]
     fn poll_fill_for<R: Duplex, W: Duplex>(
         &mut self,
         cx: &mut Context<'_>,
@@ -202,6 +207,7 @@ impl Forwarder {
         {
             return Poll::Ready(end);
         }
+        self.is_parked = false;
         let held = self.undecided().len();
         let most = match &mut self.memory {
             Some(memory) => ready!(memory.poll_capacity(cx, held)),
@@ -210,6 +216,8 @@ impl Forwarder {
         // Most calls return here, without a buffer.
         if held == 0 && source.poll_readable(cx).is_pending() {
             self.buffer = None;
+            // At the end of a time slice, a socket is pending without noting the task.
+            self.is_parked = self.run == RunningStep::Idle && has_budget_remaining();
             return Poll::Pending;
         }
         let allowed = ready!(self.poll_allowed(cx, source, sink));
@@ -222,6 +230,20 @@ impl Forwarder {
             Poll::Pending => self.buffer = self.buffer.take().and_then(ReceiveBuffer::shrink),
         }
         read
+    }
+
+    /// Whether [`Forwarder::poll`] would find nothing to do, as in one direction of most turns.
+    #[inline(always)]
+    pub(super) fn stays_parked(&mut self, source: Option<&impl Duplex>, gate: &dyn Gate) -> bool {
+        self.made_progress = false;
+        self.is_parked = self.is_parked
+            && self.state == ForwarderState::Open
+            && self.sink == SinkState::Open
+            && source
+                .and_then(Duplex::plain)
+                .is_some_and(|it| !is_readable(it))
+            && !gate.pending(self.from);
+        self.is_parked
     }
 
     /// Continues until a socket or the gate has to wait.
@@ -239,7 +261,6 @@ impl Forwarder {
         W: Duplex,
     {
         // Whether the gate may have output that it has not returned yet.
-        self.made_progress = false;
         let mut ask = !self.undecided().is_empty()
             || self.state != ForwarderState::Open
             || gate.pending(self.from);
@@ -257,9 +278,11 @@ impl Forwarder {
             }
             match (self.state, self.run) {
                 (ForwarderState::Open | ForwarderState::Settling(_), RunningStep::Idle) if ask => {
-                    let start = match self.pacer {
-                        None => self.step(gate, meter),
-                        Some(_) => self.paced_step(cx, source.as_deref_mut(), gate, meter),
+                    let start = match &self.pacer {
+                        Some(pacer) if !self.undecided().is_empty() || pacer.blocks_gate() => {
+                            self.paced_step(cx, source.as_deref_mut(), gate, meter)
+                        }
+                        _ => self.step(gate, meter),
                     };
                     match start {
                         StepStart::Taken => {}

@@ -89,6 +89,7 @@ impl Forwarder {
     }
 
     /// Asks the gate for a step, unless the client is held or its next message has to wait.
+    #[inline(never)]
     pub(super) fn paced_step<R: Duplex>(
         &mut self,
         cx: &mut Context<'_>,
@@ -110,10 +111,6 @@ impl Forwarder {
                 return self.take(step);
             }
             let input = self.buffer.as_ref().map_or(&[][..], ReceiveBuffer::bytes);
-            if input.is_empty() {
-                let step = gate.step(from, input, meter, &mut self.inject);
-                return self.take(step);
-            }
             let now = pacer.tenant.now();
             let safe = pacer.tenant.safe_len(now);
             let (len, role) = match (safe < input.len()).then(|| paced.outline(input)) {

@@ -9,6 +9,7 @@ use gate::{Ending, Gate, Reason, Side};
 use tokio::io::AsyncWrite;
 
 use super::{Forwarder, ForwarderHalt, ForwarderState, RunningStep};
+use crate::transport::Duplex;
 
 /// The state of the sink's sending side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,12 +87,14 @@ impl Forwarder {
     ///
     /// Call this before the task sleeps: TLS does not send on its own what a full socket refused, nor
     /// its answers to what it read, such as a key update or an alert.
+    #[inline]
     pub(in crate::relay) fn flush<W>(&mut self, cx: &mut Context<'_>, sink: Option<&mut W>) -> bool
     where
-        W: AsyncWrite + Unpin,
+        W: Duplex,
     {
         if self.sink == SinkState::Open
             && let Some(sink) = sink
+            && sink.plain().is_none()
             && let Poll::Ready(Err(_)) = Pin::new(sink).poll_flush(cx)
         {
             self.sink = SinkState::Failed;

@@ -52,6 +52,7 @@ pub(super) enum SpliceResult {
 impl Forwarder {
     /// Moves the rest of a step into a pipe, if that is possible and worthwhile, and with it the further frames
     /// that have already arrived. One write for all of them costs much less than one for each.
+    #[inline(never)]
     pub(super) fn poll_splice<R: Duplex, W: Duplex>(
         &mut self,
         cx: &mut Context<'_>,

@@ -195,22 +195,21 @@ where
         }
         loop {
             let shutdown = sink_shutdown(self.both());
-            let to_broker = self.to_broker.poll(
-                cx,
-                Some(&mut self.client),
-                self.broker.as_mut(),
-                &mut *self.gate,
-                meter,
-                shutdown,
-            );
-            let to_client = self.to_client.poll(
-                cx,
-                self.broker.as_mut(),
-                Some(&mut self.client),
-                &mut *self.gate,
-                meter,
-                shutdown,
-            );
+            let (client, broker, gate) = (&mut self.client, &mut self.broker, &mut *self.gate);
+            let to_broker = match self.to_broker.stays_parked(Some(client), gate) {
+                true => ForwarderHalt::Idle,
+                false => {
+                    self.to_broker
+                        .poll(cx, Some(client), broker.as_mut(), gate, meter, shutdown)
+                }
+            };
+            let to_client = match self.to_client.stays_parked(broker.as_ref(), gate) {
+                true => ForwarderHalt::Idle,
+                false => {
+                    self.to_client
+                        .poll(cx, broker.as_mut(), Some(client), gate, meter, shutdown)
+                }
+            };
             if let Some(fault) = self.tls_refusal() {
                 return Poll::Ready(PumpEvent::TlsRefused(fault));
             }
@@ -241,11 +240,13 @@ where
             let can_continue = self.to_broker.release_handshake_memory(&*self.gate)
                 || sink_shutdown(self.both()) != shutdown
                 || self.to_broker.can_take_step() && self.gate.pending(Side::Client)
-                || self.to_client.can_take_step() && self.gate.pending(Side::Broker)
+                || to_client != ForwarderHalt::Idle
+                    && self.to_client.can_take_step()
+                    && self.gate.pending(Side::Broker)
                 || to_broker == ForwarderHalt::Waiting && self.to_client.made_progress()
                 || to_client == ForwarderHalt::Waiting && self.to_broker.made_progress();
             if !can_continue && !self.flush(cx) {
-                if self.to_broker.pacer().is_some() && self.settle_quotas(to_broker) {
+                if self.has_quota_work() && self.settle_quotas(to_broker) {
                     continue;
                 }
                 self.settle_memory();

@@ -44,6 +44,19 @@ impl<C: Duplex, B: Duplex> Pump<C, B> {
         }
     }
 
+    /// Whether [`Pump::settle_quotas`] has anything to do.
+    #[inline]
+    pub(super) fn has_quota_work(&mut self) -> bool {
+        let is_calm = self
+            .to_broker
+            .pacer()
+            .as_ref()
+            .map(|pacer| pacer.tenant.is_calm());
+        is_calm.is_some_and(|is_calm| {
+            !is_calm || !self.to_broker.is_healthy() || self.closing.is_lingering()
+        })
+    }
+
     /// Ends a turn of a connection that has a pacer; returns whether the forwarders have to run again.
     pub(super) fn settle_quotas(&mut self, halt: ForwarderHalt) -> bool {
         let has_left = !self.to_broker.is_healthy();

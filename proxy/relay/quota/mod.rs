@@ -231,6 +231,15 @@ impl Tenant {
         self.admitted == Standing::Accepted && self.places.is_empty() && self.rates.is_empty()
     }
 
+    /// Whether the client is within all its quotas, and has nothing to report.
+    #[inline]
+    pub(super) fn is_calm(&self) -> bool {
+        self.admitted == Standing::Accepted
+            && self.events.is_empty()
+            && !self.rates.takes_turns()
+            && !self.is_exempt()
+    }
+
     /// The time for the calls of one step.
     #[inline]
     pub(super) fn now(&self) -> Nanos {

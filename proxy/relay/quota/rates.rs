@@ -58,10 +58,15 @@ impl Rates {
         self.rates.is_empty()
     }
 
+    /// Whether the connection waits for a bucket, or others wait for it.
+    pub(super) fn takes_turns(&self) -> bool {
+        !matches!(self.turn, Turn::None)
+    }
+
     /// A number of bytes that cannot contain more than the credit allows.
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
-        if !matches!(self.turn, Turn::None) {
+        if self.takes_turns() {
             return 0;
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
