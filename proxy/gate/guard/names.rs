@@ -81,7 +81,7 @@ impl Names {
             }
         };
         let own = Identity {
-            user: verified(self.user.as_deref()),
+            user: verified(self.identity().user),
             client: self.client.as_deref().filter(|_| !self.is_assigned),
             ..self.identity()
         };
@@ -97,7 +97,7 @@ impl Names {
     pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
         let (own, other) = self.verified();
         let claimed = Identity {
-            user: self.user.as_deref(),
+            user: self.identity().user,
             ..own
         };
         let mut limits = policy.identify(&own, syntax);
