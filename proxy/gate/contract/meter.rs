@@ -74,13 +74,19 @@ impl Meter {
 
     /// Whether a message of this size is counted without its address.
     #[inline]
+    pub fn is_small(&self, direction: Direction, size: u64) -> bool {
+        size <= self.largest_small(direction)
+    }
+
+    /// The largest such size.
+    #[inline]
     #[expect(
         clippy::indexing_slicing,
         reason = "the enum has as many variants as the array"
     )]
-    pub fn is_small(&self, direction: Direction, size: u64) -> bool {
+    pub(crate) fn largest_small(&self, direction: Direction) -> u64 {
         // 0 becomes the largest number.
-        size <= self.noted_from[direction as usize].wrapping_sub(1)
+        self.noted_from[direction as usize].wrapping_sub(1)
     }
 
     #[cold]

@@ -130,7 +130,13 @@ impl Limits {
     /// This is enough for nearly all messages. [`Limits::judge`] decides about larger ones.
     #[inline]
     pub fn allow_anywhere(&self, direction: Direction, size: u64) -> bool {
-        size <= self.reach.get(direction).floor
+        size <= self.floor(direction)
+    }
+
+    /// The largest size that is allowed anywhere.
+    #[inline]
+    pub(crate) fn floor(&self, direction: Direction) -> u64 {
+        self.reach.get(direction).floor
     }
 
     /// Whether the limit in this direction can depend on the address.

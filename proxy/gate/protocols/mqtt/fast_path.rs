@@ -30,6 +30,8 @@ impl Connection {
             return 0;
         }
         let counts = self.guard.settings().mqtt.message_size;
+        // A larger message is judged or noted by its topic.
+        let largest = limits.floor(direction).min(meter.largest_small(direction));
         let mut run = 0;
         while let Some(packet) = input
             .get(run..)
@@ -38,11 +40,7 @@ impl Connection {
             let len = packet.packet_len;
             let size = counts.of(len, len - packet.header_len, packet.payload_len);
             let fits = from == Side::Client || client.takes(len);
-            if !fits || !limits.allow_anywhere(direction, size) {
-                break;
-            }
-            // Its topic is noted.
-            if !meter.is_small(direction, size) {
+            if !fits || size > largest {
                 break;
             }
             meter.message(direction, VerdictKind::Allowed, size);
