@@ -53,10 +53,10 @@ fn a_header_that_is_not_allowed_never_reaches_the_broker() {
         "forward",
     ];
     let conversation = Conversation::start(&others);
-    for (count, header) in (1..).zip([V1, V2, LOCAL]) {
+    for (count, header) in (1..).zip([&V1[..6], &V2[..12], &LOCAL[..12]]) {
         let mut client = conversation.connect();
-        // The bytes may arrive one by one.
-        header[..12].iter().for_each(|byte| client.send([*byte]));
+        // The signature may arrive byte by byte. The connection ends with its last byte.
+        header.iter().for_each(|byte| client.send([*byte]));
         client.expect_gone("a header from another network");
         expect_rejected(&conversation, count, "not in --proxy-protocol-from");
     }
