@@ -33,7 +33,7 @@ fn a_discarded_message_ends_exactly_before_the_next_one() {
     let conversation = Conversation::start(&["--max-message-size=1Mi"]);
     for protocol in PROTOCOLS {
         let (mut client, mut broker) = greeted(&conversation, protocol);
-        let sizes = (0..).zip([30_000_001, 1_100_000, 100]);
+        let sizes = (0..).zip([100_000_001, 1_100_000, 100]);
         client.send(
             sizes
                 .map(|(id, size)| large(protocol, id, size))
@@ -50,6 +50,12 @@ fn a_discarded_message_ends_exactly_before_the_next_one() {
             );
         } else {
             broker.expect(large(protocol, 2, 100), "only the small message");
+            pass(
+                &mut client,
+                &mut broker,
+                &large(protocol, 3, 100),
+                "a message by itself",
+            );
         }
     }
 }

@@ -106,8 +106,17 @@ fn an_idle_tls_connection_needs_little_memory() {
 
 #[test]
 fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
+    assert_stalls_are_bounded(4 << 20, true);
+}
+
+#[test]
+fn receivers_that_never_kept_up_stay_within_a_budget_that_is_not_spent() {
+    assert_stalls_are_bounded(32 << 20, false);
+}
+
+fn assert_stalls_are_bounded(budget: usize, is_fast_first: bool) {
     const CLIENTS: usize = 24;
-    let conversation = Conversation::start(&["--buffer-memory=4Mi"]);
+    let conversation = Conversation::start(&[&format!("--buffer-memory={budget}")]);
     let large = sized_publish(Version::V5, 0, "t", 1 << 20).repeat(3);
     let small = sized_publish(Version::V5, 0, "t", 1 << 10).repeat(3 << 10);
     let mut streams: Vec<_> = (0..CLIENTS)
@@ -120,7 +129,9 @@ fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
             let socket = socket2::SockRef::from(receiver.socket());
             socket.set_recv_buffer_size(128 << 10).unwrap();
             let bytes = if number % 3 == 0 { &small } else { &large };
-            pass(&mut sender, &mut receiver, bytes, "what is read fast");
+            if is_fast_first {
+                pass(&mut sender, &mut receiver, bytes, "what is read fast");
+            }
             (sender, receiver, bytes)
         })
         .collect();
@@ -138,7 +149,7 @@ fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
             most = most.max(queued_bytes(&conversation));
         }
     });
-    let expected = CLIENTS * (32 << 10)..(4 << 20) + CLIENTS * (256 << 10);
+    let expected = CLIENTS * (32 << 10)..budget + CLIENTS * (256 << 10);
     assert!(expected.contains(&most), "{most} bytes in sockets");
 }
 

@@ -124,6 +124,34 @@ fn a_name_that_the_broker_has_not_accepted_uses_nothing_up() {
     broker.expect(&publish, "the burst");
 }
 
+#[test]
+fn messages_that_do_not_wait_for_the_connack_count_too() {
+    let conversation = Conversation::start(&["--rate=client:*=1msg/1h"]);
+    let (connect, publish) = (
+        Connect::new(Version::V5, "a").encode(),
+        message("mqtt", 0, 100),
+    );
+    let mut client = conversation.connect();
+    client.send([&connect[..], &publish, &publish, &PINGREQ].concat());
+    let mut broker = conversation.broker.accept();
+    broker.expect(connect, "CONNECT");
+    broker.send(Version::V5.connack());
+    broker.expect([&publish[..], &PINGREQ].concat(), "the burst and the ping");
+}
+
+#[test]
+fn a_refused_message_uses_nothing_up() {
+    for protocol in ["mqtt", "amqp091"] {
+        let conversation =
+            Conversation::start(&["--rate=peer:127.0.0.1=10k/1h", "--max-message-size=1k"]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let [first, refused, last] =
+            [(0, 100), (1, 20_000), (2, 100)].map(|(id, size)| message(protocol, id, size));
+        client.send([&first[..], &refused, &last].concat());
+        broker.expect([first, last].concat(), "both small messages");
+    }
+}
+
 /// A client that has sent its names, the broker's end if there is one, and the frame with the names.
 fn named(conversation: &Conversation, protocol: &str) -> (Peer, Option<Peer>, Vec<u8>) {
     let mut steps = greeting(protocol);

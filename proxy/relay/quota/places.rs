@@ -111,3 +111,28 @@ impl Drop for Place {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_that_log_in_together_do_not_exceed_the_limit() {
+        let places = Arc::new(Places::default());
+        let claims = [1, 2, 3].map(|holder| {
+            places.request(Request {
+                owner: 0,
+                holder,
+                standing: Standing::Claimed,
+                most: 2,
+                overrides: None,
+            })
+        });
+        let results = claims.map(|(place, shortage)| (place.is_some(), shortage));
+        assert_eq!(
+            results,
+            [(true, None), (true, None), (false, Some(Shortage::Claimed))]
+        );
+        assert!(places.lock().is_empty());
+    }
+}

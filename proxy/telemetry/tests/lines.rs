@@ -343,7 +343,7 @@ async fn the_readme_lists_every_field() {
         ..fields("c")
     };
     let log = written(LogFormat::Text, Level::INFO, || {
-        RefusalLog::default().refused(Instant::now(), &fields, refusal("t"));
+        RefusalLog::default().unfinished(Instant::now(), &fields, refusal("t"));
         RefusalLog::default().not_accepted(Instant::now(), &fields, not_accepted(2));
         malformed(&fields, Side::Client, "w");
         tls_failed(&fields, Side::Broker, &io::Error::other("w"));
