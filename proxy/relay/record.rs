@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use gate::contract::{Ceiling, LoginOutcome};
+use gate::contract::{Ceiling, LoginOutcome, set_note_scope};
 use gate::policy::Mode;
 use gate::{
     Direction, Ending, Gate, Identity, Limits, Meter, OwnChanges, Reason, Refusal, Report, Side,
@@ -108,11 +108,14 @@ impl ConnectionRecord {
     /// The meter for the next turn.
     #[inline]
     pub(super) fn meter(&mut self) -> Meter {
-        self.metrics.traffic().meter(&mut self.traffic)
+        let meter = self.metrics.traffic().meter(&mut self.traffic);
+        set_note_scope(self.traffic.scope);
+        meter
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
     pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Gate) {
+        set_note_scope(0);
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
         if !self.has_login_outcome
             && let Some(outcome) = gate.login_outcome()

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use super::Side;
+use super::repeats::is_repeated;
 use crate::policy::{Action, Direction};
 
 /// Counts and reports of one turn.
@@ -27,7 +28,7 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// A note never hides a later message to the broker that has more than this many bytes.
+    /// Above this size, only a note with the same address hides a later message to the broker.
     #[doc(hidden)]
     pub const MAX_UNNOTED: u64 = 8 << 10;
 
@@ -96,6 +97,12 @@ impl Meter {
     )]
     fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
+        if direction == Direction::ToBroker
+            && size > Self::MAX_UNNOTED
+            && is_repeated(address, size)
+        {
+            return;
+        }
         let address = String::from_utf8_lossy(address).into_owned();
         let is_same = |it: &Report| matches!(it, Report::Large(it) if it.address == address);
         let has_enough =

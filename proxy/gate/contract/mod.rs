@@ -11,6 +11,7 @@ pub(crate) mod harness;
 mod login;
 mod meter;
 mod paced;
+mod repeats;
 mod step;
 
 use std::time::Instant;
@@ -25,6 +26,7 @@ pub use meter::{
 };
 #[doc(hidden)]
 pub use paced::{FrameRole, Outline, Paced, Standing};
+pub use repeats::set_note_scope;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
 pub use crate::policy::{Direction, Identity, Limits};

@@ -78,6 +78,8 @@ pub struct ConnectionTraffic {
     latest: Option<LatestNote>,
     /// The latest second in which it had a turn; 0 before the first turn.
     second: u64,
+    /// A number for this connection and this second alone.
+    pub(crate) scope: u64,
     /// The messages that it has noted in this second.
     notes: usize,
     /// See [`Meter::noted_from`].
@@ -109,6 +111,7 @@ impl Traffic {
         let second = self.second.load(Relaxed);
         if second != connection.second {
             connection.second = second;
+            connection.scope = NEXT_SCOPE.fetch_add(1, Relaxed);
             connection.notes = 0;
             connection.latest = None;
             self.choose_notes(connection);
@@ -264,6 +267,8 @@ impl Traffic {
         lock(&self.history)
     }
 }
+
+static NEXT_SCOPE: AtomicU64 = AtomicU64::new(1);
 
 fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)

@@ -1,7 +1,8 @@
 //! Decides which messages are noted with their address, and adds them to the tables.
 //!
 //! A note costs more than forwarding a small message. So only these messages are noted:
-//! - each message to the broker over [`Meter::MAX_UNNOTED`] bytes, and each message over its limit;
+//! - each message to the broker over [`Meter::MAX_UNNOTED`] bytes that is the largest to its address in this second;
+//! - each message over its limit;
 //! - any other message that is the largest of its connection so far, which makes all largest sizes exact;
 //! - a few messages a second that may be among the largest of all;
 //! - samples, from a budget for all connections, which find the addresses of small messages.

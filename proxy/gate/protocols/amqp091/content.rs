@@ -61,7 +61,7 @@ impl Connection {
             confirms.forward();
             self.streak.forwarded(&self.guard);
         }
-        meter.allowed(direction, size, || method.address());
+        meter.allowed(direction, size, || method.address(&mut self.address));
         true
     }
 
@@ -366,7 +366,7 @@ impl Connection {
                 size,
                 excess.report(from, self.action(incoming), Some(&self.address)),
             ),
-            None => meter.allowed(direction, size, || method.address()),
+            None => meter.allowed(direction, size, || method.address(&mut self.address)),
         }
         if let Some(state) = self.channels.get_mut(&channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {

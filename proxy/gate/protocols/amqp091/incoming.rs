@@ -103,11 +103,10 @@ impl<'a> ContentMethod<'a> {
         verdict
     }
 
-    /// The address that it names.
-    pub(super) fn address(&self) -> Vec<u8> {
+    /// The address that it names, written to a buffer.
+    pub(super) fn address<'b>(&self, address: &'b mut Vec<u8>) -> &'b [u8] {
         let (exchange, routing_key) = self.names();
-        let mut address = Vec::new();
-        write_address(exchange, routing_key, &mut address);
+        write_address(exchange, routing_key, address);
         address
     }
 }
