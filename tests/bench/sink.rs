@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Builder;
+use tokio::task::AbortHandle;
 
 use crate::traffic::Traffic;
 
@@ -18,10 +19,11 @@ pub(crate) struct Sink {
     /// The address on which it listens.
     pub(crate) address: SocketAddr,
     messages: Arc<AtomicU64>,
+    task: AbortHandle,
 }
 
 impl Sink {
-    /// Starts a broker for these messages. It runs as long as the process.
+    /// Starts a broker for these messages. It runs until it is dropped.
     pub(crate) fn start(traffic: &Arc<Traffic>) -> Self {
         let runtime = Builder::new_current_thread().enable_io().build().unwrap();
         let listener = runtime
@@ -30,8 +32,14 @@ impl Sink {
         let address = listener.local_addr().unwrap();
         let messages = Arc::default();
         let (traffic, counted) = (Arc::clone(traffic), Arc::clone(&messages));
-        std::thread::spawn(move || accept(&runtime, &listener, &traffic, &counted));
-        Self { address, messages }
+        let accepting = runtime.spawn(accept(listener, traffic, counted));
+        let task = accepting.abort_handle();
+        std::thread::spawn(move || runtime.block_on(accepting));
+        Self {
+            address,
+            messages,
+            task,
+        }
     }
 
     /// Waits until exactly this number of messages has arrived.
@@ -49,19 +57,18 @@ impl Sink {
     }
 }
 
-fn accept(
-    runtime: &Runtime,
-    listener: &TcpListener,
-    traffic: &Arc<Traffic>,
-    counted: &Arc<AtomicU64>,
-) {
-    runtime.block_on(async {
-        while let Ok((stream, _)) = listener.accept().await {
-            let (traffic, counted) = (Arc::clone(traffic), Arc::clone(counted));
-            // Missing messages are an error of the client.
-            tokio::spawn(async move { serve(stream, &traffic, &counted).await });
-        }
-    });
+impl Drop for Sink {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+async fn accept(listener: TcpListener, traffic: Arc<Traffic>, counted: Arc<AtomicU64>) {
+    while let Ok((stream, _)) = listener.accept().await {
+        let (traffic, counted) = (Arc::clone(&traffic), Arc::clone(&counted));
+        // Missing messages are an error of the client.
+        tokio::spawn(async move { serve(stream, &traffic, &counted).await });
+    }
 }
 
 async fn serve(mut stream: TcpStream, traffic: &Traffic, counted: &AtomicU64) -> io::Result<()> {
