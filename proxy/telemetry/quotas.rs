@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use gate::policy::Mode;
-use tracing::warn;
 
 use super::Metrics;
-use super::report::{ConnectionFields, names};
+use super::report::{ConnectionFields, connection_line};
 
 /// What a rate or a connection limit has done to a client, or would have in a dry run.
 #[derive(Debug)]
@@ -48,18 +47,15 @@ impl QuotaEvent {
             return;
         }
         metrics.traffic().problems().add(message, fields, rule);
-        let [vhost, user, group, client, claimed_name] = names(fields);
-        warn!(
-            connection = fields.connection,
-            peer = %fields.peer,
-            protocol = fields.protocol,
-            vhost = vhost.as_deref(),
-            user = user.as_deref(),
-            group = group.as_deref(),
-            client = client.as_deref(),
-            claimed_name = claimed_name.as_deref(),
+        connection_line!(
+            warn,
+            fields,
             rule,
-            lost_bytes = if let Restraint::Ended(lost) = self.restraint { Some(lost) } else { None },
+            lost_bytes = if let Restraint::Ended(lost) = self.restraint {
+                Some(lost)
+            } else {
+                None
+            },
             "{message}"
         );
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use gate::contract::{Ceiling, LoginRefusal};
 use gate::policy::Identity;
 use gate::{Ending, Side, VerdictKind};
-use tracing::{error, info, warn};
+use tracing::{error, warn};
 
 use super::Panic;
 use super::log::in_json;
@@ -51,18 +51,30 @@ pub struct ConnectionSummary<'a> {
     pub lost: u64,
 }
 
+/// Logs a line that begins with the [`ConnectionFields`]. tracing needs all field names in one macro call.
+macro_rules! connection_line {
+    ($level:ident, $fields:ident, $($rest:tt)+) => {{
+        let [vhost, user, group, client, claimed_name] = $crate::telemetry::report::names($fields);
+        tracing::$level!(
+            connection = $fields.connection,
+            peer = %$fields.peer,
+            protocol = $fields.protocol,
+            vhost = vhost.as_deref(),
+            user = user.as_deref(),
+            group = group.as_deref(),
+            client = client.as_deref(),
+            claimed_name = claimed_name.as_deref(),
+            $($rest)+
+        );
+    }};
+}
+pub(super) use connection_line;
+
 /// Logs the end of a connection.
 pub fn closed(fields: &ConnectionFields<'_>, ending: Ending, closed: ConnectionSummary<'_>) {
-    let [vhost, user, group, client, claimed_name] = names(fields);
-    info!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        vhost = vhost.as_deref(),
-        user = user.as_deref(),
-        group = group.as_deref(),
-        client = client.as_deref(),
-        claimed_name = claimed_name.as_deref(),
+    connection_line!(
+        info,
+        fields,
         side = ending.side_str(),
         reason = ending.reason.as_str(),
         close_reason = closed.close_reason.map(bounded).as_deref(),
@@ -109,16 +121,9 @@ pub fn control_oversize(
     size: u64,
     limit: u64,
 ) {
-    let [vhost, user, group, client, claimed_name] = names(fields);
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        vhost = vhost.as_deref(),
-        user = user.as_deref(),
-        group = group.as_deref(),
-        client = client.as_deref(),
-        claimed_name = claimed_name.as_deref(),
+    connection_line!(
+        warn,
+        fields,
         side = side.as_str(),
         size,
         limit,
@@ -131,16 +136,9 @@ pub fn control_oversize(
 
 /// Logs a maximum other than the size of a message.
 pub(crate) fn ceiling_exceeded(fields: &ConnectionFields<'_>, ceiling: Ceiling) {
-    let [vhost, user, group, client, claimed_name] = names(fields);
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        vhost = vhost.as_deref(),
-        user = user.as_deref(),
-        group = group.as_deref(),
-        client = client.as_deref(),
-        claimed_name = claimed_name.as_deref(),
+    connection_line!(
+        warn,
+        fields,
         ceiling = ceiling.name,
         limit = ceiling.limit,
         "ceiling exceeded"
@@ -149,16 +147,9 @@ pub(crate) fn ceiling_exceeded(fields: &ConnectionFields<'_>, ceiling: Ceiling) 
 
 /// Logs malformed data from a side.
 pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
-    let [vhost, user, group, client, claimed_name] = names(fields);
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        vhost = vhost.as_deref(),
-        user = user.as_deref(),
-        group = group.as_deref(),
-        client = client.as_deref(),
-        claimed_name = claimed_name.as_deref(),
+    connection_line!(
+        warn,
+        fields,
         side = side.as_str(),
         error = &*bounded(error),
         what = in_json(&*bounded(error)),
@@ -194,16 +185,9 @@ pub(crate) fn remote_guest(fields: &ConnectionFields<'_>) {
 
 /// Logs the TLS error of a side.
 pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
-    let [vhost, user, group, client, claimed_name] = names(fields);
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        vhost = vhost.as_deref(),
-        user = user.as_deref(),
-        group = group.as_deref(),
-        client = client.as_deref(),
-        claimed_name = claimed_name.as_deref(),
+    connection_line!(
+        warn,
+        fields,
         side = side.as_str(),
         error = &*bounded(&fault.to_string()),
         what = in_json(&*bounded(&fault.to_string())),

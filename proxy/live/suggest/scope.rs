@@ -1,4 +1,4 @@
-//! The selectors of a suggested rule, and what the real parser and policy make of them.
+//! The selectors of a suggested rule, checked with the real parser and policy.
 
 use std::sync::Arc;
 

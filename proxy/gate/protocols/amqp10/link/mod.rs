@@ -12,6 +12,7 @@ use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
 use crate::contract::{Limits, PerSide, Side};
+use crate::guard::cut;
 
 /// A link that at least one side has attached.
 #[derive(Debug)]
@@ -185,11 +186,7 @@ impl Link {
     pub(super) fn own_address(&self) -> Option<Arc<str>> {
         let address = self.address.as_deref();
         let address = address.filter(|_| matches!(self.limit, LinkLimit::ByMessage))?;
-        let mut end = address.len().min(LONGEST);
-        while !address.is_char_boundary(end) {
-            end -= 1;
-        }
-        address.get(..end).map(Into::into)
+        Some(cut(address, LONGEST).into())
     }
 
     /// Whether `--presettled unsettled` leaves it unchanged. RabbitMQ 4 refuses a management link that is
