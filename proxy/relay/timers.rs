@@ -18,6 +18,8 @@ pub(super) enum Timer {
     Gate,
     /// A delayed message may pass, or a held client asks for a place again.
     Quota,
+    /// The wait for a batch of refused bytes ends.
+    Batch,
     /// Borrowed memory may be returned.
     Repay,
     /// The sockets are closed, whatever the peers do.
@@ -86,10 +88,11 @@ impl Timers {
     }
 }
 
-const ALL: [Timer; 5] = [
+const ALL: [Timer; 6] = [
     Timer::HangUp,
     Timer::Gate,
     Timer::Quota,
+    Timer::Batch,
     Timer::Repay,
     Timer::Cut,
 ];

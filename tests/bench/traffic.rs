@@ -86,11 +86,11 @@ impl Traffic {
                     [amqp091::open_channel(), amqp091::open_channel_ok()],
                 ];
                 let body = vec![b'm'; size];
-                (
-                    greeting,
-                    amqp091::publish("bench", &body, FRAME_MAX as usize),
-                    None,
-                )
+                let message = amqp091::publish("bench", &body, FRAME_MAX as usize);
+                // Refused messages get different routing keys, because repeating one closes the channel.
+                let key = message.windows(5).position(|it| it == b"bench");
+                let number = key.filter(|_| size > 2 << 20).map(|at| (at, 1));
+                (greeting, message, number)
             }
         };
         Self {

@@ -148,7 +148,7 @@ fn attach(link: Link, is_receiver: bool) -> Vec<u8> {
     let initial_delivery_count = if is_receiver { NULL.to_vec() } else { uint(0) };
     // snd-settle-mode mixed and rcv-settle-mode first.
     let fields = [
-        text(&format!("{}-{is_receiver}", link.address)),
+        text(&format!("{}-{}", link.address, link.handle)),
         uint(link.handle),
         boolean(is_receiver),
         vec![0x50, 2],

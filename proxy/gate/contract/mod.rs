@@ -54,6 +54,13 @@ pub trait Gate: Send {
         0
     }
 
+    /// The bytes of a refused message that a side still has to send after the current frame, as far as it needs
+    /// no answer for them. 0 if another message could come between them.
+    #[doc(hidden)]
+    fn refused_ahead(&self, _from: Side) -> u64 {
+        0
+    }
+
     /// The part of the gate for rates and connection limits; none if it reads no frames.
     #[doc(hidden)]
     fn paced(&mut self) -> Option<&mut dyn Paced> {

@@ -76,7 +76,6 @@ impl Forwarder {
         source: Option<&R>,
         sink: Option<&W>,
     ) {
-        source.inspect(|source| self.wake_at_once(*source));
         let holds_batch = self.undecided().len() > SMALL || self.splicing.holds_bytes();
         if let Some(sockets) = sockets(source, sink).filter(|_| !holds_batch) {
             self.allowance.repay(sockets);

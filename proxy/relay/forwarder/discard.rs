@@ -2,9 +2,13 @@
 //!
 //! The gate reads each frame's head and then drops the rest unseen. Over TLS and WebSocket, and on systems other
 //! than Linux, the bytes are read as usual.
+//!
+//! Waking for each segment costs more than discarding it. So the bytes of a fast sender are collected in its
+//! socket, but only while nothing else than the refused message can arrive.
 
 use std::io;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use gate::Gate;
 use tokio::io::Interest;
@@ -19,12 +23,23 @@ use crate::transport::Duplex;
 pub(super) enum Dropping {
     /// They were not.
     No,
-    /// They were read first.
-    Read,
+    /// A few were read first.
+    Few,
+    /// So many were read first that the frames may be large.
+    Many,
     /// The kernel discarded them. The next read takes little more than a head.
     Unread,
-    /// The same, and the source wakes the task only for [`BATCH`] bytes.
-    Batched,
+}
+
+impl Dropping {
+    /// The state after a step that drops received bytes.
+    pub(super) fn after(self, bytes: u64) -> Self {
+        match (self, bytes) {
+            (_, MIN_UNREAD..) => Self::Many,
+            (Self::No, _) => Self::Few,
+            _ => self,
+        }
+    }
 }
 
 impl Forwarder {
@@ -38,7 +53,7 @@ impl Forwarder {
         gate: &mut dyn Gate,
     ) -> Poll<Option<io::Result<usize>>> {
         let left = gate.drop_unseen(self.from, 0);
-        let least = if self.dropping == Dropping::Read {
+        let least = if self.dropping == Dropping::Few {
             MIN_UNREAD
         } else {
             1
@@ -49,17 +64,9 @@ impl Forwarder {
             && !self.has_pending_data()
             && !self.has_ended();
         let Some(sockets) = sockets(Some(source), sink).filter(|_| is_possible) else {
-            self.wake_at_once(source);
             return Poll::Ready(None);
         };
         let socket = sockets.source;
-        // With a loan, a timer ends the batching of a sender that slows down.
-        if left < BATCH as u64 {
-            self.wake_at_once(source);
-        } else if self.dropping != Dropping::Batched && self.allowance.batch() >= BATCH / 2 {
-            wake_after(socket, BATCH);
-            self.dropping = Dropping::Batched;
-        }
         loop {
             if let Err(error) = ready!(socket.poll_read_ready(cx)) {
                 return Poll::Ready(Some(Err(error)));
@@ -81,9 +88,7 @@ impl Forwarder {
                     gate.drop_unseen(self.from, len as u64);
                     self.record_read(len);
                     charge_time_slice(cx, len / CHEAPER);
-                    if self.dropping == Dropping::Read {
-                        self.dropping = Dropping::Unread;
-                    }
+                    self.dropping = Dropping::Unread;
                 }
                 _ => {}
             }
@@ -91,18 +96,51 @@ impl Forwarder {
         }
     }
 
+    /// Chooses what wakes the task for this source; returns whether only a whole batch does.
+    #[inline(always)]
+    pub(in crate::relay) fn choose_wake(
+        &mut self,
+        source: Option<&impl Duplex>,
+        gate: &mut dyn Gate,
+    ) -> bool {
+        if self.awaits_batch || self.dropping != Dropping::No && self.made_progress {
+            self.await_batch_if_due(source, gate);
+        }
+        self.awaits_batch
+    }
+
+    #[cold]
+    fn await_batch_if_due(&mut self, source: Option<&impl Duplex>, gate: &mut dyn Gate) {
+        let in_frame = gate.drop_unseen(self.from, 0);
+        let ahead = in_frame.saturating_add(gate.refused_ahead(self.from));
+        let is_due = ahead >= (BATCH + self.undecided().len()) as u64
+            && self.allowance.batch() >= BATCH / 2
+            && !self.has_ended();
+        match source.and_then(Duplex::plain).filter(|_| is_due) {
+            Some(_) if self.awaits_batch => {}
+            Some(socket) => {
+                wake_after(socket, BATCH);
+                self.awaits_batch = true;
+            }
+            None => self.wake_at_once(source),
+        }
+    }
+
     /// Lets any byte from the source wake the task again.
-    pub(super) fn wake_at_once<R: Duplex>(&mut self, source: &R) {
-        if let (Dropping::Batched, Some(socket)) = (self.dropping, source.plain()) {
+    pub(in crate::relay) fn wake_at_once(&mut self, source: Option<&impl Duplex>) {
+        if std::mem::take(&mut self.awaits_batch)
+            && let Some(socket) = source.and_then(Duplex::plain)
+        {
             wake_after(socket, 1);
-            self.dropping = Dropping::Unread;
         }
     }
 }
 
 /// Fewer bytes are cheaper to read together with the next head.
 const MIN_UNREAD: u64 = 24 * 1024;
-/// The bytes of a fast sender that are waited for, if the frame has as many left.
+/// The bytes of a fast sender that are waited for, if the message has as many left.
 const BATCH: usize = 1 << 20;
+/// The longest wait for a batch. A sender may slow down, or give up its message.
+pub(in crate::relay) const BATCH_WAIT: Duration = Duration::from_millis(10);
 /// How many times cheaper it is to discard a byte than to read it.
 const CHEAPER: usize = 4;

@@ -20,6 +20,7 @@ use gate::{Gate, Meter, Reason, Report, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
 use self::budget::charge_time_slice;
+pub(super) use self::discard::BATCH_WAIT;
 use self::discard::Dropping;
 use self::ending::ForwarderState;
 pub(super) use self::pace::Pacer;
@@ -51,6 +52,8 @@ pub(super) struct Forwarder {
     /// The part of the step that the kernel carries out.
     splicing: SpliceState,
     dropping: Dropping,
+    /// Whether the source wakes the task only for a whole batch of refused bytes.
+    awaits_batch: bool,
     /// The gate's own bytes, which are sent before anything else.
     inject: Vec<u8>,
     /// The number of `inject` bytes that have been sent; at most the length of `inject`.
@@ -124,6 +127,7 @@ impl Forwarder {
             run: RunningStep::Idle,
             splicing: SpliceState::default(),
             dropping: Dropping::No,
+            awaits_batch: false,
             inject: Vec::new(),
             injected: 0,
             state: ForwarderState::Open,
@@ -446,9 +450,7 @@ impl Forwarder {
             Step::Forward(bytes) => self.run = RunningStep::Forward(bytes),
             Step::Withhold(bytes) => {
                 self.run = RunningStep::Withhold(bytes);
-                if self.dropping == Dropping::No {
-                    self.dropping = Dropping::Read;
-                }
+                self.dropping = self.dropping.after(bytes);
             }
             Step::Inject => {}
             Step::End(ending) => self.end_after_pipe(ending),

@@ -19,7 +19,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use super::RelayContext;
 use super::closing::{Closing, sink_shutdown};
-use super::forwarder::{Forwarder, ForwarderHalt, SinkShutdown};
+use super::forwarder::{BATCH_WAIT, Forwarder, ForwarderHalt, SinkShutdown};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Timer, Timers};
@@ -339,6 +339,12 @@ where
         if self.to_broker.has_loan() || self.to_client.has_loan() {
             self.timers.set_at_latest(Timer::Repay, now + QUIET);
         }
+        let (client, broker) = (Some(&self.client), self.broker.as_ref());
+        if self.to_broker.choose_wake(client, &mut *self.gate)
+            | self.to_client.choose_wake(broker, &mut *self.gate)
+        {
+            self.timers.set_at_latest(Timer::Batch, now + BATCH_WAIT);
+        }
         match ready!(self.timers.poll(cx)) {
             Timer::Cut => return Poll::Ready(()),
             Timer::Gate => self.gate.tick(now.into_std()),
@@ -348,6 +354,10 @@ where
                 let last_end = self.shared.lifecycle.last_end();
                 self.closing
                     .hang_up(&mut *self.gate, &mut self.timers, last_end);
+            }
+            Timer::Batch => {
+                self.to_broker.wake_at_once(Some(&self.client));
+                self.to_client.wake_at_once(self.broker.as_ref());
             }
             Timer::Repay => {
                 let (client, broker) = (Some(&self.client), self.broker.as_ref());

@@ -157,6 +157,17 @@ impl ChannelState {
         }
     }
 
+    /// The bytes that are missing from a refused body. On a closing channel, they may never arrive.
+    pub(super) fn refused_left(&self, from: Side) -> u64 {
+        match self.contents.of(from) {
+            Content::Body {
+                left,
+                fate: Fate::Dropped(_),
+            } if self.close_state == CloseState::Open => *left,
+            _ => 0,
+        }
+    }
+
     /// The memory in bytes that grows with what the peers send.
     pub(super) fn weight(&self) -> usize {
         let mode = match &self.mode {

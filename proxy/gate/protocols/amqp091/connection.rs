@@ -282,6 +282,14 @@ impl Gate for Connection {
         walk::is_pending(self, from)
     }
 
+    fn refused_ahead(&self, from: Side) -> u64 {
+        let only = self.channels.values().next();
+        let only = only.filter(|_| self.channels.len() == 1 && self.ending.is_none());
+        let begun = self.sides.of(from).partial.as_ref();
+        only.map_or(0, |channel| channel.refused_left(from))
+            .saturating_sub(begun.map_or(0, |it| it.header.size.into()))
+    }
+
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         walk::count_dropped(self, from, bytes)
     }

@@ -19,6 +19,8 @@ pub(super) struct Delivery {
     received_id: Option<u32>,
     /// Payload bytes of all frames so far.
     octets: u64,
+    /// Payload bytes of the latest frame.
+    latest: u32,
     /// The size that the message announces; 0 if it announces none.
     announced: u64,
     /// Whether the sender has settled it. Once settled, it stays settled (AMQP 1.0 §2.7.5).
@@ -55,6 +57,7 @@ impl Delivery {
             id,
             received_id: None,
             octets: 0,
+            latest: 0,
             announced,
             settled: transfer.settled == Some(true),
             is_aborted: false,
@@ -102,6 +105,7 @@ impl Delivery {
     /// Counts a frame.
     pub(super) fn count(&mut self, transfer: &Transfer<'_>, payload_len: usize) {
         self.octets += payload_len as u64;
+        self.latest = payload_len as u32;
         self.settled |= transfer.settled == Some(true);
         self.is_aborted |= transfer.aborted;
         if let Some(txn_id) = txn_id(transfer) {
@@ -133,6 +137,15 @@ impl Delivery {
     /// Drops its frames from now on.
     pub(super) fn refuse(&mut self) {
         self.is_refused = true;
+    }
+
+    /// The announced bytes of a refused delivery that this many further frames will bring.
+    pub(super) fn refused_within(&self, frames: u64) -> u64 {
+        let missing = self.announced.saturating_sub(self.octets);
+        match self.is_refused && !self.is_aborted {
+            true => missing.min(frames.saturating_mul(self.latest.into())),
+            false => 0,
+        }
     }
 
     /// The reason for its refusal, after its last frame.

@@ -50,6 +50,12 @@ impl<K: Key, T, const MAX: usize> Store<K, T, MAX> {
         self.values.get(key.index())
     }
 
+    /// The value, if there is exactly one.
+    pub(super) fn only(&self) -> Option<&T> {
+        let first = (self.values.len() == 1).then(|| self.iter().next())?;
+        first.map(|(_, value)| value)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.values.is_empty()
     }

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `transparency` | Within the limits, no peer can tell that sizegate is there. |
 //! | `liveness`, `logins` | The broker keeps what it knew: signs of life, and which clients are local. |
-//! | `answers` | A refusal makes no peer hang and harms no other message. |
+//! | `answers`, `refused_ahead` | A refusal makes no peer hang and harms no other message. |
 //! | `judging` | Nothing passes that could be part of an uncounted message. |
 //! | `observing` | What only observes harms nobody. |
 //! | `traces` | No message vanishes without a trace. |
@@ -12,6 +12,7 @@
 //! | `memory` | No peer chooses how much memory is used. |
 
 mod logins;
+mod refused_ahead;
 mod verified_names;
 mod words;
 

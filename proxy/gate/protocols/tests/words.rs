@@ -282,6 +282,6 @@ fn method(payload: &[u8]) -> Vec<u8> {
 }
 
 /// An AMQP 1.0 frame on channel 0.
-fn frame(body: &[u8]) -> Vec<u8> {
+pub(super) fn frame(body: &[u8]) -> Vec<u8> {
     [&(body.len() as u32 + 8).to_be_bytes(), &[2, 0, 0, 0], body].concat()
 }

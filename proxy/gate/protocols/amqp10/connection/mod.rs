@@ -315,6 +315,11 @@ impl Gate for Connection {
         self.shared.reports.is_lower_bound(position)
     }
 
+    fn refused_ahead(&self, from: Side) -> u64 {
+        let only = self.sessions.only().filter(|_| self.ending.is_none());
+        only.map_or(0, |session| session.refused_ahead(from))
+    }
+
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         walk::count_dropped(self, from, bytes)
     }

@@ -35,6 +35,16 @@ impl Session {
             };
             cx.reports().finish(link, precision, meter);
         }
+        let drop = || {
+            Some(Halt::decided(Decision {
+                drop: incoming.len() as u64,
+                then: incoming.is_last().then_some(FollowUp::Answer(link)),
+                ..Decision::default()
+            }))
+        };
+        if delivery.is_refused() && delivery.txn_id().is_none() {
+            return drop();
+        }
         let cause = delivery.cause(incoming.transfer)?;
         if let (Side::Client, Some(txn_id)) = (incoming.from, delivery.txn_id()) {
             cx.transactions().add(txn_id, &cause);
@@ -53,11 +63,15 @@ impl Session {
             }
             self.cut(key, cx);
         }
-        Some(Halt::decided(Decision {
-            drop: incoming.len() as u64,
-            then: incoming.is_last().then_some(FollowUp::Answer(link)),
-            ..Decision::default()
-        }))
+        drop()
+    }
+
+    /// See [`Gate::refused_ahead`](crate::Gate::refused_ahead).
+    pub(in super::super) fn refused_ahead(&self, from: Side) -> u64 {
+        let frames = u64::try_from(self.deliveries.of(from).window.left()).unwrap_or(0);
+        let only = self.links.only().filter(|link| link.carries(from));
+        let delivery = only.and_then(|link| link.current());
+        delivery.map_or(0, |delivery| delivery.refused_within(frames))
     }
 
     /// Stops forwarding the current delivery of a link.
