@@ -15,8 +15,8 @@
 )]
 
 mod deliver;
-mod discard;
 mod flood;
+mod floor;
 mod issuing;
 mod load;
 mod proxies;
@@ -35,7 +35,8 @@ fn main() {
         ["issuing"] => issuing::print(),
         ["flood"] => flood::print(),
         ["rate"] => rate::measure(),
-        ["discard", address] => discard::serve(address),
+        ["discard", address] => floor::discard(address),
+        ["relay", address, broker] => floor::relay(address, broker.parse().unwrap()),
         [] => table::print(""),
         [text] => table::print(text),
         _ => panic!("expected a text, `flood`, `rate`, `issuing` or `start`"),

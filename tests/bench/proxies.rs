@@ -18,6 +18,9 @@ pub(crate) const NAMES: [&str; 4] = ["sizegate", "HAProxy", "HAProxy, splicing",
 /// The name of the reader that refusing is compared with.
 pub(crate) const DISCARDING: &str = "kernel discards";
 
+/// The name of the relay that shows what tokio alone costs.
+pub(crate) const BARE: &str = "bare relay";
+
 const SPLICING: &str = " option splice-request\n option splice-response\n";
 
 /// A running proxy. Dropping it kills the process.
@@ -42,6 +45,11 @@ impl Proxy {
                 DISCARDING => {
                     let mut command = Command::new(std::env::current_exe().unwrap());
                     command.args(["discard", &address.to_string()]);
+                    command
+                }
+                BARE => {
+                    let mut command = Command::new(std::env::current_exe().unwrap());
+                    command.args(["relay", &address.to_string(), &broker.to_string()]);
                     command
                 }
                 _ => sizegate(folder, address, broker, uses_tls),

@@ -8,7 +8,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity, set_current_timer_slack};
 
 use crate::load::{Load, Pattern};
-use crate::proxies::{DISCARDING, NAMES, Proxy};
+use crate::proxies::{BARE, DISCARDING, NAMES, Proxy};
 use crate::sink::Sink;
 use crate::traffic::{Kind, Traffic};
 use crate::wire::mqtt::Version::V311;
@@ -90,7 +90,9 @@ const ROWS: &[Row] = &[
     row("TLS from clients: MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
     row("TLS from clients: 64 bytes, 100 a write, µs", QOS_0, 64, MANY, Figure::Message),
     row("TLS from clients: QoS 1, 1 KiB, a round trip, µs", QOS_1, 1 << 10, Pattern::RoundTrips, Figure::Message),
-    row("an idle connection, bytes", QOS_1, 1 << 10, Pattern::Idle(5_000), Figure::Connection),
+    row("an idle MQTT connection, bytes", QOS_1, 1 << 10, Pattern::Idle(5_000), Figure::Connection),
+    row("an idle AMQP 1.0 connection with a link, bytes", Kind::Amqp10(false), 1 << 10, Pattern::Idle(5_000), Figure::Connection),
+    row("an idle AMQP 0-9-1 connection with a channel, bytes", Kind::Amqp091, 1 << 10, Pattern::Idle(5_000), Figure::Connection),
 ];
 
 /// Measures the rows that contain this text.
@@ -99,14 +101,16 @@ pub(crate) fn print(text: &str) {
     let current = maximum;
     setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
     println!(
-        "| CPU of the proxy | {} | {DISCARDING} | ratio |",
+        "| CPU of the proxy | {} | floor | ratio |",
         NAMES.join(" | ")
     );
     println!("| --- |{}", " ---: |".repeat(NAMES.len() + 2));
     for row in ROWS.iter().filter(|row| row.title.contains(text)) {
-        let (names, before, after) = match row.pattern {
-            Pattern::Refused => (&[NAMES[0], DISCARDING][..], "| | | ", ""),
-            _ => (&NAMES[..], "", "| "),
+        let is_small = matches!(row.figure, Figure::Message | Figure::RoundTrip);
+        let (names, floor) = match row.pattern {
+            Pattern::Refused => (vec![NAMES[0], DISCARDING], DISCARDING),
+            _ if is_small && !row.title.starts_with(TLS) => ([&NAMES[..], &[BARE]].concat(), BARE),
+            _ => (NAMES.to_vec(), BARE),
         };
         // A new thread, because the processors are chosen for each thread.
         let once =
@@ -114,16 +118,19 @@ pub(crate) fn print(text: &str) {
         let rounds: Vec<Vec<f64>> = (0..rounds())
             .map(|_| names.iter().map(once).collect())
             .collect();
-        let figure = |at: usize| three_digits(median(rounds.iter().map(|it| it[at]).collect()));
+        let cell = |name| match names.iter().position(|it| *it == name) {
+            Some(at) => format!(
+                " {} |",
+                three_digits(median(rounds.iter().map(|it| it[at]).collect()))
+            ),
+            None => " |".to_owned(),
+        };
+        let cells: String = NAMES.into_iter().chain([floor]).map(cell).collect();
         // The ratio to the cheapest peer, from the measurements of the same round.
         let ratio = |at: usize| median(rounds.iter().map(|it| it[0] / it[at]).collect());
-        let ratio = (1..names.len()).map(ratio).fold(0.0, f64::max);
-        let peers = (1..names.len()).map(figure).collect::<Vec<_>>().join(" | ");
-        println!(
-            "| {} | {} | {before}{peers} | {after}{ratio:.2} |",
-            row.title,
-            figure(0)
-        );
+        let peers = (1..names.len()).filter(|&at| names[at] != BARE);
+        let ratio = peers.map(ratio).fold(0.0, f64::max);
+        println!("| {} |{cells} {ratio:.2} |", row.title);
     }
 }
 
