@@ -3,6 +3,7 @@
 //! Each connection from one address to another needs an ephemeral port of its own. When these ports
 //! are used up, connections to a loopback broker come from further loopback addresses.
 
+use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -59,7 +60,9 @@ fn new_socket(address: SocketAddr, purpose: Purpose) -> io::Result<TcpSocket> {
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
     match purpose {
-        Purpose::Traffic if DescriptorReserve::read().includes(&socket, DescriptorUse::Broker) => {
+        Purpose::Traffic
+            if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
+        {
             return Err(Errno::MFILE.into());
         }
         Purpose::Traffic => tune(&socket)?,
@@ -123,6 +126,10 @@ impl SpareSources {
         self.port = socket.local_addr()?.port();
         Ok(())
     }
+}
+
+thread_local! {
+    static RESERVE: RefCell<DescriptorReserve> = RefCell::new(DescriptorReserve::read());
 }
 
 /// The first spare address. Resolvers and service meshes use lower ones.
