@@ -116,7 +116,7 @@ impl<'a> Negotiation<'a> {
             };
         self.peer = origin.peer;
         let secured = match &listener_settings.tls {
-            Some(server) => accept_tls(server, client, &mut self.tls).await?,
+            Some(server) => Box::pin(accept_tls(server, client, &mut self.tls)).await?,
             None => NegotiatedTls::plain(client),
         };
         let stream = match &listener_settings.websocket {

@@ -48,17 +48,14 @@ pub(super) struct Closing {
     ending: Option<Ending>,
     /// The reason if neither a side nor the gate gives one.
     fallback: Ending,
-    /// The time that peers have for closing the connection.
-    linger: Duration,
 }
 
 impl Closing {
-    pub(super) fn new(linger: Duration) -> Self {
+    pub(super) fn new() -> Self {
         Self {
             state: CloseState::Open,
             ending: None,
             fallback: CLIENT_CLOSED,
-            linger,
         }
     }
 
@@ -77,13 +74,13 @@ impl Closing {
         self.ending.or(gate.ending()).unwrap_or(self.fallback)
     }
 
-    /// Ends the connection for a shutdown whose last connection is due at `last_end`.
-    pub(super) fn hang_up(&mut self, gate: &mut dyn Gate, timers: &mut Timers, last_end: Instant) {
+    /// Ends the connection for a shutdown that closes all sockets at `cut`.
+    pub(super) fn hang_up(&mut self, gate: &mut dyn Gate, timers: &mut Timers, cut: Instant) {
         gate.hang_up();
         if self.state == CloseState::Open {
             self.state = CloseState::HangingUp;
             self.fallback = Ending::ours(Reason::Drain);
-            timers.set_at_latest(Timer::Cut, last_end.max(Instant::now()) + self.linger);
+            timers.set_at_latest(Timer::Cut, cut);
         }
     }
 
@@ -94,6 +91,7 @@ impl Closing {
         gate: &dyn Gate,
         [to_broker, to_client]: [&mut Forwarder; 2],
         timers: &mut Timers,
+        linger: Duration,
     ) {
         let decided = gate.ending();
         let is_healthy = decided.is_none() && to_broker.is_healthy() && to_client.is_healthy();
@@ -116,7 +114,7 @@ impl Closing {
         };
         if lingers {
             self.state = CloseState::Lingering;
-            timers.set_at_latest(Timer::Cut, Instant::now() + self.linger);
+            timers.set_at_latest(Timer::Cut, Instant::now() + linger);
         }
     }
 

@@ -15,6 +15,7 @@ mod pump;
 mod quota;
 mod record;
 mod start;
+mod task;
 mod timers;
 
 #[cfg(test)]
@@ -25,7 +26,7 @@ use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -44,9 +45,10 @@ use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, Unidentifie
 use self::pump::{Pump, PumpEvent};
 use self::record::ConnectionRecord;
 use self::start::{StartedClient, StartedRelay, start_client};
+use self::task::run_relay;
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
-use crate::telemetry::{Metrics, contain};
+use crate::telemetry::Metrics;
 use crate::transport::{self, ClientOrigin, ClientTls, Duplex, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
 
@@ -86,7 +88,7 @@ impl RelayContext {
     async fn within_handshake<T>(
         &self,
         handshake: &mut Handshake,
-        said: impl Future<Output = T>,
+        said: Pin<&mut impl Future<Output = T>>,
     ) -> Result<T, Ending> {
         tokio::select! {
             biased;
@@ -147,9 +149,9 @@ pub(crate) fn serve_behind(
 ) {
     let connection = 1 + shared.client_counts.accepted_total.fetch_add(1, Relaxed) as u64;
     let record = ConnectionRecord::new(&shared.metrics, connection, peer);
-    let slot = ConnectionSlot::take(shared);
+    let (slot, exceeded) = ConnectionSlot::take(shared);
     let unidentified = &shared.client_counts.unidentified;
-    if let Some(ceiling) = slot.exceeded(shared.max_connections)
+    if let Some(ceiling) = exceeded
         && !unidentified.evict_oldest(ceiling)
     {
         record.exceeded(Some(ceiling), None);
@@ -161,8 +163,7 @@ pub(crate) fn serve_behind(
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
     let without_broker = WithoutBroker::new(&shared.client_counts);
     let (context, route) = (Arc::clone(shared), Arc::clone(route));
-    // Boxed, so that the state of the start is freed once the connection is established.
-    let starting = Box::pin(async move {
+    let starting = async move {
         let (shared, own_route) = (Arc::clone(&context), Arc::clone(&route));
         let StartedClient { started, hop } = start_client(
             shared,
@@ -174,31 +175,11 @@ pub(crate) fn serve_behind(
             without_broker,
         )
         .await?;
-        establish(&context, started, route.broker(&hop)).await
-    });
-    shared.lifecycle.connections.spawn(async move {
-        contain(pin!(run_relay(starting))).await;
-        drop(slot);
-    });
-}
-
-/// A connection whose broker has answered.
-struct Established<C, B> {
-    /// Declared before the pump, so that it is dropped before the socket.
-    entry: Option<Box<OwnConnectionEntry>>,
-    pump: Box<Pump<C, B>>,
-}
-
-/// Starts the connection of a client and relays until it ends.
-async fn run_relay<C: Duplex, B: Duplex>(
-    starting: impl Future<Output = Option<Established<C, B>>>,
-) {
-    let Some(mut connection) = starting.await else {
-        return;
+        let mut pump = establish(&context, started, route.broker(&hop)).await?;
+        pump.keep_slot(slot);
+        Some(pump)
     };
-    let outcome = poll_fn(|cx| connection.pump.poll_to_end(cx)).await;
-    drop(connection.entry);
-    connection.pump.close(outcome);
+    shared.lifecycle.connections.spawn(run_relay(starting));
 }
 
 /// Connects to the broker when polled.
@@ -213,17 +194,15 @@ struct BrokerConnection<B> {
 }
 
 async fn dial(
-    shared: Arc<RelayContext>,
-    route: Arc<Route>,
-    origin: ClientOrigin,
-    tls: ClientTls,
+    shared: &RelayContext,
+    route: &Route,
+    origin: &ClientOrigin,
+    tls: &ClientTls,
     _without_broker: WithoutBroker,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let broker = route.broker(&origin.hop).to_string();
-    let connected = dial_again(&shared, &broker, || {
-        upstream::connect_as(&route, &origin, &tls)
-    })
-    .await?;
+    let connected =
+        dial_again(shared, &broker, || upstream::connect_as(route, origin, tls)).await?;
     Ok(BrokerConnection {
         broker: connected.stream,
         entry: connected.entry.map(Box::new),
@@ -272,7 +251,7 @@ async fn establish<C, B>(
     shared: &RelayContext,
     started: StartedRelay<'_, C, B>,
     broker: &(dyn Display + Sync),
-) -> Option<Established<C, B>>
+) -> Option<Box<Pump<C, B>>>
 where
     C: Duplex,
     B: Duplex,
@@ -282,14 +261,12 @@ where
         mut dial,
         mut dialled,
     } = started;
-    // Declared after the pump, so that it is dropped before the socket.
-    let mut entry = None;
     let outcome = loop {
         let result = match dialled.take() {
             Some(result) => *result,
             None => match (pump.run().await, dial.take()) {
                 (PumpEvent::Over(outcome), _) => break outcome,
-                (PumpEvent::Established, _) => return Some(Established { entry, pump }),
+                (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     pump.pause_handshake();
                     tokio::select! {
@@ -306,10 +283,7 @@ where
             },
         };
         match result {
-            Ok(dialled) => {
-                entry = dialled.entry;
-                pump.attach(dialled.broker);
-            }
+            Ok(dialled) => pump.attach(dialled),
             Err(error) => {
                 let (connection, peer) = pump.client();
                 record_attempt::<()>(shared, &broker.to_string(), Err(&error));
@@ -324,7 +298,6 @@ where
             }
         }
     };
-    drop(entry);
     pump.close(outcome);
     None
 }
@@ -356,29 +329,21 @@ impl Drop for WithoutBroker {
 }
 
 /// Counts a client as connected until this is dropped.
-struct ConnectionSlot {
-    shared: Arc<RelayContext>,
-    /// The number of connected clients before this one.
-    before: usize,
-}
+struct ConnectionSlot(Arc<ClientCounts>);
 
 impl ConnectionSlot {
-    fn take(shared: &Arc<RelayContext>) -> Self {
-        Self {
-            shared: Arc::clone(shared),
-            before: shared.client_counts.connected.fetch_add(1, Relaxed),
-        }
-    }
-
-    fn exceeded(&self, most: Option<NonZeroUsize>) -> Option<Ceiling> {
-        let most = most?.get();
-        (self.before >= most).then(|| Ceiling::new("--max-connections", most))
+    /// Also returns the ceiling, if this client exceeds it.
+    fn take(shared: &RelayContext) -> (Self, Option<Ceiling>) {
+        let before = shared.client_counts.connected.fetch_add(1, Relaxed);
+        let most = shared.max_connections.filter(|most| before >= most.get());
+        let exceeded = most.map(|most| Ceiling::new("--max-connections", most.get()));
+        (Self(Arc::clone(&shared.client_counts)), exceeded)
     }
 }
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.shared.client_counts.connected.fetch_sub(1, Relaxed);
+        self.0.connected.fetch_sub(1, Relaxed);
     }
 }
 

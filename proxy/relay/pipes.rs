@@ -20,7 +20,7 @@ pub(super) struct SplicePipe {
     /// None once the pipe has been returned.
     ends: Option<PipeEnds>,
     /// The number of bytes in the pipe; at most [`CAPACITY`].
-    held: usize,
+    held: u32,
 }
 
 #[derive(Debug)]
@@ -47,7 +47,7 @@ impl SplicePipe {
 
     /// The number of bytes in the pipe.
     pub(super) fn held(&self) -> usize {
-        self.held
+        self.held as usize
     }
 
     /// Moves up to `len` bytes from a socket into the pipe; 0 is the end of the stream. If the pipe holds bytes,
@@ -66,7 +66,7 @@ impl SplicePipe {
         if self.held > 0 {
             return match splice(source, into, len) {
                 Err(error) if should_retry(&error) => Poll::Pending,
-                moved => Poll::Ready(moved.inspect(|moved| self.held += moved)),
+                moved => Poll::Ready(moved.inspect(|moved| self.held += *moved as u32)),
             };
         }
         loop {
@@ -75,7 +75,7 @@ impl SplicePipe {
             match moved {
                 Err(error) if should_retry(&error) => {}
                 moved => {
-                    self.held = *moved.as_ref().unwrap_or(&0);
+                    self.held = *moved.as_ref().unwrap_or(&0) as u32;
                     return Poll::Ready(moved);
                 }
             }
@@ -88,7 +88,7 @@ impl SplicePipe {
         cx: &mut Context<'_>,
         sink: &TcpStream,
     ) -> Poll<io::Result<usize>> {
-        let held = self.held;
+        let held = self.held();
         let Some(PipeEnds { out_of, .. }) = &self.ends else {
             return Poll::Ready(Ok(0));
         };
@@ -98,7 +98,7 @@ impl SplicePipe {
             match moved {
                 Err(error) if should_retry(&error) => {}
                 moved => {
-                    self.held -= *moved.as_ref().unwrap_or(&0);
+                    self.held -= *moved.as_ref().unwrap_or(&0) as u32;
                     #[cfg(test)]
                     MOVED.set(MOVED.get() + *moved.as_ref().unwrap_or(&0) as u64);
                     return Poll::Ready(moved);

@@ -2,7 +2,7 @@
 
 use std::future::{pending, poll_fn};
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -77,13 +77,8 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
-    let dial = Box::pin(dial(
-        Arc::clone(&shared),
-        route,
-        origin,
-        negotiation.tls,
-        without_broker,
-    ));
+    let (context, tls) = (Arc::clone(&shared), negotiation.tls);
+    let dial = Box::pin(async move { dial(&context, &route, &origin, &tls, without_broker).await });
     let started = start_relay(&shared, incoming.stream, record, &opening, handshake, dial).await?;
     let hop = origin.hop;
     Some(StartedClient { started, hop })
@@ -98,8 +93,9 @@ async fn negotiate(
     mut record: Box<ConnectionRecord>,
     handshake: &mut Handshake,
 ) -> Option<(listen::IncomingClient, Box<ConnectionRecord>)> {
-    let negotiate_client = negotiation.run(settings, client);
-    let negotiated = shared.within_handshake(handshake, negotiate_client).await;
+    let negotiated = shared
+        .within_handshake(handshake, pin!(negotiation.run(settings, client)))
+        .await;
     record.set_peer(negotiation.peer);
     match negotiated {
         Ok(Err(_)) if negotiation.exceeded.is_some() => {
@@ -149,7 +145,9 @@ async fn reject(
     record.close(ending, None);
     handshake.set_deadline(Instant::now() + shared.linger);
     // The client has been sent the reason. Whether it reads the reason makes no difference.
-    let _ = shared.within_handshake(handshake, rejection.close()).await;
+    let _ = shared
+        .within_handshake(handshake, pin!(rejection.close()))
+        .await;
 }
 
 /// Detects the protocol and creates the gate and the pump; `None` if the connection ended.
@@ -179,7 +177,10 @@ where
             }
         }
     };
-    let greeted = match shared.within_handshake(&mut handshake, first_bytes).await {
+    let greeted = match shared
+        .within_handshake(&mut handshake, pin!(first_bytes))
+        .await
+    {
         Ok(greeted) => greeted,
         Err(ending) => Err(ending),
     };

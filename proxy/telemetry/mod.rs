@@ -21,6 +21,7 @@ pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, sta
 pub use crate::deprecated::telemetry::*;
 pub use client::ClientKey;
 pub use metrics::{Metrics, UPSTREAM_REASONS};
+pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;

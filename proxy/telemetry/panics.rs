@@ -34,11 +34,13 @@ pub struct Panic {
 ///
 /// Values that are dropped because of the panic can call [`current_panic`].
 pub async fn contain<F: Future>(mut future: Pin<&mut F>) -> F::Output {
-    poll_fn(|cx| {
-        let _contained = Contained::begin();
-        future.as_mut().poll(cx)
-    })
-    .await
+    poll_fn(|cx| contain_turn(|| future.as_mut().poll(cx))).await
+}
+
+/// The same for one turn of a task.
+pub(crate) fn contain_turn<T>(turn: impl FnOnce() -> T) -> T {
+    let _contained = Contained::begin();
+    turn()
 }
 
 /// The panic that is ending the contained future. It is returned once.

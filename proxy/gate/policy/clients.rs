@@ -72,8 +72,8 @@ pub(crate) struct ScopedRule<'a> {
 /// The virtual host and the group under which a client is counted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Labels {
-    vhost: Option<usize>,
-    group: Option<usize>,
+    vhost: Option<u32>,
+    group: Option<u32>,
 }
 
 impl Clients {
@@ -150,12 +150,16 @@ impl Clients {
 
     /// The text of the virtual host label, if there is one.
     pub(crate) fn vhost_text(&self, labels: Labels) -> Option<&str> {
-        self.vhost_texts.get(labels.vhost?).map(String::as_str)
+        self.vhost_texts
+            .get(labels.vhost? as usize)
+            .map(String::as_str)
     }
 
     /// The text of the group label, if there is one.
     pub(crate) fn group_text(&self, labels: Labels) -> Option<&str> {
-        self.groups.get(labels.group?).map(GroupName::as_str)
+        self.groups
+            .get(labels.group? as usize)
+            .map(GroupName::as_str)
     }
 
     /// All virtual hosts that can be labels.
@@ -285,8 +289,8 @@ impl KnownClient<'_> {
         }
         let best = best.filter(|&(fit, _)| fit == Fit::NAME || !self.is_vhost_implied);
         Labels {
-            vhost: best.map(|(_, Reverse(at))| at),
-            group: self.members.last().map(|member| member.group.0),
+            vhost: best.map(|(_, Reverse(at))| at as u32),
+            group: self.members.last().map(|member| member.group.0 as u32),
         }
     }
 

@@ -13,7 +13,7 @@ mod sink;
 mod splice;
 
 use std::io;
-use std::num::NonZeroUsize;
+use std::num::NonZeroU32;
 use std::task::{Context, Poll, ready};
 
 use gate::{Gate, Meter, Reason, Report, Side, Step};
@@ -57,12 +57,12 @@ pub(super) struct Forwarder {
     /// The gate's own bytes, which are sent before anything else.
     inject: Vec<u8>,
     /// The number of `inject` bytes that have been sent; at most the length of `inject`.
-    injected: usize,
+    injected: u32,
     state: ForwarderState,
     /// The state of the sink's sending side.
     sink: SinkState,
     /// The maximum number of bytes to hold; none until a large read makes it worth asking the sink.
-    window: Option<NonZeroUsize>,
+    window: Option<NonZeroU32>,
     /// Bytes forwarded since the last [`Forwarder::take_carried`], without the gate's own.
     carried: u64,
     /// Bytes discarded since the forwarder ended.
@@ -398,7 +398,7 @@ impl Forwarder {
             && let Some(sink) = sink
         {
             // TLS splits its input into records, and these into segments.
-            self.window = NonZeroUsize::new(window(sink.plain().and_then(segment_len)));
+            self.window = NonZeroU32::new(window(sink.plain().and_then(segment_len)) as u32);
         }
     }
 

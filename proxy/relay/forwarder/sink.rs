@@ -49,7 +49,10 @@ impl Forwarder {
             }
         }
         loop {
-            let own = self.inject.get(self.injected..).unwrap_or_default();
+            let own = self
+                .inject
+                .get(self.injected as usize..)
+                .unwrap_or_default();
             let (bytes, limit) = if own.is_empty() {
                 match (self.run, &mut self.buffer) {
                     (RunningStep::Forward(left), Some(buffer)) => (buffer.bytes(), left),
@@ -141,8 +144,8 @@ impl Forwarder {
             }
             self.advance(len);
         } else {
-            self.injected += len;
-            if self.injected >= self.inject.len() {
+            self.injected += len as u32;
+            if self.injected as usize >= self.inject.len() {
                 self.inject = Vec::new();
                 self.injected = 0;
             }

@@ -6,7 +6,6 @@
 //! be spliced.
 
 use std::io;
-use std::num::NonZeroUsize;
 use std::task::{Context, Poll, ready};
 
 use gate::{Ending, Gate, Meter, Reason};
@@ -158,7 +157,7 @@ impl Forwarder {
 
     /// The maximum number of bytes to read, so that the rest can be spliced.
     pub(super) fn room(&self) -> usize {
-        let window = self.window.map_or(LARGE, NonZeroUsize::get);
+        let window = self.window.map_or(LARGE, |it| it.get() as usize);
         match self.run {
             RunningStep::Forward(left) if self.splicing.peeks > 0 => {
                 usize::try_from(left).map_or(window, |left| left.min(window))

@@ -17,19 +17,22 @@ use gate::{Ending, Gate, Meter, Phase, Reason, Side};
 use tokio::time::Instant;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
-use super::RelayContext;
 use super::closing::{Closing, sink_shutdown};
 use super::forwarder::{BATCH_WAIT, Forwarder, ForwarderHalt, SinkShutdown};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Timer, Timers};
+use super::{BrokerConnection, ConnectionSlot, RelayContext};
 use crate::lifecycle::ShutdownStage;
 use crate::memory::QUIET;
 use crate::transport::Duplex;
+use crate::upstream::OwnConnectionEntry;
 
 /// One connection.
 pub(super) struct Pump<C, B> {
     client: C,
+    /// Declared before `broker`, so that it is dropped before the socket.
+    _entry: Option<Box<OwnConnectionEntry>>,
     /// The connection to the broker; none until the gate forwards the client's first bytes.
     broker: Option<B>,
     gate: Box<dyn Gate>,
@@ -48,6 +51,8 @@ pub(super) struct Pump<C, B> {
     next_notice: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     /// The number of such notices that this connection has handled; none before its first turn.
     notices: Option<u32>,
+    /// Counts the client once the connection is established.
+    _slot: Option<ConnectionSlot>,
 }
 
 /// The reason why the pump returned.
@@ -89,25 +94,32 @@ where
     ) -> Self {
         Self {
             client,
+            _entry: None,
             broker: None,
             gate,
             to_broker,
             to_client,
             record,
             handshake: Some(Box::new(handshake)),
-            closing: Closing::new(shared.linger),
+            closing: Closing::new(),
             timers: Timers::default(),
             shared,
             stage: ShutdownStage::Running,
             next_notice: None,
             notices: None,
+            _slot: None,
         }
     }
 
     /// Sets the broker connection.
-    pub(super) fn attach(&mut self, broker: B) {
+    pub(super) fn attach(&mut self, BrokerConnection { broker, entry }: BrokerConnection<B>) {
         self.record.set_broker(&broker);
-        self.broker = Some(broker);
+        (self._entry, self.broker) = (entry, Some(broker));
+    }
+
+    /// Counts the client as connected until the connection has ended.
+    pub(super) fn keep_slot(&mut self, slot: ConnectionSlot) {
+        self._slot = Some(slot);
     }
 
     /// Pauses the handshake timer while the broker is dialled.
@@ -215,7 +227,8 @@ where
             }
             self.log_tls_faults();
             let both = [&mut self.to_broker, &mut self.to_client];
-            self.closing.advance(&*self.gate, both, &mut self.timers);
+            self.closing
+                .advance(&*self.gate, both, &mut self.timers, self.shared.linger);
             if self.closing.dismisses_client(&*self.gate, self.both()) {
                 let client = Some(&mut self.client);
                 let _ = self.to_client.poll_shut(cx, client, SinkShutdown::Now);
@@ -351,9 +364,8 @@ where
             Timer::Quota => {}
             Timer::HangUp if self.puts_off_hang_up(now) => {}
             Timer::HangUp => {
-                let last_end = self.shared.lifecycle.last_end();
-                self.closing
-                    .hang_up(&mut *self.gate, &mut self.timers, last_end);
+                let cut = self.shared.lifecycle.last_end().max(now) + self.shared.linger;
+                self.closing.hang_up(&mut *self.gate, &mut self.timers, cut);
             }
             Timer::Batch => {
                 self.to_broker.wake_at_once(Some(&self.client));

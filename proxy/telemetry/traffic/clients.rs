@@ -96,7 +96,7 @@ pub(super) enum KnownCounters {
     /// There are none.
     None,
     /// The ones at this place, while they have this owner.
-    At { place: usize, owner: u64 },
+    At { place: u32, owner: u64 },
 }
 
 /// The clients with counters.
@@ -197,7 +197,7 @@ impl ListedClients {
         let KnownCounters::At { place, owner } = known else {
             return None;
         };
-        let counters = self.counters.get(place)?;
+        let counters = self.counters.get(place as usize)?;
         (counters.owner.load(Relaxed) == owner).then_some(counters)
     }
 
@@ -274,7 +274,10 @@ impl ListedClients {
     fn known(&self, place: usize) -> KnownCounters {
         let owner = self.counters.get(place).map(|it| it.owner.load(Relaxed));
         let owner = owner.unwrap_or_default();
-        KnownCounters::At { place, owner }
+        KnownCounters::At {
+            place: place as u32,
+            owner,
+        }
     }
 
     /// Keeps the sums at the beginning of a period.

@@ -77,11 +77,11 @@ pub struct ConnectionTraffic {
     /// Its latest note in this second.
     latest: Option<LatestNote>,
     /// The latest second in which it had a turn; 0 before the first turn.
-    second: u64,
+    second: u32,
     /// A number for this connection and this second alone.
     pub(crate) scope: u64,
     /// The messages that it has noted in this second.
-    notes: usize,
+    notes: u32,
     /// See [`Meter::noted_from`].
     noted_from: [u64; 2],
 }
@@ -108,7 +108,7 @@ impl Traffic {
     /// The meter for the next turn of a connection.
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
-        let second = self.second.load(Relaxed);
+        let second = self.second.load(Relaxed) as u32;
         if second != connection.second {
             connection.second = second;
             connection.scope = NEXT_SCOPE.fetch_add(1, Relaxed);

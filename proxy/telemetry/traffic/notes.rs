@@ -8,6 +8,7 @@
 //! - samples, from a budget for all connections, which find the addresses of small messages.
 
 use std::hash::BuildHasher;
+use std::num::NonZeroU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use gate::policy::AddressSyntax;
@@ -27,7 +28,7 @@ impl Traffic {
         limits: Option<&Limits>,
     ) {
         let (direction, size) = (large.direction, large.size);
-        let address = self.hasher.hash_one((direction, &large.address));
+        let address = NonZeroU64::MIN | self.hasher.hash_one((direction, &large.address));
         let mut change = FlowChange::None;
         let is_small = direction == Direction::ToBroker && size <= Meter::MAX_UNNOTED;
         let is_repeated = connection
@@ -52,7 +53,7 @@ impl Traffic {
                     .store(self.samples.load(Relaxed).saturating_sub(1), Relaxed);
             }
         }
-        connection.notes += 1;
+        connection.notes = connection.notes.saturating_add(1);
         self.choose_notes(connection);
     }
 
@@ -150,7 +151,7 @@ impl Traffic {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LatestNote {
     /// A keyed hash of its direction and address.
-    address: u64,
+    address: NonZeroU64,
     size: u64,
 }
 
@@ -202,7 +203,7 @@ fn keep_early(early: &mut Vec<Flow>, message: Flow) {
 }
 
 /// The messages that a connection may note in one second because they may be among the largest of all.
-pub(super) const MOST_NOTES: usize = 16;
+pub(super) const MOST_NOTES: u32 = 16;
 /// The budget for samples that find no new address, and its growth in each second.
 pub(super) const MAX_SAMPLES: u64 = 256;
 pub(super) const SAMPLES_A_SECOND: u64 = 8;

@@ -177,12 +177,12 @@ fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
     for address in 0..100 {
         scene.send("bridge", &format!("topic {address}"), 1000);
     }
-    assert_eq!(scene.traffic.largest().len(), MOST_NOTES);
+    assert_eq!(scene.traffic.largest().len(), MOST_NOTES as usize);
     scene.send("bridge", "backup", 1001);
     assert_eq!(scene.traffic.largest()[0].address, "backup");
     scene.wait_until(1);
     scene.send("bridge", "later", 500);
-    assert_eq!(scene.traffic.largest().len(), MOST_NOTES + 2);
+    assert_eq!(scene.traffic.largest().len(), MOST_NOTES as usize + 2);
 }
 
 #[test]

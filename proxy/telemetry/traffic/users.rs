@@ -15,23 +15,23 @@ type Counts<T = u64> = [[T; 3]; 2];
 /// Where a connection counts the messages of its user.
 #[derive(Debug)]
 pub(super) enum UserCounters {
-    /// The user is not confirmed yet, or is not listed.
-    Own(Counts<AtomicU64>),
+    /// The user is not confirmed yet, or is not listed. None before the first message.
+    Own(Option<Box<Counts<AtomicU64>>>),
     Shared(Arc<Counts<AtomicU64>>),
 }
 
 impl Default for UserCounters {
     fn default() -> Self {
-        Self::Own(Counts::default())
+        Self::Own(None)
     }
 }
 
 impl UserCounters {
     /// Adds the messages of one turn.
     #[inline]
-    pub(super) fn add(&self, meter: &Meter) {
+    pub(super) fn add(&mut self, meter: &Meter) {
         let counters = match self {
-            Self::Own(counters) => counters,
+            Self::Own(counters) => &**counters.get_or_insert_default(),
             Self::Shared(counters) => &**counters,
         };
         let seen = meter.messages.iter().zip(&meter.sizes);
@@ -107,7 +107,7 @@ impl ListedUsers {
             *known = size.max(*known);
         }
         let shared = UserCounters::Shared(Arc::clone(&user.counters));
-        if let UserCounters::Own(own) = std::mem::replace(counters, shared) {
+        if let UserCounters::Own(Some(own)) = std::mem::replace(counters, shared) {
             for (sum, own) in user.counters.iter().flatten().zip(own.iter().flatten()) {
                 sum.fetch_add(own.load(Relaxed), Relaxed);
             }

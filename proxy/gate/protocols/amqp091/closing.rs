@@ -25,7 +25,8 @@ impl Connection {
             }
             None => {}
         }
-        self.channels.insert(channel, ChannelState::opened());
+        self.channels
+            .insert(channel, Box::new(ChannelState::opened()));
         Ok(())
     }
 

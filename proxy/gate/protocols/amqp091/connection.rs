@@ -33,8 +33,8 @@ pub(super) struct Connection {
     /// The largest frame that the client may send, if there is a maximum. RabbitMQ accepts payloads of
     /// this size, because some clients do not count the 8 bytes around them.
     pub(super) frame_max: Option<u32>,
-    /// The channels; at most [`Connection::MOST_CHANNELS`].
-    pub(super) channels: BTreeMap<Channel, ChannelState>,
+    /// The channels; at most [`Connection::MOST_CHANNELS`]. Boxed, because the map reserves room for eleven.
+    pub(super) channels: BTreeMap<Channel, Box<ChannelState>>,
     /// The memory for all channels in bytes; at most [`Connection::MOST_KEPT`].
     pub(super) kept: usize,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate

@@ -3,7 +3,7 @@
 use parsers::amqp091::{Ack, Channel, Consume, FrameHeader, Method, encode};
 
 use super::Halt;
-use super::channel::{ChannelMode, ChannelState, CloseState, Content};
+use super::channel::{ChannelMode, CloseState, Content};
 use super::confirms::Confirms;
 use super::connection::{Connection, Layer};
 use super::consumers::DroppedGet;
@@ -107,10 +107,8 @@ impl Connection {
         input: &[u8],
         len: usize,
     ) -> Result<usize, Halt> {
-        let Some(ChannelState {
-            mode: ChannelMode::Confirm(confirms),
-            ..
-        }) = self.channels.get_mut(&channel)
+        let Some(ChannelMode::Confirm(confirms)) =
+            self.channels.get_mut(&channel).map(|state| &mut state.mode)
         else {
             return Ok(len);
         };

@@ -38,6 +38,10 @@ pub(super) struct LinkId {
 impl<K: Key, T, const MAX: usize> Store<K, T, MAX> {
     /// Adds a value; `None` if the store is full.
     pub(super) fn insert(&mut self, value: T) -> Option<K> {
+        if self.values.capacity() == 0 {
+            // Most stores never get a second value.
+            self.values.reserve_exact(1);
+        }
         (self.values.len() < MAX).then(|| K::new(self.values.insert(value)))
     }
 

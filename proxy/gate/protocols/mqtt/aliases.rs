@@ -41,10 +41,6 @@ impl Aliases {
     /// The longest topic that is kept, so that a few long ones do not use up the room.
     pub(super) const LONGEST: usize = 1024;
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.set.is_empty()
-    }
-
     /// An alias that was set, with its topic if that was kept.
     pub(super) fn get(&self, alias: NonZeroU16) -> Option<(Alias, Option<&[u8]>)> {
         let known = self.set.get(&alias)?;
@@ -97,7 +93,6 @@ mod tests {
     #[test]
     fn an_alias_stands_for_the_last_topic_it_was_given() {
         let mut aliases = Aliases::default();
-        assert!(aliases.is_empty());
         aliases.set(alias(1), b"a", ReceiverAlias::Known);
         aliases.set(alias(1), b"bc", ReceiverAlias::Unknown);
         let mut known = Alias {

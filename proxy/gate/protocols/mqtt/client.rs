@@ -15,7 +15,7 @@ pub(super) struct Client {
     /// The largest packet that it accepts, in bytes; `u32::MAX` if it set no maximum.
     pub(super) maximum_packet_size: u32,
     /// The same as a limit for messages from the broker.
-    own_limit: Option<Limit>,
+    own_limit: Option<Box<Limit>>,
     /// Whether acknowledgements to it may carry a reason string.
     pub(super) reason_strings: ReasonStrings,
     /// Whether its Will shows it to be a mosquitto bridge.
@@ -40,7 +40,7 @@ impl Client {
             maximum_packet_size: connect.maximum_packet_size.unwrap_or(u32::MAX),
             own_limit: connect
                 .maximum_packet_size
-                .map(|size| Limit::new(ByteSize(size.into()), OWN_MAXIMUM)),
+                .map(|size| Box::new(Limit::new(ByteSize(size.into()), OWN_MAXIMUM))),
             is_bridge: connect.will.is_some_and(|will| {
                 will.topic.starts_with(b"$SYS/broker/connection/")
                     && will.topic.ends_with(b"/state")

@@ -40,8 +40,9 @@ pub(super) struct Connection {
     /// Answers to send to the client; at most [`Answers::CEILING`] and those of the packets that were
     /// already read.
     pub(super) answers: Answers,
-    /// Acknowledgements to send to the broker in the client's place; none if no message can be dropped
-    /// on the way to the client, or after a disconnect.
+    /// Whether a message can be dropped on the way to the client; not after a disconnect.
+    pub(super) answers_broker: bool,
+    /// Acknowledgements to send to the broker in the client's place; none before its first QoS 1 or 2 message.
     pub(super) broker_acks: Option<Box<BrokerAcks>>,
     /// The unanswered PINGREQs.
     pub(super) pings: Pings,
@@ -95,6 +96,7 @@ impl Connection {
             from_client: Peer::default(),
             from_broker: Peer::default(),
             answers: Answers::default(),
+            answers_broker: false,
             broker_acks: None,
             pings: Pings::default(),
             pending_close: None,
@@ -131,7 +133,14 @@ impl Connection {
     /// Drops all answers that wait to be sent.
     pub(super) fn forget_answers(&mut self) {
         self.answers.clear();
-        self.broker_acks = None;
+        (self.answers_broker, self.broker_acks) = (false, None);
+    }
+
+    /// The acknowledgements for the broker, if sizegate may have to send any.
+    #[inline]
+    pub(super) fn broker_acks(&mut self) -> Option<&mut BrokerAcks> {
+        self.answers_broker
+            .then(|| &mut **self.broker_acks.get_or_insert_default())
     }
 
     /// The state of the packets of a side.
@@ -310,10 +319,9 @@ impl FrameHandler for Connection {
     }
 
     fn proceed(&mut self, from: Side, owed: Box<Answer>) -> Option<Decision<Box<Answer>>> {
-        match (from, &mut self.broker_acks) {
-            (Side::Client, _) => self.answers.push(*owed),
-            (Side::Broker, Some(broker_acks)) => broker_acks.owe(&owed),
-            (Side::Broker, None) => {}
+        match from {
+            Side::Client => self.answers.push(*owed),
+            Side::Broker => self.broker_acks()?.owe(&owed),
         }
         None
     }

@@ -6,7 +6,6 @@ use parsers::mqtt::{
 };
 
 use super::Halt;
-use super::broker_acks::BrokerAcks;
 use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
 use super::ending::{PACKET_TOO_LARGE, disconnect_reason};
@@ -31,7 +30,7 @@ impl Connection {
         match header.packet_type {
             P::Connect => return Err(Halt::Malformed(Fault::SecondConnect)),
             P::Pubrel => self.pubrel(Side::Client, header, packet)?,
-            P::Puback | P::Pubrec if self.broker_acks.is_some() => {
+            P::Puback | P::Pubrec if self.answers_broker => {
                 acknowledged = packet_id(header, packet)?;
             }
             P::Disconnect => reason = reason_code(header, packet)?,
@@ -138,9 +137,8 @@ impl Connection {
             }
         }
         self.stage = Stage::Connecting;
-        if self.guard.settings().may_change || client.can_lose_messages(&self.guard) {
-            self.broker_acks = Some(Box::new(BrokerAcks::default()));
-        }
+        self.answers_broker =
+            self.guard.settings().may_change || client.can_lose_messages(&self.guard);
         self.from_client.has_aliases = true;
         self.from_broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));

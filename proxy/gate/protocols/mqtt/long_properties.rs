@@ -47,7 +47,9 @@ impl Peer {
         if let Some(rest) = self.long_properties.take_if(|rest| rest.left == 0) {
             len += rest.payload_len;
             if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
-                self.aliases.set(alias, &rest.topic, receiver);
+                self.aliases
+                    .get_or_insert_default()
+                    .set(alias, &rest.topic, receiver);
             }
             owed = rest.owed;
         }

@@ -73,7 +73,7 @@ impl Connection {
             Parsed::Value(alias) => alias.filter(|_| stream.has_aliases),
             Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
         };
-        let by_alias = alias.and_then(|alias| stream.aliases.get(alias));
+        let by_alias = alias.and_then(|alias| stream.aliases.as_ref()?.get(alias));
         let (topic, topic_len, is_alias_unknown) = match by_alias {
             _ if !publish.topic.is_empty() => (Topic::Known(publish.topic), 0, false),
             _ if is_long && stream.has_aliases => (Topic::Unread, 0, false),

@@ -11,8 +11,8 @@ use crate::walk;
 pub(super) struct Peer {
     /// Whether its PUBLISHes may have a topic alias.
     pub(super) has_aliases: bool,
-    /// Its topic aliases.
-    pub(super) aliases: Aliases,
+    /// Its topic aliases; none before the first.
+    pub(super) aliases: Option<Box<Aliases>>,
     /// The decision on its next packets, and the packets to send to it.
     pub(super) walk: walk::Stream<Box<Answer>>,
     /// Its refused QoS 2 PUBLISHes. sizegate answers the PUBREL of each.

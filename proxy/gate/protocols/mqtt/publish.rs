@@ -49,7 +49,7 @@ impl Connection {
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let is_unlimited =
             || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
-        if may_have_alias && !(stream.aliases.is_empty() && is_unlimited()) {
+        if may_have_alias && !(stream.aliases.is_none() && is_unlimited()) {
             return self.publish_with_properties(from, head, meter);
         }
         let size = message_size(self.guard.settings().mqtt.message_size, header, publish);
@@ -118,7 +118,7 @@ impl Connection {
         match alias {
             Some(alias) if is_alias_unknown => return Err(self.repair(from, head, alias, meter)),
             Some(alias) if alias_is_set => {
-                let aliases = &mut self.side(from).aliases;
+                let aliases = self.side(from).aliases.get_or_insert_default();
                 aliases.set(alias, publish.topic, ReceiverAlias::Known);
             }
             None if may_hide_alias && alias_is_set => {
@@ -138,7 +138,7 @@ impl Connection {
             self.side(from).refused.remove(id);
             if from == Side::Client {
                 self.answers.forwarded();
-            } else if let Some(broker_acks) = &mut self.broker_acks {
+            } else if let Some(broker_acks) = self.broker_acks() {
                 broker_acks.sent(publish.qos);
             }
         }
@@ -180,7 +180,7 @@ impl Connection {
             return Halt::drop(self.read_later(from, head, ReceiverAlias::Unknown, answer));
         }
         if let Some(alias) = alias.filter(|_| !publish.topic.is_empty()) {
-            let aliases = &mut self.side(from).aliases;
+            let aliases = self.side(from).aliases.get_or_insert_default();
             aliases.set(alias, publish.topic, ReceiverAlias::Unknown);
         }
         withhold(header.packet_len(), answer)
@@ -226,7 +226,7 @@ impl Connection {
         } = head;
         let mut octets = Vec::new();
         let stream = self.side(from);
-        let known = stream.aliases.get(alias);
+        let known = stream.aliases.as_ref().and_then(|it| it.get(alias));
         let written = known.and_then(|(_, topic)| topic).and_then(|topic| {
             let properties = publish.properties(header, packet)?;
             publish_head(&mut octets, header, publish, topic, properties)
@@ -243,7 +243,9 @@ impl Connection {
             );
             return Halt::Over;
         }
-        stream.aliases.receiver_knows(alias);
+        if let Some(aliases) = &mut stream.aliases {
+            aliases.receiver_knows(alias);
+        }
         let len = octets.len() + publish.payload_len;
         self.guard.admitted(from, len, meter);
         Halt::replace(publish.head_len(header), octets, publish.payload_len)

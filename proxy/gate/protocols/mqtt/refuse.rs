@@ -38,12 +38,18 @@ pub(super) enum Answer {
 /// refused, the answer to 2 is due once `answered` is 1.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
-    /// Each answer, with the value of `forwarded` when its packet was dropped.
-    queue: VecDeque<(u64, Answer)>,
+    /// None before the first refusal.
+    waiting: Option<Box<WaitingAnswers>>,
     /// Forwarded packets that the broker answers with PUBACK, PUBREC or PUBCOMP.
     forwarded: u64,
     /// These answers of the broker; `answered <= forwarded`.
     answered: u64,
+}
+
+#[derive(Debug, Default)]
+struct WaitingAnswers {
+    /// Each answer, with the value of `forwarded` when its packet was dropped.
+    queue: VecDeque<(u64, Answer)>,
     /// Ends the wait for a broker that leaves a packet unanswered.
     timer: Timer,
 }
@@ -54,7 +60,8 @@ impl Answers {
     pub(super) const CEILING: usize = 128;
 
     pub(super) fn push(&mut self, answer: Answer) {
-        self.queue.push_back((self.forwarded, answer));
+        let waiting = self.waiting.get_or_insert_default();
+        waiting.queue.push_back((self.forwarded, answer));
     }
 
     /// Counts a forwarded packet that the broker has to answer.
@@ -67,15 +74,16 @@ impl Answers {
     #[inline]
     pub(super) fn answered(&mut self) {
         self.answered = self.forwarded.min(self.answered + 1);
-        self.timer = Timer::default();
+        if let Some(waiting) = &mut self.waiting {
+            waiting.timer = Timer::default();
+        }
     }
 
     /// Whether the first answer may be sent.
     #[inline]
     pub(super) fn is_due(&self) -> bool {
-        self.queue
-            .front()
-            .is_some_and(|(after, _)| *after <= self.answered)
+        let first = self.waiting.as_ref().and_then(|it| it.queue.front());
+        first.is_some_and(|(after, _)| *after <= self.answered)
     }
 
     /// Makes all answers due.
@@ -85,24 +93,32 @@ impl Answers {
 
     /// When the wait for the broker ends.
     pub(super) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let waits = !self.queue.is_empty() && !self.is_due();
-        self.timer.set(waits.then_some(MAX_WAIT), now)
+        let is_due = self.is_due();
+        let waiting = self.waiting.as_mut()?;
+        let waits = !waiting.queue.is_empty() && !is_due;
+        waiting.timer.set(waits.then_some(MAX_WAIT), now)
     }
 
     /// Ends the wait for the broker if its time is over.
     pub(super) fn tick(&mut self, now: Instant) {
-        if self.timer.is_over(now) {
+        if self
+            .waiting
+            .as_mut()
+            .is_some_and(|it| it.timer.is_over(now))
+        {
             self.stop_waiting();
         }
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.queue.len() >= Self::CEILING
+        self.waiting
+            .as_ref()
+            .is_some_and(|it| it.queue.len() >= Self::CEILING)
     }
 
     /// Drops all answers, because the client has disconnected.
     pub(super) fn clear(&mut self) {
-        self.queue = VecDeque::new();
+        self.waiting = None;
     }
 
     /// Appends the due answers to `out`. Fails if one is larger than the client accepts.
@@ -116,7 +132,8 @@ impl Answers {
         out: &mut Vec<u8>,
     ) -> Result<(), DoesNotFit> {
         while self.is_due()
-            && let Some((_, answer)) = self.queue.pop_front()
+            && let Some(waiting) = &mut self.waiting
+            && let Some((_, answer)) = waiting.queue.pop_front()
         {
             let (packet_type, packet_id, reason_code, text) = match answer {
                 Answer::Puback { id, oversize } => (

@@ -1,0 +1,59 @@
+//! The task of a connection.
+//!
+//! tokio allocates tasks in steps of 128 bytes, and the first step has room for one pointer and its tag. An
+//! `async` block would not fit.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use super::pump::Pump;
+use crate::telemetry::contain_turn;
+use crate::transport::Duplex;
+
+/// The state of a task.
+///
+/// ```text
+/// Starting --the broker answers--> Established
+/// ```
+enum TaskState<F, C, B> {
+    Starting(Pin<Box<F>>),
+    Established(Box<Pump<C, B>>),
+}
+
+/// Starts the connection of a client and relays until it ends. A panic ends only this connection.
+pub(super) fn run_relay<C: Duplex, B: Duplex>(
+    starting: impl Future<Output = Option<Box<Pump<C, B>>>>,
+) -> impl Future<Output = ()> {
+    let mut state = Some(TaskState::Starting(Box::pin(starting)));
+    poll_fn(move |cx| {
+        // The turn owns the state, so that a panic drops it while the panic can be logged.
+        state = contain_turn(|| turn(state.take()?, cx));
+        match state {
+            Some(_) => Poll::Pending,
+            None => Poll::Ready(()),
+        }
+    })
+}
+
+/// The state after a turn; none if the connection has ended.
+fn turn<F, C: Duplex, B: Duplex>(
+    state: TaskState<F, C, B>,
+    cx: &mut Context<'_>,
+) -> Option<TaskState<F, C, B>>
+where
+    F: Future<Output = Option<Box<Pump<C, B>>>>,
+{
+    let mut pump = match state {
+        TaskState::Established(pump) => pump,
+        TaskState::Starting(mut starting) => match starting.as_mut().poll(cx) {
+            Poll::Ready(pump) => pump?,
+            Poll::Pending => return Some(TaskState::Starting(starting)),
+        },
+    };
+    let Poll::Ready(outcome) = pump.poll_to_end(cx) else {
+        return Some(TaskState::Established(pump));
+    };
+    pump.close(outcome);
+    None
+}
