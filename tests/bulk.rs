@@ -1,32 +1,7 @@
 //! Large frames, which the kernel forwards or discards between the heads that sizegate reads.
 
-use crate::support::{
-    Conversation, LINK, PROTOCOLS, Peer, amqp10, amqp091, greeting, message, pass,
-};
-
-const FRAME_MAX: u32 = 64 << 10;
-
-/// A client and its broker that allow large frames.
-fn greeted(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
-    let mut steps = greeting(protocol);
-    if protocol == "amqp10" {
-        steps[2].1 = amqp10::open("c", FRAME_MAX);
-        steps[3].1 = amqp10::open("b", FRAME_MAX);
-    } else if protocol == "amqp091" {
-        steps[3].1 = amqp091::tune(FRAME_MAX);
-        steps[4].1 = [amqp091::tune_ok(FRAME_MAX), amqp091::open("prod")].concat();
-    }
-    let (client, broker) = conversation.play(&steps);
-    (client, broker.unwrap())
-}
-
-fn large(protocol: &str, id: u32, size: usize) -> Vec<u8> {
-    match protocol {
-        "amqp10" => amqp10::delivery(LINK, id, false, &amqp10::message(size), FRAME_MAX),
-        "amqp091" => amqp091::publish("t", &vec![b'm'; size], FRAME_MAX as usize),
-        _ => message(protocol, id, size),
-    }
-}
+use crate::support::large_frames::{FRAME_MAX, greeted, large};
+use crate::support::{Conversation, PROTOCOLS, amqp10, amqp091, pass};
 
 #[test]
 fn a_discarded_message_ends_exactly_before_the_next_one() {
@@ -81,5 +56,28 @@ fn frames_before_the_end_of_a_connection_all_arrive() {
             scope.spawn(|| client.send(&with_refused));
             broker.expect(&last, "the messages before the refused one");
         });
+    }
+}
+
+#[test]
+fn other_frames_arrive_when_a_fast_sender_pauses_in_a_refused_message() {
+    let conversation = Conversation::start(&["--max-message-size=1Mi"]);
+    let (size, frame) = (40_000_000, FRAME_MAX as usize);
+    for (protocol, head, heartbeat) in [
+        ("amqp10", 0, b"\0\0\0\x08\x02\0\0\0"),
+        (
+            "amqp091",
+            amqp091::publish_head("t", size).len(),
+            b"\x08\0\0\0\0\0\0\xCE",
+        ),
+    ] {
+        let (mut client, mut broker) = greeted(&conversation, protocol);
+        let message = large(protocol, 0, size);
+        let (fast, slow) = message.split_at(head + 500 * frame);
+        client.send(fast);
+        for frame in slow.chunks(frame).take(10) {
+            client.send([heartbeat, frame].concat());
+            broker.expect(heartbeat, "the frame between two refused ones");
+        }
     }
 }

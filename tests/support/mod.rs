@@ -10,6 +10,7 @@ pub mod amqp091;
 pub mod amqp10;
 mod certificates;
 mod conversation;
+pub mod large_frames;
 pub mod mqtt;
 mod peer;
 mod sidecar;

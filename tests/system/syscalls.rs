@@ -5,8 +5,11 @@
 
 use std::process::Command;
 
+use crate::support::large_frames::{greeted, large};
 use crate::support::mqtt::{Version, sized_publish};
-use crate::support::{Conversation, FakeBroker, Sidecar, pass, program, wait_for};
+use crate::support::{
+    Conversation, FakeBroker, PROTOCOLS, Sidecar, pass, program, python, wait_for,
+};
 
 #[test]
 fn a_qos_1_round_trip_takes_six_system_calls() {
@@ -27,6 +30,64 @@ fn a_mebibyte_takes_few_system_calls() {
     assert!((4.0..=40.0).contains(&each), "{each:.3} calls for a MiB");
 }
 
+#[test]
+fn a_connection_takes_few_system_calls() {
+    // Without waits, log lines and the checks of a debug build. One read may come before the CONNECT.
+    let [few, many] = [10, 210].map(|count| {
+        total(&trace(
+            &["-c", "--trace=!epoll_wait,epoll_pwait,write,futex,fcntl"],
+            |conversation| {
+                for _ in 0..count {
+                    let (mut client, mut broker) = conversation.client(Version::V5, "c");
+                    client.end();
+                    broker.expect_eof("the end of the client");
+                    broker.end();
+                    client.expect_eof("the end of the broker");
+                }
+            },
+        ))
+    });
+    let each = (many - few) / 200.0;
+    assert!(
+        (18.0..=22.2).contains(&each),
+        "{each:.3} calls for a connection"
+    );
+}
+
+#[test]
+fn the_kernel_discards_a_refused_message_in_batches() {
+    for protocol in PROTOCOLS {
+        let calls = trace(&["-C", "--trace=recvfrom,setsockopt"], |conversation| {
+            let (mut client, mut broker) = greeted(conversation, protocol);
+            client.send(large(protocol, 0, 100_000_000));
+            client.send(large(protocol, 1, 100));
+            broker.read(100);
+        });
+        let discards = calls.lines().filter(|line| line.contains("MSG_TRUNC"));
+        let discarded: u64 = discards
+            .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok())
+            .sum();
+        assert!(discarded > 90_000_000, "{protocol}: {discarded} bytes");
+        assert!(calls.contains("SO_RCVLOWAT, [1048576]"), "{protocol}");
+    }
+}
+
+#[test]
+fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/clients/without_pipes.py"
+    );
+    for (words, splices) in [(&["-c"][..], true), (&["-c", &python(), script], false)] {
+        let calls = trace(words, |conversation| {
+            let (mut client, mut broker) = conversation.client(Version::V5, "c");
+            let messages = sized_publish(Version::V5, 0, "t", 1 << 20).repeat(5);
+            pass(&mut client, &mut broker, &messages, "the messages");
+        });
+        assert_eq!(calls.contains(" splice\n"), splices, "{calls}");
+    }
+}
+
 /// The system calls for each message and its answer.
 fn calls_each([few, many]: [u32; 2], message: &[u8], answer: &[u8]) -> f64 {
     let more = calls(many, message, answer) - calls(few, message, answer);
@@ -35,12 +96,30 @@ fn calls_each([few, many]: [u32; 2], message: &[u8], answer: &[u8]) -> f64 {
 
 /// The system calls of a sizegate that forwards this number of messages and answers.
 fn calls(count: u32, message: &[u8], answer: &[u8]) -> f64 {
+    total(&trace(&["-c"], |conversation| {
+        let (mut client, mut broker) = conversation.client(Version::V5, "c");
+        for _ in 0..count {
+            pass(&mut client, &mut broker, message, "the message");
+            broker.send(answer);
+            client.expect(answer, "its answer");
+        }
+    }))
+}
+
+/// The sum in the last line of a summary: `100.00  0.000100  2  40  4 total`.
+fn total(summary: &str) -> f64 {
+    let line = summary.lines().last().unwrap();
+    line.split_whitespace().nth(3).unwrap().parse().unwrap()
+}
+
+/// The output of strace with these words before the program. They must ask for a summary.
+fn trace(words: &[&str], play: impl FnOnce(&Conversation)) -> String {
     let folder = tempfile::tempdir().unwrap();
     let summary = folder.path().join("summary");
     let mut strace = Command::new("strace");
     // The tracer is a grandchild, so signals reach sizegate.
-    strace.args(["-D", "-f", "-c", "-o", summary.to_str().unwrap()]);
-    strace.arg(program().get_program());
+    strace.args(["-D", "-f", "-o", summary.to_str().unwrap()]);
+    strace.args(words).arg(program().get_program());
     let broker = FakeBroker::start();
     let upstream = broker.address.to_string();
     let flags = [
@@ -60,22 +139,11 @@ fn calls(count: u32, message: &[u8], answer: &[u8]) -> f64 {
     ];
     let sidecar = Sidecar::start_by(strace, &[&flags[..], &limits].concat());
     let mut conversation = Conversation { sidecar, broker };
-    let (mut client, mut broker) = conversation.client(Version::V5, "c");
-    for _ in 0..count {
-        pass(&mut client, &mut broker, message, "the message");
-        broker.send(answer);
-        client.expect(answer, "its answer");
-    }
-    drop((client, broker));
+    play(&conversation);
     conversation.sidecar.signal("TERM");
     assert!(conversation.sidecar.wait().success());
-    // The last line is the sum: `100.00  0.000100  2  40  4 total`.
     wait_for("the summary of strace", || {
-        let text = std::fs::read_to_string(&summary).ok()?;
-        let line = text
-            .lines()
-            .find(|line| line.ends_with(" total"))?
-            .to_owned();
-        line.split_whitespace().nth(3)?.parse().ok()
+        let text = std::fs::read_to_string(&summary).ok();
+        text.filter(|text| text.ends_with(" total\n"))
     })
 }
