@@ -221,7 +221,7 @@ where
         client,
         [forwarder, to_client],
         gate,
-        record,
+        *record,
         handshake,
         Arc::clone(shared),
     ));

@@ -39,7 +39,7 @@ pub(super) struct Pump<C, B> {
     to_broker: Forwarder,
     to_client: Forwarder,
     /// The metrics and log lines of this connection.
-    record: Box<ConnectionRecord>,
+    record: ConnectionRecord,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     closing: Closing,
@@ -88,7 +88,7 @@ where
         client: C,
         [to_broker, to_client]: [Forwarder; 2],
         gate: Box<dyn Gate>,
-        record: Box<ConnectionRecord>,
+        record: ConnectionRecord,
         handshake: Handshake,
         shared: Arc<RelayContext>,
     ) -> Self {
