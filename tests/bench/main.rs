@@ -14,6 +14,7 @@
     reason = "a measurement must fail on unexpected results, and prints its figures"
 )]
 
+mod brokers;
 mod deliver;
 mod flood;
 mod floor;

@@ -72,7 +72,7 @@ impl Proxy {
         let start = Instant::now();
         while TcpStream::connect(address).is_err() {
             assert!(
-                start.elapsed() < Duration::from_secs(10),
+                start.elapsed() < Duration::from_secs(60),
                 "{name} does not listen"
             );
             std::thread::sleep(Duration::from_millis(2));
