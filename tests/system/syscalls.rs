@@ -5,10 +5,10 @@
 
 use std::process::Command;
 
-use crate::support::large_frames::{greeted, large};
+use crate::support::large_frames::{FRAME_MAX, greeted, large};
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
-    Conversation, FakeBroker, PROTOCOLS, Sidecar, pass, program, python, wait_for,
+    Conversation, FakeBroker, PROTOCOLS, Sidecar, amqp091, pass, program, python, wait_for,
 };
 
 #[test]
@@ -63,13 +63,26 @@ fn the_kernel_discards_a_refused_message_in_batches() {
             client.send(large(protocol, 1, 100));
             broker.read(100);
         });
-        let discards = calls.lines().filter(|line| line.contains("MSG_TRUNC"));
-        let discarded: u64 = discards
-            .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok())
-            .sum();
+        let discarded = discarded(&calls);
         assert!(discarded > 90_000_000, "{protocol}: {discarded} bytes");
         assert!(calls.contains("SO_RCVLOWAT, [1048576]"), "{protocol}");
     }
+}
+
+#[test]
+fn the_kernel_also_discards_frames_that_arrive_one_by_one() {
+    let calls = trace(&["-C", "--trace=recvfrom"], |conversation| {
+        let (mut client, _broker) = greeted(conversation, "amqp091");
+        let frame = amqp091::frame(3, 1, &[0; FRAME_MAX as usize / 2]);
+        client.send(amqp091::publish_head("t", 100_000_000));
+        for _ in 0..100 {
+            client.send(&frame);
+            // The same thread answers, after it has read the frame.
+            conversation.sidecar.get("/livez");
+        }
+    });
+    let discarded = discarded(&calls);
+    assert!(discarded > 2_900_000, "{discarded} bytes");
 }
 
 #[test]
@@ -106,6 +119,14 @@ fn calls(count: u32, message: &[u8], answer: &[u8]) -> f64 {
     }))
 }
 
+/// The bytes that were received without being copied.
+fn discarded(calls: &str) -> u64 {
+    let discards = calls.lines().filter(|line| line.contains("MSG_TRUNC"));
+    discards
+        .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok())
+        .sum()
+}
+
 /// The sum in the last line of a summary: `100.00  0.000100  2  40  4 total`.
 fn total(summary: &str) -> f64 {
     let line = summary.lines().last().unwrap();
@@ -122,14 +143,7 @@ fn trace(words: &[&str], play: impl FnOnce(&Conversation)) -> String {
     strace.args(words).arg(program().get_program());
     let broker = FakeBroker::start();
     let upstream = broker.address.to_string();
-    let flags = [
-        "--upstream",
-        &upstream,
-        "--admin",
-        "off",
-        "--drain-timeout",
-        "0s",
-    ];
+    let flags = ["--upstream", &upstream, "--drain-timeout", "0s"];
     let limits = [
         "--max-message-size",
         "2Mi",

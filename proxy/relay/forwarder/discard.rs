@@ -18,17 +18,15 @@ use super::budget::{charge_time_slice, sockets};
 use crate::memory::options::{CAN_DISCARD, discard, wake_after};
 use crate::transport::Duplex;
 
-/// How the last bytes were dropped.
+/// Whether the last bytes were dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dropping {
     /// They were not.
     No,
-    /// A few were read first.
+    /// There were only a few.
     Few,
-    /// So many were read first that the frames may be large.
+    /// There were so many that the frames may be large. The next read takes little more than a head.
     Many,
-    /// The kernel discarded them. The next read takes little more than a head.
-    Unread,
 }
 
 impl Dropping {
@@ -88,7 +86,7 @@ impl Forwarder {
                     gate.drop_unseen(self.from, len as u64);
                     self.record_read(len);
                     charge_time_slice(cx, len / CHEAPER);
-                    self.dropping = Dropping::Unread;
+                    self.dropping = Dropping::Many;
                 }
                 _ => {}
             }

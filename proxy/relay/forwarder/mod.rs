@@ -366,7 +366,10 @@ impl Forwarder {
                 Poll::Ready(Ok(0)) => ask = self.handle_source_end(Reason::Closed, gate),
                 Poll::Ready(Ok(len)) => {
                     ask = true;
-                    self.dropping = Dropping::No;
+                    // A shorter read may hold only the end of a frame, or a part of a head.
+                    if len >= PEEK_LEN {
+                        self.dropping = Dropping::No;
+                    }
                     charge_time_slice(cx, len);
                     if len >= MEASURED {
                         self.measure_window(sink.as_deref());
@@ -447,7 +450,10 @@ impl Forwarder {
         match step {
             Step::More(_) => return StepStart::Short,
             Step::Wait => return StepStart::Waits,
-            Step::Forward(bytes) => self.run = RunningStep::Forward(bytes),
+            Step::Forward(bytes) => {
+                self.run = RunningStep::Forward(bytes);
+                self.dropping = Dropping::No;
+            }
             Step::Withhold(bytes) => {
                 self.run = RunningStep::Withhold(bytes);
                 self.dropping = self.dropping.after(bytes);

@@ -163,7 +163,7 @@ impl Forwarder {
                 usize::try_from(left).map_or(window, |left| left.min(window))
             }
             RunningStep::Idle if self.splicing.peeks > 0 => FIRST,
-            RunningStep::Idle if self.dropping == Dropping::Unread => PEEK_LEN,
+            RunningStep::Idle if self.dropping == Dropping::Many => PEEK_LEN,
             _ => window,
         }
     }
