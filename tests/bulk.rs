@@ -78,6 +78,8 @@ fn other_frames_arrive_when_a_fast_sender_pauses_in_a_refused_message() {
         for frame in slow.chunks(frame).take(10) {
             client.send([heartbeat, frame].concat());
             broker.expect(heartbeat, "the frame between two refused ones");
+            // The same thread answers, once the connection has run out of input.
+            conversation.sidecar.get("/livez");
         }
     }
 }
