@@ -6,7 +6,7 @@ use crate::brokers::Broker::{self, Mosquitto, RabbitMq};
 use crate::proxies::Proxy;
 use crate::table::{median, rounds};
 
-/// Who refuses, and the broker's setting for it.
+/// The title, the broker and the broker's setting of each row.
 #[rustfmt::skip]
 const REFUSERS: [(&str, Broker, &str); 5] = [
     ("mosquitto's `message_size_limit`", Mosquitto, "message_size_limit 2097152"),

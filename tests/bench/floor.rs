@@ -9,7 +9,7 @@ use socket2::SockRef;
 use tokio::io::copy_bidirectional_with_sizes;
 use tokio::runtime::Builder;
 
-/// Discards what clients send to this address, one client after the other.
+/// Discards all input on this address, one client after the other.
 pub(crate) fn discard(address: &str) {
     // The kernel writes nothing into it.
     let mut room = vec![MaybeUninit::uninit(); 1 << 20];

@@ -18,7 +18,7 @@ pub(crate) const NAMES: [&str; 4] = ["sizegate", "HAProxy", "HAProxy, splicing",
 /// The name of the reader that refusing is compared with.
 pub(crate) const DISCARDING: &str = "kernel discards";
 
-/// The name of the relay that shows what tokio alone costs.
+/// The name of the tokio relay without parsing or timers.
 pub(crate) const BARE: &str = "bare relay";
 
 const SPLICING: &str = " option splice-request\n option splice-response\n";

@@ -149,7 +149,7 @@ fn measure(row: &Row, name: &str) -> f64 {
     }
     let is_refused = row.pattern == Pattern::Refused;
     let arriving = |sent| if is_refused { 0 } else { sent };
-    // A refused message never reaches the sink, which therefore needs no copy of it.
+    // Refused messages never reach the sink, so a small sample is enough.
     let sink = Sink::start(&Arc::new(Traffic::new(row.kind, row.size.min(1 << 20))));
     sched_setaffinity(None, &for_proxy).unwrap();
     let proxy = Proxy::start(name, sink.address, row.title.starts_with(TLS));
