@@ -5,10 +5,11 @@ use std::time::SystemTime;
 
 use rustls::ClientConfig;
 use rustls::client::Resumption;
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::sign::SingleCertAndKey;
 
 use crate::MinVersion;
+use crate::ca_file::CaFile;
 use crate::caveat::{Caveat, has_version_1};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
@@ -16,7 +17,9 @@ use crate::issuer::Issuer;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::FileState;
 use crate::provider::{provider, versions};
+use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, CurrentConfig, Reload, ReloadableConfig};
+use crate::revocation::RevocationLists;
 use crate::trust::{CaCertificates, TrustedCas};
 use crate::verifier::BrokerVerifier;
 
@@ -49,6 +52,7 @@ struct LoadedBroker {
     tls: Arc<ClientConfig>,
     issuer: Option<Issuer>,
     caveat: Option<Caveat>,
+    cas: Arc<CaFile>,
 }
 
 impl BrokerTls {
@@ -97,6 +101,15 @@ impl BrokerTls {
         self.0.current_config().config.caveat
     }
 
+    /// A sentence for each CA that is not trusted to sign.
+    pub(crate) fn distrusted(&self) -> Vec<String> {
+        self.0
+            .current_config()
+            .config
+            .cas
+            .distrusted(UnixTime::now())
+    }
+
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.0.current_config().config.tls)
@@ -135,18 +148,19 @@ impl ConfigSource for BrokerSource {
         &self,
         (anchors, [identity, issuer]): &Self::Contents,
     ) -> Result<CurrentConfig<LoadedBroker>, TlsFileError> {
-        let (roots, lifetime) = anchors.load(CertificateRole::UpstreamCa)?;
+        let (entries, lifetime) = anchors.load(CertificateRole::UpstreamCa)?;
         let mut lifetimes = Vec::from_iter(lifetime);
-        let cas = match anchors {
-            CaCertificates::System(cas) => cas,
-            CaCertificates::File(file) => &file.certificates()?,
-        };
-        let is_old = self.files.trust != TrustedCas::System && has_version_1(cas);
+        let cas = Arc::new(CaFile::new(
+            Purpose::Server,
+            &entries,
+            RevocationLists::default(),
+        ));
+        let is_old = self.files.trust != TrustedCas::System && has_version_1(&entries);
         let builder = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(BrokerVerifier::new(cas, roots)));
+            .with_custom_certificate_verifier(Arc::new(BrokerVerifier(Arc::clone(&cas))));
         let config = match identity {
             None => builder.with_no_client_auth(),
             Some(identity) => {
@@ -164,6 +178,7 @@ impl ConfigSource for BrokerSource {
                 tls: Arc::new(config),
                 issuer,
                 caveat: is_old.then_some(Caveat::OldBrokerCa),
+                cas,
             }),
             lifetimes,
         })

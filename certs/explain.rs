@@ -2,6 +2,8 @@
 
 use rustls::{AlertDescription, CertificateError, Error, PeerIncompatible};
 
+use crate::purpose::CaFault;
+
 /// A TLS error as text for an operator.
 pub fn explain(error: &Error) -> String {
     match error {
@@ -47,6 +49,10 @@ pub(crate) fn certificate(error: &CertificateError) -> String {
         E::ExpiredContext { .. }
         | E::NotValidYetContext { .. }
         | E::InvalidPurposeContext { .. } => return error.to_string(),
+        E::InvalidPurpose => {
+            "its usage does not allow this; it needs digitalSignature, and clientAuth for a client or serverAuth for a broker"
+        }
+        E::Other(other) if other.0.is::<CaFault>() => return format!("its CA {other}"),
         E::Other(other) => match &*other.to_string() {
             "UnsupportedCertVersion" => {
                 "it has X.509 version 1, but version 3 is needed; issue it again with an extension, \

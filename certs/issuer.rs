@@ -52,7 +52,10 @@ impl Issuer {
             .into_iter()
             .find_map(|(scheme, algorithm)| Some((pair.key.choose_scheme(&[scheme])?, algorithm)))
             .ok_or_else(|| unsuitable("its key cannot sign certificates; use ECDSA P-256"))?;
-        let intermediates = pair.cert.iter().filter(|it| !x509::is_self_signed(it));
+        let intermediates = pair
+            .cert
+            .iter()
+            .filter(|it| !ParsedCertificate::from_der(it).is_ok_and(|it| it.is_self_signed()));
         let issuer = Self {
             name: own.subject.to_vec(),
             extensions: shared_extensions(&own)

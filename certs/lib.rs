@@ -5,7 +5,9 @@
 //! well, because a running proxy with a warning is more useful than one that does not start.
 //! [`Lifetime`] tells the caller when a certificate expires.
 
+mod ca_file;
 mod caveat;
+mod chain;
 mod client;
 mod deprecated;
 mod error;
@@ -15,6 +17,7 @@ mod issuer;
 mod lifetime;
 mod pem_file;
 mod provider;
+mod purpose;
 mod reload;
 mod revocation;
 mod sections;
@@ -38,6 +41,25 @@ pub use subject::{SubjectError, subject};
 pub use trust::TrustedCas;
 #[doc(hidden)]
 pub use {caveat::Caveat, explain::explain, server::ListenerTlsOptions, subject::common_name};
+
+/// For the program only; these items may change.
+#[doc(hidden)]
+pub mod internal {
+    use crate::{BrokerTls, Lifetime, ListenerTls};
+
+    pub fn distrusted_client_cas(tls: &ListenerTls) -> Vec<String> {
+        tls.distrusted()
+    }
+
+    pub fn distrusted_broker_cas(tls: &BrokerTls) -> Vec<String> {
+        tls.distrusted()
+    }
+
+    /// The dates of each revocation list in force.
+    pub fn revocation_lists(tls: &ListenerTls) -> Vec<Lifetime> {
+        tls.revocation_lists()
+    }
+}
 
 /// The oldest TLS version that is allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

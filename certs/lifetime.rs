@@ -38,8 +38,7 @@ impl CertificateRole {
 /// The time during which all certificates of a role are valid: sizegate's own certificate without its
 /// issuers, or all CAs of a file.
 ///
-/// Peers reject an expired certificate. A CA in a file stays trusted (RFC 5280 §6.1.1 defines no dates
-/// for a trust anchor), but operators still want to know when to replace it.
+/// Peers reject an expired certificate, and sizegate rejects the certificates of an expired CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lifetime {
     /// Their purpose.

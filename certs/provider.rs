@@ -1,22 +1,51 @@
 //! The cryptography provider: AWS-LC through aws-lc-rs. Only this module selects it.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use rustls::SupportedProtocolVersion;
-use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{Ticketer, default_provider};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::ProducesTickets;
 use rustls::sign::SigningKey;
 use rustls::version::{TLS12, TLS13};
 
 use crate::MinVersion;
+use crate::x509::{ParsedCertificate, Signed, algorithm_and_bits};
 
 /// The provider for rustls.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(default_provider())
+}
+
+/// The provider's algorithms for verifying signatures.
+pub(crate) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
+    LazyLock::new(|| default_provider().signature_verification_algorithms);
+
+/// Whether something in the operator's files is from this key of a CA. This is no proof: for algorithms that
+/// the provider lacks, such as SHA-1 or RSA with a short key, the key identifiers decide.
+pub(crate) fn may_have_signed(ca: &ParsedCertificate<'_>, signed: &Signed<'_>) -> bool {
+    let (key_kind, key) = algorithm_and_bits(ca.public_key()).unwrap_or_default();
+    let (kind, signature) = algorithm_and_bits(signed.signature).unwrap_or_default();
+    let for_key = || {
+        ALGORITHMS
+            .all
+            .iter()
+            .filter(|it| *it.public_key_alg_id() == *key_kind)
+    };
+    let is_short = *rustls::pki_types::alg_id::RSA_ENCRYPTION == *key_kind && key.len() < 2048 / 8;
+    let is_known = ALGORITHMS
+        .all
+        .iter()
+        .any(|it| *it.signature_alg_id() == *kind);
+    if is_short || !is_known || for_key().next().is_none() {
+        return ca.matches_key_id(signed);
+    }
+    for_key()
+        .filter(|it| *it.signature_alg_id() == *kind)
+        .any(|it| it.verify_signature(key, signed.message, signature).is_ok())
 }
 
 /// The allowed TLS versions. The provider supports all versions in this list.

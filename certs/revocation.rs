@@ -1,62 +1,120 @@
-//! Certificate revocation lists. rustls applies them; this module reads only their dates.
+//! Certificate revocation lists. A list belongs to the key that signed it, because a renewed CA keeps its name.
 
-use std::time::SystemTime;
+use std::cmp::Reverse;
+use std::collections::HashSet;
 
-use der::asn1::AnyRef;
-use der::{Decode, SliceReader, Tag};
 use rustls::pki_types::CertificateRevocationListDer;
+use webpki::{CertRevocationList, OwnedCertRevocationList};
 
+use crate::ca_file::{CaFile, Entry};
 use crate::error::TlsFileError;
+use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::PemFile;
-use crate::x509::{contents, time};
+use crate::provider::may_have_signed;
+use crate::purpose::CaFault;
+use crate::x509::{CRL_SIGN, KEY_USAGE, ParsedCertificate, ParsedList};
 
-/// The lists in a file, the oldest first; at least one.
-pub(crate) struct RevocationLists(Vec<DatedList>);
+/// The lists in a file, the newest first; none without a file.
+#[derive(Debug, Default)]
+pub(crate) struct RevocationLists(Vec<List>);
 
-struct DatedList {
-    this_update: SystemTime,
-    next_update: SystemTime,
-    list: CertificateRevocationListDer<'static>,
+#[derive(Debug)]
+struct List {
+    der: CertificateRevocationListDer<'static>,
+    serials: CertRevocationList<'static>,
+}
+
+impl List {
+    fn new(der: CertificateRevocationListDer<'static>) -> Option<Self> {
+        ParsedList::from_der(&der).ok()?;
+        let serials = OwnedCertRevocationList::from_der(&der).ok()?.into();
+        Some(Self { der, serials })
+    }
+
+    fn parsed(&self) -> ParsedList<'_> {
+        ParsedList::from_der(&self.der).expect("the list was read before")
+    }
+
+    fn is_from(&self, ca: &ParsedCertificate<'_>) -> bool {
+        self.serials.issuer() == ca.subject && may_have_signed(ca, &self.parsed().signed)
+    }
 }
 
 impl RevocationLists {
     pub(crate) fn load(file: &PemFile) -> Result<Self, TlsFileError> {
-        let lists: der::Result<Vec<_>> = file.revocation_lists()?.into_iter().map(dated).collect();
-        let mut lists = lists.map_err(|_| Self::unusable(file))?;
-        lists.sort_by_key(|it| it.this_update);
+        let lists: Option<Vec<_>> = file
+            .revocation_lists()?
+            .into_iter()
+            .rev()
+            .map(List::new)
+            .collect();
+        let mut lists = lists.ok_or_else(|| {
+            TlsFileError::unsuitable(
+                file.path(),
+                "a revocation list is damaged, has version 1, or is a delta or indirect list; use a \
+                 complete list of version 2, for which `openssl ca` needs the setting crlnumber",
+            )
+        })?;
+        lists.sort_by_cached_key(|it| {
+            Reverse((it.parsed().this_update, it.parsed().number().to_vec()))
+        });
         Ok(Self(lists))
     }
 
-    /// rustls applies only the first list of each CA.
-    pub(crate) fn newest_first(
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The lists in force of a CA: the newest for each distribution point.
+    pub(crate) fn of(&self, ca: &ParsedCertificate<'_>) -> Vec<&CertRevocationList<'static>> {
+        let mut points = HashSet::new();
+        let lists = self.0.iter().filter(|it| {
+            let point = it.serials.issuing_distribution_point();
+            !points.contains(&point) && it.is_from(ca) && points.insert(point)
+        });
+        lists.map(|it| &it.serials).collect()
+    }
+
+    /// Whether `issuer` has revoked a certificate.
+    pub(crate) fn contain(
         &self,
-    ) -> impl Iterator<Item = CertificateRevocationListDer<'static>> {
-        self.0.iter().rev().map(|it| it.list.clone())
+        certificate: &ParsedCertificate<'_>,
+        issuer: &ParsedCertificate<'_>,
+    ) -> bool {
+        let lists = self.of(issuer);
+        lists
+            .iter()
+            .any(|it| !matches!(it.find_serial(certificate.serial), Ok(None)))
     }
 
-    pub(crate) fn is_overdue(&self, now: SystemTime) -> bool {
-        self.0.iter().any(|it| it.next_update < now)
+    /// Checks that a CA with a list was allowed to sign it.
+    pub(crate) fn check_signer(&self, ca: &ParsedCertificate<'_>) -> Result<(), CaFault> {
+        if ca.has_any(KEY_USAGE, CRL_SIGN) == Some(false) && !self.of(ca).is_empty() {
+            return Err(CaFault::KeyUsage("cRLSign"));
+        }
+        Ok(())
     }
 
-    pub(crate) fn unusable(file: &PemFile) -> TlsFileError {
-        TlsFileError::unsuitable(
-            file.path(),
-            "a revocation list is damaged, has version 1, or is a delta or indirect list; use a \
-             complete list of version 2, for which `openssl ca` needs the setting crlnumber",
-        )
+    /// The dates of the lists that no newer list replaces.
+    pub(crate) fn lifetimes(&self, file: &PemFile, cas: &CaFile) -> Vec<Lifetime> {
+        let mut seen = HashSet::new();
+        let in_force = self.0.iter().filter(|list| {
+            let name = list.serials.issuer();
+            let ca = cas
+                .named(name)
+                .map(Entry::parsed)
+                .find(|ca| list.is_from(ca));
+            let key = ca
+                .map(|it| it.public_key())
+                .or(list.parsed().signed.authority_key_id());
+            seen.insert((name, key, list.serials.issuing_distribution_point()))
+        });
+        let lifetimes = in_force.map(List::parsed).map(|it| Lifetime {
+            role: CertificateRole::ClientCa,
+            file: file.path().to_owned(),
+            not_before: it.this_update,
+            not_after: it.next_update,
+        });
+        lifetimes.collect()
     }
-}
-
-/// Reads the beginning of a list (RFC 5280 §5.1).
-fn dated(list: CertificateRevocationListDer<'static>) -> der::Result<DatedList> {
-    let mut signed = contents(&mut SliceReader::new(&list)?, Tag::Sequence)?;
-    let mut fields = contents(&mut signed, Tag::Sequence)?;
-    let _version = contents(&mut fields, Tag::Integer)?;
-    let _signature = contents(&mut fields, Tag::Sequence)?;
-    let _issuer = contents(&mut fields, Tag::Sequence)?;
-    Ok(DatedList {
-        this_update: time(AnyRef::decode(&mut fields)?)?,
-        next_update: time(AnyRef::decode(&mut fields)?)?,
-        list,
-    })
 }

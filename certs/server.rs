@@ -6,15 +6,17 @@ use std::time::SystemTime;
 
 use rustls::ServerConfig;
 use rustls::client::verify_server_name;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{self, NoServerSessionStorage};
 
+use crate::ca_file::CaFile;
 use crate::caveat::{Caveat, has_version_1};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::{provider, ticketer, versions};
+use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, CurrentConfig, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
 use crate::verifier::ClientVerifier;
@@ -61,6 +63,8 @@ struct LoadedListener {
     tls: Arc<ServerConfig>,
     certificate: CertificateDer<'static>,
     caveats: Vec<Caveat>,
+    cas: Option<Arc<CaFile>>,
+    lists: Vec<Lifetime>,
 }
 
 impl ListenerTls {
@@ -89,6 +93,18 @@ impl ListenerTls {
     #[doc(hidden)]
     pub fn caveats(&self) -> Vec<Caveat> {
         self.0.current_config().config.caveats.clone()
+    }
+
+    /// A sentence for each entry of the CA file that is not trusted to sign.
+    pub(crate) fn distrusted(&self) -> Vec<String> {
+        let cas = &self.0.current_config().config.cas;
+        cas.iter()
+            .flat_map(|it| it.distrusted(UnixTime::now()))
+            .collect()
+    }
+
+    pub(crate) fn revocation_lists(&self) -> Vec<Lifetime> {
+        self.0.current_config().config.lists.clone()
     }
 
     /// The configuration for a new connection.
@@ -138,18 +154,27 @@ impl ConfigSource for ListenerSource {
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version");
+        let (mut cas, mut lists) = (None, Vec::new());
         let builder = match client_ca {
             None => builder.with_no_client_auth(),
             Some(file) => {
-                let (roots, lifetime) = trust::from_file(file, CertificateRole::ClientCa)?;
+                let (entries, lifetime) = trust::from_file(file, CertificateRole::ClientCa)?;
                 lifetimes.push(lifetime);
-                let cas = file.certificates()?;
                 let revoked = client_crl.as_ref().map(RevocationLists::load).transpose()?;
-                let verifier = ClientVerifier::new(&cas, roots.subjects(), revoked.as_ref())
-                    .map_err(|_| RevocationLists::unusable(client_crl.as_ref().unwrap_or(file)))?;
-                let is_overdue = revoked.is_some_and(|it| it.is_overdue(SystemTime::now()));
+                let cas = cas.insert(Arc::new(CaFile::new(
+                    Purpose::Client,
+                    &entries,
+                    revoked.unwrap_or_default(),
+                )));
+                lists.extend(
+                    client_crl
+                        .iter()
+                        .flat_map(|it| cas.revoked().lifetimes(it, cas)),
+                );
+                let verifier = ClientVerifier::new(Arc::clone(cas));
+                let is_overdue = lists.iter().any(|it| it.not_after < SystemTime::now());
                 caveats.extend(is_overdue.then_some(Caveat::OverdueRevocationList));
-                caveats.extend(has_version_1(&cas).then_some(Caveat::OldClientCa));
+                caveats.extend(has_version_1(&entries).then_some(Caveat::OldClientCa));
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };
@@ -174,6 +199,8 @@ impl ConfigSource for ListenerSource {
                 tls: Arc::new(config),
                 certificate,
                 caveats,
+                cas,
+                lists,
             }),
             lifetimes,
         })

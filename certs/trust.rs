@@ -53,7 +53,7 @@ impl CaCertificates {
     pub(crate) fn load(
         &self,
         role: CertificateRole,
-    ) -> Result<(RootCertStore, Option<Lifetime>), TlsFileError> {
+    ) -> Result<(Vec<CertificateDer<'static>>, Option<Lifetime>), TlsFileError> {
         match self {
             Self::System(certificates) => Ok((from_system(certificates)?, None)),
             Self::File(file) => {
@@ -64,9 +64,11 @@ impl CaCertificates {
 }
 
 /// Loads the usable CAs of the system. A few unusual ones are skipped.
-fn from_system(certificates: &[CertificateDer<'static>]) -> Result<RootCertStore, TlsFileError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates.iter().cloned());
+fn from_system(
+    certificates: &[CertificateDer<'static>],
+) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
+    let mut roots = certificates.to_vec();
+    roots.retain(|it| webpki::anchor_from_trusted_cert(it).is_ok());
     if roots.is_empty() {
         return Err(TlsFileError::NoSystemRoots);
     }
@@ -77,13 +79,12 @@ fn from_system(certificates: &[CertificateDer<'static>]) -> Result<RootCertStore
 pub(crate) fn from_file(
     file: &PemFile,
     role: CertificateRole,
-) -> Result<(RootCertStore, Lifetime), TlsFileError> {
+) -> Result<(Vec<CertificateDer<'static>>, Lifetime), TlsFileError> {
     let certificates = file.certificates()?;
     let lifetime = Lifetime::of(role, file, &certificates)?;
-    let mut roots = RootCertStore::empty();
-    for (before, certificate) in certificates.into_iter().enumerate() {
-        roots
-            .add(certificate)
+    for (before, certificate) in certificates.iter().enumerate() {
+        RootCertStore::empty()
+            .add(certificate.clone())
             .map_err(|error| TlsFileError::DamagedCertificate {
                 file: file.path().to_owned(),
                 position: before + 1,
@@ -93,7 +94,7 @@ pub(crate) fn from_file(
                 },
             })?;
     }
-    Ok((roots, lifetime))
+    Ok((certificates, lifetime))
 }
 
 #[cfg(test)]

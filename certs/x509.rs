@@ -1,6 +1,6 @@
-//! Certificate fields that rustls does not provide: version, validity, names and extensions.
+//! The fields of certificates and revocation lists that rustls does not provide.
 //!
-//! rustls verifies the certificate; this module only reads it.
+//! This module only reads, also what a peer has sent and nothing has verified yet.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -24,9 +24,28 @@ pub(crate) struct ParsedCertificate<'a> {
     /// The contents of the subject field: its relative distinguished names.
     pub(crate) subject: &'a [u8],
     /// The contents of the issuer field.
-    issuer: &'a [u8],
+    pub(crate) issuer: &'a [u8],
+    pub(crate) serial: &'a [u8],
+    pub(crate) signed: Signed<'a>,
     /// The fields after the subject.
     rest: &'a [u8],
+}
+
+/// A revocation list in DER (RFC 5280 §5.1).
+pub(crate) struct ParsedList<'a> {
+    pub(crate) this_update: SystemTime,
+    pub(crate) next_update: SystemTime,
+    pub(crate) signed: Signed<'a>,
+}
+
+/// What certificates and revocation lists have in common.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Signed<'a> {
+    /// The bytes that the signature covers.
+    pub(crate) message: &'a [u8],
+    /// The algorithm and the bits of the signature.
+    pub(crate) signature: &'a [u8],
+    extensions: &'a [u8],
 }
 
 /// An extension of a certificate.
@@ -39,8 +58,7 @@ pub(crate) struct Extension<'a> {
 
 impl<'a> ParsedCertificate<'a> {
     pub(crate) fn from_der(bytes: &'a [u8]) -> Result<Self> {
-        let mut certificate = contents(&mut SliceReader::new(bytes)?, Tag::Sequence)?;
-        let mut tbs = contents(&mut certificate, Tag::Sequence)?;
+        let (signed, mut tbs) = Signed::from_der(bytes, explicit(3))?;
         let mut first = AnyRef::decode(&mut tbs)?;
         let mut version = 1;
         if first.tag() == explicit(0) {
@@ -57,31 +75,76 @@ impl<'a> ParsedCertificate<'a> {
             validity,
             subject,
             issuer,
+            serial: first.value(),
+            signed,
             rest: tbs.read_slice(tbs.remaining_len())?,
         })
     }
 
     pub(crate) fn extension(&self, id: ObjectIdentifier) -> Option<Extension<'a>> {
-        let field = elements(self.rest).find(|it| it.tag() == explicit(3))?;
-        items(field.value()).map(AnyRef::value).find_map(|fields| {
-            elements(fields)
-                .next()
-                .filter(|it| it.value() == id.as_bytes())?;
-            let value = elements(fields).last()?.value();
-            Some(Extension { fields, value })
-        })
+        self.signed.extension(id)
+    }
+
+    /// The algorithm and the bits of its key.
+    pub(crate) fn public_key(&self) -> &'a [u8] {
+        elements(self.rest).next().map_or(&[], AnyRef::value)
+    }
+
+    /// Whether its issuer has the same name, with this key or another.
+    pub(crate) fn is_self_issued(&self) -> bool {
+        self.issuer == self.subject
+    }
+
+    /// Whether it names itself as its issuer.
+    pub(crate) fn is_self_signed(&self) -> bool {
+        self.is_self_issued() && self.matches_key_id(&self.signed)
+    }
+
+    /// Whether `signed` names this key as that of its issuer, or one of the two has no key identifier.
+    pub(crate) fn matches_key_id(&self, signed: &Signed<'_>) -> bool {
+        let own = self
+            .extension(SUBJECT_KEY_ID)
+            .and_then(|it| elements(it.value).next());
+        own.zip(signed.authority_key_id())
+            .is_none_or(|(own, named)| own.value() == named)
+    }
+
+    /// Whether an extension with a bit string has any of these bits; none without that extension.
+    pub(crate) fn has_any(&self, id: ObjectIdentifier, bits: u8) -> Option<bool> {
+        let string = elements(self.extension(id)?.value)
+            .next()
+            .map(AnyRef::value);
+        Some(matches!(string, Some([_, first, ..]) if first & bits != 0))
+    }
+
+    /// The most CAs that it allows below itself.
+    pub(crate) fn max_path_len(&self) -> Option<usize> {
+        let len =
+            items(self.extension(BASIC_CONSTRAINTS)?.value).find(|it| it.tag() == Tag::Integer)?;
+        Some(len.decode_as::<u32>().unwrap_or(0) as usize)
+    }
+
+    /// Whether a critical extension is unknown to OpenSSL.
+    pub(crate) fn has_unknown_critical_extension(&self) -> bool {
+        let critical = items(self.signed.extensions).filter(|it| elements(it.value()).any(is_true));
+        critical
+            .filter_map(|it| elements(it.value()).next())
+            .any(|id| match id.value() {
+                // Under 2.5.29: usages, names, constraints, distribution points and policies.
+                [0x55, 0x1D, 15 | 17 | 19 | 30..=33 | 36 | 37 | 54] => false,
+                id => id != NETSCAPE_TYPE.as_bytes(),
+            })
     }
 
     /// Whether its basic constraints make it a CA; none without that extension.
     pub(crate) fn is_ca(&self) -> Option<bool> {
         let mut constraints = items(self.extension(BASIC_CONSTRAINTS)?.value);
-        Some(constraints.any(|it| it.tag() == Tag::Boolean && it.value() != [0]))
+        Some(constraints.any(is_true))
     }
 
     /// Whether it is a CA whose key usage, if any, includes keyCertSign.
     pub(crate) fn signs_certificates(&self) -> bool {
-        let signs = |it: Extension<'_>| matches!(it.value, [_, _, _, bits, ..] if bits & 0x04 != 0);
-        self.is_ca() == Some(true) && self.extension(KEY_USAGE).is_none_or(signs)
+        self.is_ca() == Some(true) && self.has_any(KEY_USAGE, KEY_CERT_SIGN) != Some(false)
     }
 
     /// Whether its extended key usage, if any, includes a purpose.
@@ -102,9 +165,70 @@ impl<'a> ParsedCertificate<'a> {
     }
 }
 
-/// Whether a certificate names itself as its issuer.
-pub(crate) fn is_self_signed(certificate: &[u8]) -> bool {
-    ParsedCertificate::from_der(certificate).is_ok_and(|it| it.issuer == it.subject)
+impl<'a> ParsedList<'a> {
+    pub(crate) fn from_der(bytes: &'a [u8]) -> Result<Self> {
+        let (signed, mut fields) = Signed::from_der(bytes, explicit(0))?;
+        let _version = contents(&mut fields, Tag::Integer)?;
+        let _signature = contents(&mut fields, Tag::Sequence)?;
+        let _issuer = contents(&mut fields, Tag::Sequence)?;
+        Ok(Self {
+            this_update: time(AnyRef::decode(&mut fields)?)?,
+            next_update: time(AnyRef::decode(&mut fields)?)?,
+            signed,
+        })
+    }
+
+    /// Its number in DER, which sorts as the number does.
+    pub(crate) fn number(&self) -> &'a [u8] {
+        self.signed
+            .extension(LIST_NUMBER)
+            .map_or(&[], |it| it.value)
+    }
+}
+
+impl<'a> Signed<'a> {
+    /// Also returns a reader for the signed fields, of which one with this tag has the extensions.
+    fn from_der(bytes: &'a [u8], extensions: Tag) -> Result<(Self, SliceReader<'a>)> {
+        let mut outer = contents(&mut SliceReader::new(bytes)?, Tag::Sequence)?;
+        let message = outer.tlv_bytes()?;
+        let fields = element(&mut SliceReader::new(message)?, Tag::Sequence)?;
+        let extensions = elements(fields).find(|it| it.tag() == extensions);
+        let signed = Self {
+            message,
+            signature: outer.read_slice(outer.remaining_len())?,
+            extensions: extensions.map_or(&[], AnyRef::value),
+        };
+        Ok((signed, SliceReader::new(fields)?))
+    }
+
+    fn extension(&self, id: ObjectIdentifier) -> Option<Extension<'a>> {
+        items(self.extensions)
+            .map(AnyRef::value)
+            .find_map(|fields| {
+                elements(fields)
+                    .next()
+                    .filter(|it| it.value() == id.as_bytes())?;
+                let value = elements(fields).last()?.value();
+                Some(Extension { fields, value })
+            })
+    }
+
+    /// The identifier of its issuer's key.
+    pub(crate) fn authority_key_id(&self) -> Option<&'a [u8]> {
+        items(self.extension(AUTHORITY_KEY_ID)?.value)
+            .find(|it| it.tag() == TagNumber(0).context_specific(false))
+            .map(AnyRef::value)
+    }
+}
+
+/// Splits a key or a signature into its algorithm and its bits.
+pub(crate) fn algorithm_and_bits(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let mut parts = elements(bytes).map(AnyRef::value);
+    Some((parts.next()?, parts.next()?.strip_prefix(&[0])?))
+}
+
+fn is_true(element: AnyRef<'_>) -> bool {
+    element.tag() == Tag::Boolean && element.value() != [0]
 }
 
 /// The elements in these bytes, up to the first damaged one.
@@ -159,3 +283,9 @@ pub(crate) const AUTHORITY_KEY_ID: ObjectIdentifier = oid("2.5.29.35");
 pub(crate) const PURPOSES: ObjectIdentifier = oid("2.5.29.37");
 pub(crate) const SERVER_AUTH: ObjectIdentifier = oid("1.3.6.1.5.5.7.3.1");
 pub(crate) const CLIENT_AUTH: ObjectIdentifier = oid("1.3.6.1.5.5.7.3.2");
+pub(crate) const NETSCAPE_TYPE: ObjectIdentifier = oid("2.16.840.1.113730.1.1");
+const LIST_NUMBER: ObjectIdentifier = oid("2.5.29.20");
+
+// Bits of the key usage.
+pub(crate) const KEY_CERT_SIGN: u8 = 0x04;
+pub(crate) const CRL_SIGN: u8 = 0x02;

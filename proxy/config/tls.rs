@@ -3,10 +3,11 @@
 //! The files are loaded here, so that `--check` finds errors in them. An expired certificate is no
 //! error; a warning is logged when it is used.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use certs::internal::{distrusted_broker_cas, distrusted_client_cas};
 use certs::{
     BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
     ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
@@ -44,6 +45,7 @@ pub(super) fn warnings(
 ) -> Vec<Warning> {
     const VERSION_1: &str = "a certificate has X.509 version 1: it works as a CA, but a peer that \
         presents it is refused; issue it again with an extension, such as subjectAltName";
+    let distrusted = distrusted(args, listeners, upstream);
     let listeners = listeners.iter().filter_map(|it| it.tls.as_ref());
     let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
     caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
@@ -68,7 +70,38 @@ pub(super) fn warnings(
     caveats
         .chain(unused)
         .map(|(flag, hint)| Warning::effect(flag, hint))
+        .chain(distrusted)
         .collect()
+}
+
+/// Warnings about the entries of CA files that sign nothing. Only `--check` lists a whole fleet.
+fn distrusted(args: &Args, listeners: &[Listener], upstream: Option<&UpstreamTls>) -> Vec<Warning> {
+    let clients = listeners.iter().filter_map(|it| {
+        let file = ForListener::of(&args.tls_client_ca, it.listen.address).next()?;
+        Some((
+            (CLIENT_FILES.ca, file),
+            distrusted_client_cas(it.tls.as_ref()?),
+        ))
+    });
+    let broker = args.upstream_tls_ca.iter().zip(upstream);
+    let broker = broker.map(|(file, tls)| {
+        (
+            (UPSTREAM_FILES.ca, file),
+            distrusted_broker_cas(&tls.certificates),
+        )
+    });
+    let mut warnings = Vec::new();
+    for ((flag, file), mut hints) in BTreeMap::from_iter(clients.chain(broker)) {
+        if !args.check && hints.len() > MAX_LOGGED {
+            let more = hints.drain(MAX_LOGGED..).len();
+            hints.push(format!(
+                "{more} more are not trusted to sign; --check names them"
+            ));
+        }
+        let flag = format!("{flag} {}", file.display());
+        warnings.extend(hints.iter().map(|hint| Warning::effect(&flag, hint)));
+    }
+    warnings
 }
 
 /// Violations of the rules between TLS flags.
@@ -333,6 +366,7 @@ fn file_problems(
     file_problems
 }
 
+const MAX_LOGGED: usize = 10;
 const ISSUER: &str = "--upstream-tls-issuer";
 const ISSUER_KEY: &str = "--upstream-tls-issuer-key";
 const CLIENT_FILES: FileFlags = FileFlags {

@@ -86,3 +86,20 @@ fn rabbitmq_accepts_external_with_an_issued_certificate() {
     let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_auth_mechanism_ssl"], &lines);
     expect_own_rights(&certificates, "amqp", port);
 }
+
+#[test]
+fn client_certificates_get_the_verdict_of_openssl() {
+    let certificates = Certificates::new();
+    let output = Command::new("python3")
+        .arg(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/clients/chains.py"
+        ))
+        .args([env!("CARGO_BIN_EXE_sizegate"), &certificates.file("")])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let result: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(result["wrong"], json!([]));
+    assert!(result["admitted"] != 0 && result["refused"] != 0);
+}

@@ -128,3 +128,29 @@ fn a_certificate_without_an_alternative_name_is_a_warning() {
         "{lines:?}"
     );
 }
+
+#[test]
+fn each_entry_that_cannot_sign_is_named() {
+    let certificates = Certificates::new();
+    let read = |name| std::fs::read_to_string(certificates.file(name)).unwrap();
+    let mut all = read("ca.crt");
+    for position in 2..=20 {
+        certificates.client("device", &format!("CN=d{position}"), Valid::Now);
+        all += &read("device.crt");
+    }
+    std::fs::write(certificates.file("all"), all).unwrap();
+    for flag in ["--tls-client-ca", "--upstream-tls-ca"] {
+        let side = if flag == "--tls-client-ca" {
+            &super::SERVER[..]
+        } else {
+            &["--upstream-tls"]
+        };
+        let (code, mut lines) = check(&certificates, &[side, &[flag, "@all"]].concat());
+        lines.retain(|it| it.contains("not trusted to sign"));
+        assert_eq!((code, lines.len()), (Some(0), 19));
+        assert!(
+            lines[18].starts_with(&format!("warning: {flag} @all: certificate 20 (CN=d20)")),
+            "{lines:?}"
+        );
+    }
+}

@@ -10,7 +10,7 @@ use rcgen::{
 use rustls::version::{TLS12, TLS13};
 
 use crate::folder::{Folder, authority};
-use crate::handshake::{connect, connect_as, foreign_client};
+use crate::handshake::{connect, connect_as, foreign_client, pass};
 use crate::tlv::{OID, SEQUENCE, SET, certificate, tlv, validity, version};
 
 type Pair = CertifiedIssuer<'static, KeyPair>;
@@ -94,24 +94,70 @@ fn a_listed_certificate_is_trusted_within_its_dates_purpose_and_names() {
 #[test]
 fn a_listed_device_that_is_no_ca_cannot_sign_another_name() {
     let folder = Folder::new();
-    let device = put(
-        &folder,
-        "server",
-        params("device", IsCa::ExplicitNoCa),
-        None,
+    for is_ca in [IsCa::ExplicitNoCa, IsCa::NoCa] {
+        let device = put(&folder, "server", params("device", is_ca), None);
+        folder.write("ca.crt", device.pem());
+        put(
+            &folder,
+            "client",
+            params("admin", IsCa::NoCa),
+            Some(&device),
+        );
+        connect(&folder.client_with("server"), &folder.mutual_server()).unwrap();
+        expect(
+            connect(&folder.client_with("client"), &folder.mutual_server()),
+            "server: InvalidCertificate(Other(OtherError(NoCa",
+        );
+        put(
+            &folder,
+            "server",
+            params("broker", IsCa::NoCa),
+            Some(&device),
+        );
+        expect(connect(&folder.client(), &folder.server()), "NoCa");
+    }
+}
+
+#[test]
+fn a_fleet_of_any_size_connects_and_callers_see_none_of_its_names() {
+    let folder = Folder::of(&authority("authority"));
+    let ca = std::fs::read_to_string(folder.file("ca.crt")).unwrap();
+    let (caller, key) = (
+        foreign_client(&folder, &TLS12, None),
+        KeyPair::generate().unwrap(),
     );
-    folder.write("ca.crt", device.pem());
-    put(
-        &folder,
-        "client",
-        params("admin", IsCa::NoCa),
-        Some(&device),
-    );
-    connect(&folder.client_with("server"), &folder.mutual_server()).unwrap();
-    expect(
-        connect(&folder.client_with("client"), &folder.mutual_server()),
-        "server: Invalid",
-    );
+    // TLS 1.2 does not encrypt the hints.
+    let count_in_hello = |name: &str, server: &ListenerTls| {
+        let mut client =
+            rustls::ClientConnection::new(caller.clone(), "localhost".try_into().unwrap()).unwrap();
+        let mut server = rustls::ServerConnection::new(server.current()).unwrap();
+        pass(&mut client, &mut server).unwrap();
+        let mut hello = Vec::new();
+        server.write_tls(&mut hello).unwrap();
+        String::from_utf8_lossy(&hello).matches(name).count()
+    };
+    // The server's own certificate names the CA once.
+    assert_eq!(count_in_hello("authority", &folder.mutual_server()), 2);
+    for (count, is_ca) in [(1, IsCa::NoCa), (10_000, CA)] {
+        folder.write("ca.crt", &ca);
+        let listed = put(&folder, "device", params("device", is_ca), None).pem();
+        let clients = ["client", "device"].map(|it| folder.client_with(it));
+        let others = (1..count).map(|it| {
+            params(&format!("device{it}"), is_ca)
+                .self_signed(&key)
+                .unwrap()
+                .pem()
+        });
+        folder.write("ca.crt", String::from_iter(others) + &listed + &ca);
+        let server = folder.mutual_server();
+        assert_eq!(
+            ["authority", "device"].map(|it| count_in_hello(it, &server)),
+            [1, 0]
+        );
+        for client in clients {
+            connect(&client, &server).unwrap();
+        }
+    }
 }
 
 #[test]

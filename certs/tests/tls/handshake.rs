@@ -58,7 +58,7 @@ impl TlsConnection {
     }
 }
 
-fn pass<A, B>(
+pub(crate) fn pass<A, B>(
     from: &mut impl std::ops::DerefMut<Target = ConnectionCommon<A>>,
     to: &mut impl std::ops::DerefMut<Target = ConnectionCommon<B>>,
 ) -> Result<(), Error> {

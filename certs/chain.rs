@@ -1,0 +1,184 @@
+//! The verification of a peer's certificates against a CA file.
+//!
+//! webpki finds the paths from the peer to an entry of the file, and verifies their signatures, dates and
+//! constraints. One of these paths must also pass the checks that webpki omits and OpenSSL makes.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
+use rustls::{CertificateError, OtherError};
+use webpki::{
+    EndEntityCert, KeyUsage, RevocationOptions, RevocationOptionsBuilder, VerifiedPath,
+    anchor_from_trusted_cert,
+};
+
+use crate::ca_file::{Below, CaFile, Entry};
+use crate::provider::ALGORITHMS;
+use crate::purpose::{CaFault, Purpose, check_dates};
+use crate::x509::ParsedCertificate;
+
+/// Verifies a peer's own certificate, with the issuers that the peer has sent.
+pub(crate) fn verify(
+    file: &CaFile,
+    own: &CertificateDer<'_>,
+    issuers: &[CertificateDer<'_>],
+    now: UnixTime,
+) -> Result<(), CertificateError> {
+    let peer = Peer {
+        file,
+        own: EndEntityCert::try_from(own).map_err(from_webpki)?,
+        parsed: parse(own)?,
+        now,
+    };
+    check_dates(&peer.parsed, now)?;
+    file.purpose().check_peer(&peer.parsed)?;
+    if !file.lists(own) {
+        peer.find_path(issuers)
+    } else if file.revoked().contain(&peer.parsed, &peer.parsed) {
+        Err(CertificateError::Revoked)
+    } else {
+        Ok(())
+    }
+}
+
+struct Peer<'a> {
+    file: &'a CaFile,
+    own: EndEntityCert<'a>,
+    parsed: ParsedCertificate<'a>,
+    now: UnixTime,
+}
+
+type PathCheck<'a> = &'a dyn Fn(&VerifiedPath<'_>) -> Result<(), webpki::Error>;
+
+impl Peer<'_> {
+    fn find_path(&self, issuers: &[CertificateDer<'_>]) -> Result<(), CertificateError> {
+        let sent = issuers.iter().flat_map(|it| parse(it)).chain([self.parsed]);
+        let names = BTreeSet::from_iter(sent.map(|it| it.issuer));
+        let (anchors, entries): (Vec<_>, Vec<_>) = names
+            .iter()
+            .flat_map(|name| self.file.named(name).take(MAX_NAMESAKES))
+            .filter_map(|it| Some((anchor_from_trusted_cert(&it.der).ok()?, it)))
+            .unzip();
+        let refusal = Cell::new(None);
+        let check = |path: &VerifiedPath<'_>| {
+            // A renewed CA has equal anchors with different dates.
+            let found = anchors
+                .iter()
+                .zip(&entries)
+                .find(|(it, _)| std::ptr::eq(*it, path.anchor()));
+            let (_, entry) = found.ok_or(webpki::Error::UnknownIssuer)?;
+            self.check_path(path, entry).map_err(|error| {
+                refusal.set(Some(error));
+                webpki::Error::UnknownIssuer
+            })
+        };
+        self.ask_webpki(&anchors, issuers, None, Some(&check))
+            .map_err(|error| refusal.take().unwrap_or(error))
+    }
+
+    /// Checks a path that ends at `entry`.
+    fn check_path(&self, path: &VerifiedPath<'_>, entry: &Entry) -> Result<(), CertificateError> {
+        let sent = Vec::from_iter(path.intermediate_certificates().map(|it| it.der()));
+        let (mut issuer, mut cas) = (entry.parsed(), 0);
+        for ca in sent.iter().rev() {
+            let ca = parse(ca)?;
+            self.file.purpose().check_ca(&ca)?;
+            if self.file.revoked().contain(&ca, &issuer) {
+                return Err(CaFault::Revoked.into());
+            }
+            cas += usize::from(!ca.is_self_issued());
+            issuer = ca;
+        }
+        let obeys = &|above: &Entry| {
+            anchor_from_trusted_cert(&above.der).is_ok_and(|above| {
+                let anchor = TrustAnchor {
+                    name_constraints: above.name_constraints,
+                    ..path.anchor().clone()
+                };
+                anchor.name_constraints.is_none()
+                    || self.ask_webpki(&[anchor], &sent, None, None).is_ok()
+            })
+        };
+        self.file
+            .check(entry, Below { cas, obeys }, &[], self.now)?;
+        self.check_not_revoked(&issuer)
+    }
+
+    /// With revocation lists, one must cover the peer's own certificate, as in mosquitto.
+    fn check_not_revoked(&self, issuer: &ParsedCertificate<'_>) -> Result<(), CertificateError> {
+        let revoked = self.file.revoked();
+        if revoked.is_empty() {
+            return Ok(());
+        }
+        revoked.check_signer(issuer)?;
+        let lists = revoked.of(issuer);
+        let lists = RevocationOptionsBuilder::new(&lists)
+            .map_err(|_| CertificateError::UnknownRevocationStatus)?;
+        let anchor = TrustAnchor {
+            subject: issuer.subject.into(),
+            subject_public_key_info: issuer.public_key().into(),
+            name_constraints: None,
+        };
+        self.ask_webpki(&[anchor], &[], Some(lists.build()), None)
+    }
+
+    fn ask_webpki(
+        &self,
+        anchors: &[TrustAnchor<'_>],
+        issuers: &[CertificateDer<'_>],
+        lists: Option<RevocationOptions<'_>>,
+        check: Option<PathCheck<'_>>,
+    ) -> Result<(), CertificateError> {
+        let usage = match self.file.purpose() {
+            Purpose::Client => KeyUsage::client_auth(),
+            Purpose::Server => KeyUsage::server_auth(),
+        };
+        self.own
+            .verify_for_usage(
+                ALGORITHMS.all,
+                anchors,
+                issuers,
+                self.now,
+                usage,
+                lists,
+                check,
+            )
+            .map(drop)
+            .map_err(from_webpki)
+    }
+}
+
+fn parse(certificate: &[u8]) -> Result<ParsedCertificate<'_>, CertificateError> {
+    ParsedCertificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)
+}
+
+impl From<CaFault> for CertificateError {
+    fn from(fault: CaFault) -> Self {
+        Self::Other(OtherError(Arc::new(fault)))
+    }
+}
+
+/// rustls chooses the TLS alert by the variant.
+fn from_webpki(error: webpki::Error) -> CertificateError {
+    use {CertificateError as C, webpki::Error as W};
+    match error {
+        W::BadDer | W::BadDerTime | W::TrailingData(_) => C::BadEncoding,
+        W::CertExpired { time, not_after } => C::ExpiredContext { time, not_after },
+        W::CertNotValidYet { time, not_before } => C::NotValidYetContext { time, not_before },
+        W::CertRevoked => C::Revoked,
+        W::InvalidSignatureForPublicKey => C::BadSignature,
+        W::RequiredEkuNotFoundContext(_) => C::InvalidPurpose,
+        W::UnknownIssuer => C::UnknownIssuer,
+        W::UnknownRevocationStatus => C::UnknownRevocationStatus,
+        W::UnsupportedSignatureAlgorithmContext(it) => C::UnsupportedSignatureAlgorithmContext {
+            signature_algorithm_id: it.signature_algorithm_id,
+            supported_algorithms: it.supported_algorithms,
+        },
+        _ => C::Other(OtherError(Arc::new(error))),
+    }
+}
+
+/// webpki tries no more signatures than this.
+const MAX_NAMESAKES: usize = 100;
