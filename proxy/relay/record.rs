@@ -13,8 +13,8 @@ use gate::{
 use tokio::time::Instant;
 
 use crate::telemetry::{
-    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Metrics,
-    ProtocolMetrics,
+    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
+    Metrics, ProtocolMetrics,
 };
 use crate::transport::Duplex;
 
@@ -174,15 +174,9 @@ impl ConnectionRecord {
             && gate.closed_by().is_none_or(|it| it.side == Side::Client);
         let fields = self.details.fields(gate.identity(), gate.limits());
         match outcome {
-            LoginOutcome::Refused(why) => {
-                telemetry::login_refused(&fields, why);
-                self.problem("login refused", &why.to_string(), Some(gate));
-            }
+            LoginOutcome::Refused(why) => Incident::Login(why).report(&self.metrics, &fields),
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
-                let guests = self.metrics.traffic().remote_guests();
-                if guests.add(fields.peer.ip(), Instant::now()) {
-                    telemetry::remote_guest(&fields);
-                }
+                self.metrics.traffic().remote_guests().add(&fields);
             }
             LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
         }
@@ -223,9 +217,7 @@ impl ConnectionRecord {
             .map(certs::explain)
             .map(io::Error::other);
         let fault = explained.as_ref().unwrap_or(fault);
-        telemetry::tls_failed(&fields, side, fault);
-        let text = format!("{}: {fault}", side.as_str());
-        self.problem("TLS failed", &text, Some(gate));
+        Incident::Tls(side, fault).report(&self.metrics, &fields);
     }
 
     /// Logs the ceiling that ends the connection, if there is one.
@@ -234,8 +226,7 @@ impl ConnectionRecord {
         if let Some(ceiling) = ceiling {
             let identity = gate.map(Gate::identity).unwrap_or_default();
             let fields = self.details.fields(identity, gate.and_then(Gate::limits));
-            telemetry::ceiling_exceeded(&fields, ceiling);
-            self.problem("ceiling exceeded", ceiling.name, gate);
+            Incident::Ceiling(ceiling).report(&self.metrics, &fields);
         }
     }
 
@@ -310,8 +301,8 @@ impl ConnectionRecord {
                 size,
                 limit,
             } => {
-                telemetry::control_oversize(&fields, side, verdict, size, limit);
-                self.problem("control packet too large", "--max-control-size", Some(gate));
+                Incident::ControlOversize(side, verdict, size, limit)
+                    .report(&self.metrics, &fields);
             }
             Report::NotAccepted(messages) => {
                 self.metrics
@@ -319,10 +310,7 @@ impl ConnectionRecord {
                     .not_accepted(Instant::now(), &fields, messages);
             }
             Report::Malformed { side, what } => {
-                self.protocol.malformed(side);
-                telemetry::malformed(&fields, side, &what);
-                let text = format!("{}: {what}", side.as_str());
-                self.problem("malformed data received", &text, Some(gate));
+                Incident::Malformed(side, &what).report(&self.metrics, &fields);
             }
         }
     }

@@ -78,10 +78,7 @@ impl Metrics {
         for reason in UPSTREAM_REASONS {
             upstream_errors.with_label_values(&[reason]);
         }
-        let upstream_up = UPSTREAM_UP
-            .gauges(&registry)?
-            .with_label_values::<&str>(&[]);
-        upstream_up.set(1);
+        let upstream_up = UPSTREAM_UP.gauge_at(&registry, 1)?;
         BUILD_INFO
             .gauges(&registry)?
             .with_label_values(&[env!("CARGO_PKG_VERSION")])
@@ -99,15 +96,13 @@ impl Metrics {
             certificate_expiry: CERTIFICATE_EXPIRY.gauges(&registry)?,
             certificate_reloads: RELOAD_RESULTS
                 .map(|result| certificate_reloads.with_label_values(&[result])),
-            draining: DRAINING.gauges(&registry)?.with_label_values::<&str>(&[]),
+            draining: DRAINING.gauge_at(&registry, 0)?,
             throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
             buffer_used: BUFFER_USED.gauges(&registry)?,
             limits_reloads: RELOAD_RESULTS
                 .map(|result| limits_reloads.with_label_values(&[result])),
-            limits_read: LIMITS_READ
-                .gauges(&registry)?
-                .with_label_values::<&str>(&[]),
+            limits_read: LIMITS_READ.gauge_at(&registry, 0)?,
             limits_usable: LIMITS_USABLE.gauge_at(&registry, 1)?,
             certificates_usable: CERTIFICATES_USABLE.gauge_at(&registry, 1)?,
             refusals: RefusalLog::default(),
@@ -124,21 +119,14 @@ impl Metrics {
     /// Adds configured vhosts and groups as label values. If there are many, their counters are created when
     /// they are needed, and only those of `other` start at zero.
     pub fn add_labels(&self, vhosts: &[&str], groups: &[&str]) {
-        let with_other = |names: &[&str]| -> Vec<String> {
-            let names = names.iter().filter(|name| **name != OTHER);
-            let all = std::iter::once(&OTHER).chain(names);
-            all.map(|name| (*name).to_owned()).collect()
-        };
-        let (vhosts, groups) = (with_other(vhosts), with_other(groups));
-        let count = if vhosts.len() * groups.len() <= FEW {
-            usize::MAX
-        } else {
-            1
-        };
-        let [vhosts, groups] = [&vhosts, &groups].map(|names| {
-            let names = names.iter().take(count).map(String::as_str);
-            names.collect::<Vec<_>>()
+        let [vhosts, groups] = [vhosts, groups].map(|names| {
+            let names = names.iter().copied().filter(|&name| name != OTHER);
+            Vec::from_iter(names.chain([OTHER]))
         });
+        let (vhosts, groups) = match vhosts.len() * groups.len() {
+            ..=FEW => (vhosts, groups),
+            _ => (vec![OTHER], vec![OTHER]),
+        };
         for (_, protocol) in &self.protocols {
             protocol.start_denied(&vhosts, &groups);
         }
@@ -339,120 +327,64 @@ impl MetricSpec {
     }
 }
 
-const MESSAGES: MetricSpec = MetricSpec {
-    name: "sizegate_messages_total",
-    help: "Messages by verdict.",
-    labels: &["protocol", "direction", "verdict"],
-};
-const DENIED: MetricSpec = MetricSpec {
-    name: "sizegate_messages_denied_total",
-    help: "Messages over their limit that were refused.",
-    labels: &["protocol", "direction", "action", "vhost", "group"],
-};
-const SIZES: MetricSpec = MetricSpec {
-    name: "sizegate_message_size_bytes",
-    help: "Sizes of all messages.",
-    labels: &["protocol", "direction"],
-};
-const CONNECTIONS: MetricSpec = MetricSpec {
-    name: "sizegate_connections_total",
-    help: "Connections by protocol.",
-    labels: &["protocol"],
-};
-const ACTIVE: MetricSpec = MetricSpec {
-    name: "sizegate_connections_active",
-    help: "Open connections with a known protocol.",
-    labels: &["protocol"],
-};
-const CLOSED: MetricSpec = MetricSpec {
-    name: "sizegate_connections_closed_total",
-    help: "Closed connections, by the side that closed them and the reason.",
-    labels: &["protocol", "side", "reason"],
-};
-const FORWARDED: MetricSpec = MetricSpec {
-    name: "sizegate_forwarded_bytes_total",
-    help: "Bytes forwarded from one side to the other.",
-    labels: &["direction"],
-};
-const MALFORMED: MetricSpec = MetricSpec {
-    name: "sizegate_malformed_total",
-    help: "Connections on which a side sent malformed data.",
-    labels: &["protocol", "side"],
-};
-const UPSTREAM_UP: MetricSpec = MetricSpec {
-    name: "sizegate_upstream_up",
-    help: "0 if the last attempt to reach any one broker failed, else 1.",
-    labels: &[],
-};
-const UPSTREAM_ERRORS: MetricSpec = MetricSpec {
-    name: "sizegate_upstream_connect_errors_total",
-    help: "Failed connection attempts to the broker.",
-    labels: &["reason"],
-};
-const CERTIFICATE_EXPIRY: MetricSpec = MetricSpec {
-    name: "sizegate_certificate_expiry_timestamp_seconds",
-    help: "When the first certificate of a role expires, in seconds since 1970.",
-    labels: &["role"],
-};
-const CERTIFICATE_RELOADS: MetricSpec = MetricSpec {
-    name: "sizegate_certificate_reloads_total",
-    help: "Reloads of changed TLS files.",
-    labels: &["result"],
-};
 /// The label values for the result of a reload.
 const RELOAD_RESULTS: [&str; 2] = ["success", "failure"];
-const LIMITS_RELOADS: MetricSpec = MetricSpec {
-    name: "sizegate_limits_reloads_total",
-    help: "Reloads of the changed limits file.",
-    labels: &["result"],
-};
-const LIMITS_READ: MetricSpec = MetricSpec {
-    name: "sizegate_limits_last_reload_timestamp_seconds",
-    help: "When the limits file in force was read, in seconds since 1970. 0 without such a file.",
-    labels: &[],
-};
-const BUFFER_LIMIT: MetricSpec = MetricSpec {
-    name: "sizegate_buffer_memory_limit_bytes",
-    help: "The memory budget for larger buffers.",
-    labels: &[],
-};
-const BUFFER_USED: MetricSpec = MetricSpec {
-    name: "sizegate_buffer_memory_used_bytes",
-    help: "The part of the memory budget that connections have borrowed.",
-    labels: &[],
-};
-const LIMITS_USABLE: MetricSpec = MetricSpec {
-    name: "sizegate_limits_last_reload_successful",
-    help: "0 while the limits file is unusable, else 1.",
-    labels: &[],
-};
-const CERTIFICATES_USABLE: MetricSpec = MetricSpec {
-    name: "sizegate_certificate_last_reload_successful",
-    help: "0 while a TLS file is unusable, else 1.",
-    labels: &[],
-};
-const HELD: MetricSpec = MetricSpec {
-    name: "sizegate_held_bytes",
-    help: "Deprecated: always 0.",
-    labels: &[],
-};
 /// Static, because the log starts before the metrics.
 pub(super) static DROPPED_LINES: LazyLock<IntCounter> = LazyLock::new(|| {
     let help = "Log lines that exceeded the rate limit, or that standard error did not accept.";
     IntCounter::new("sizegate_log_lines_dropped_total", help).expect("a valid name")
 });
-const THROTTLED: MetricSpec = MetricSpec {
-    name: "sizegate_throttled_total",
-    help: "Messages that a rate delayed, and clients that a connection limit held.",
-    labels: &["event", "rule"],
-};
-const DRAINING: MetricSpec = MetricSpec {
-    name: "sizegate_draining",
-    help: "1 while sizegate shuts down, else 0.",
-    labels: &[],
-};
-const BUILD_INFO: MetricSpec = MetricSpec {
-    name: "sizegate_build_info",
-    help: "Always 1, with the version as a label.",
-    labels: &["version"],
-};
+
+/// Defines metrics by name and labels. The comment of each is its help text.
+macro_rules! define_metrics {
+    ($(#[doc = $help:literal] $spec:ident = $name:literal $labels:expr;)+) => {
+        $(const $spec: MetricSpec = MetricSpec { name: $name, help: $help.trim_ascii(), labels: &$labels };)+
+    };
+}
+
+define_metrics! {
+    /// Messages by verdict.
+    MESSAGES = "sizegate_messages_total" ["protocol", "direction", "verdict"];
+    /// Messages over their limit that were refused.
+    DENIED = "sizegate_messages_denied_total" ["protocol", "direction", "action", "vhost", "group"];
+    /// Sizes of all messages.
+    SIZES = "sizegate_message_size_bytes" ["protocol", "direction"];
+    /// Connections by protocol.
+    CONNECTIONS = "sizegate_connections_total" ["protocol"];
+    /// Open connections with a known protocol.
+    ACTIVE = "sizegate_connections_active" ["protocol"];
+    /// Closed connections, by the side that closed them and the reason.
+    CLOSED = "sizegate_connections_closed_total" ["protocol", "side", "reason"];
+    /// Bytes forwarded from one side to the other.
+    FORWARDED = "sizegate_forwarded_bytes_total" ["direction"];
+    /// Connections on which a side sent malformed data.
+    MALFORMED = "sizegate_malformed_total" ["protocol", "side"];
+    /// 0 if the last attempt to reach any one broker failed, else 1.
+    UPSTREAM_UP = "sizegate_upstream_up" [];
+    /// Failed connection attempts to the broker.
+    UPSTREAM_ERRORS = "sizegate_upstream_connect_errors_total" ["reason"];
+    /// When the first certificate of a role expires, in seconds since 1970.
+    CERTIFICATE_EXPIRY = "sizegate_certificate_expiry_timestamp_seconds" ["role"];
+    /// Reloads of changed TLS files.
+    CERTIFICATE_RELOADS = "sizegate_certificate_reloads_total" ["result"];
+    /// Reloads of the changed limits file.
+    LIMITS_RELOADS = "sizegate_limits_reloads_total" ["result"];
+    /// When the limits file in force was read, in seconds since 1970. 0 without such a file.
+    LIMITS_READ = "sizegate_limits_last_reload_timestamp_seconds" [];
+    /// The memory budget for larger buffers.
+    BUFFER_LIMIT = "sizegate_buffer_memory_limit_bytes" [];
+    /// The part of the memory budget that connections have borrowed.
+    BUFFER_USED = "sizegate_buffer_memory_used_bytes" [];
+    /// 0 while the limits file is unusable, else 1.
+    LIMITS_USABLE = "sizegate_limits_last_reload_successful" [];
+    /// 0 while a TLS file is unusable, else 1.
+    CERTIFICATES_USABLE = "sizegate_certificate_last_reload_successful" [];
+    /// Deprecated: always 0.
+    HELD = "sizegate_held_bytes" [];
+    /// Messages that a rate delayed, and clients that a connection limit held.
+    THROTTLED = "sizegate_throttled_total" ["event", "rule"];
+    /// 1 while sizegate shuts down, else 0.
+    DRAINING = "sizegate_draining" [];
+    /// Always 1, with the version as a label.
+    BUILD_INFO = "sizegate_build_info" ["version"];
+}

@@ -1,11 +1,12 @@
 //! Log lines on standard error, and metrics for Prometheus.
 //!
-//! `metrics.rs` defines all metrics. `refusals.rs` and `report.rs` contain the log lines about
+//! `metrics.rs` defines all metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
 //! connections, and `traffic` counts who sends what.
 
 mod brokers;
 mod ceiling;
 mod client;
+mod incident;
 mod log;
 mod metrics;
 mod panics;
@@ -20,6 +21,8 @@ pub(crate) mod traffic;
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
 pub use crate::deprecated::telemetry::*;
 pub use client::ClientKey;
+pub(crate) use incident::Incident;
+pub use incident::{control_oversize, malformed, tls_failed};
 pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
@@ -27,10 +30,7 @@ pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
 pub use refusals::{Flush, RefusalLog};
-pub use report::{
-    ConnectionFields, ConnectionSummary, closed, control_oversize, malformed, panicked, tls_failed,
-};
-pub(crate) use report::{ceiling_exceeded, login_refused, remote_guest};
+pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 
 #[cfg(test)]

@@ -241,50 +241,36 @@ impl RefusalLine {
     fn write(&self) {
         let [vhost, user, group, client, claimed_name] =
             self.names.each_ref().map(Option::as_deref);
-        match &self.event {
-            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => {
-                let is_unfinished = matches!(self.event, RefusalEvent::Unfinished(_));
-                let message = match refusal.verdict {
-                    VerdictKind::WouldDeny => "message would be refused",
-                    VerdictKind::Denied | VerdictKind::Allowed => "message refused",
-                };
-                warn!(
-                    connection = self.connection,
-                    peer = %self.peer,
-                    protocol = self.protocol,
-                    vhost,
-                    user,
-                    group,
-                    client,
-                    claimed_name,
-                    address = self.address.as_deref(),
-                    direction = refusal.direction.as_str(),
-                    messages = self.messages,
-                    size = refusal.size,
-                    size_is_lower_bound = is_unfinished.then_some(true),
-                    limit = refusal.limit,
-                    rule = &*refusal.rule,
-                    action = refusal.action.as_str(),
-                    verdict = refusal.verdict.as_str(),
-                    "{message}"
-                );
-            }
-            RefusalEvent::NotAccepted(messages) => warn!(
-                connection = self.connection,
-                peer = %self.peer,
-                protocol = self.protocol,
-                vhost,
-                user,
-                group,
-                client,
-                claimed_name,
-                address = self.address.as_deref(),
-                direction = Direction::ToBroker.as_str(),
-                messages = self.messages,
-                outcome = messages.outcome,
-                "pre-settled messages not accepted"
-            ),
-        }
+        let (refusal, outcome) = match &self.event {
+            RefusalEvent::Refused(it) | RefusalEvent::Unfinished(it) => (Some(it), None),
+            RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
+        };
+        let message = match refusal.map(|it| it.verdict) {
+            Some(VerdictKind::WouldDeny) => "message would be refused",
+            Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",
+            None => "pre-settled messages not accepted",
+        };
+        warn!(
+            connection = self.connection,
+            peer = %self.peer,
+            protocol = self.protocol,
+            vhost,
+            user,
+            group,
+            client,
+            claimed_name,
+            address = self.address.as_deref(),
+            direction = refusal.map_or(Direction::ToBroker, |it| it.direction).as_str(),
+            messages = self.messages,
+            size = refusal.map(|it| it.size),
+            size_is_lower_bound = matches!(self.event, RefusalEvent::Unfinished(_)).then_some(true),
+            limit = refusal.map(|it| it.limit),
+            rule = refusal.map(|it| &*it.rule),
+            action = refusal.map(|it| it.action.as_str()),
+            verdict = refusal.map(|it| it.verdict.as_str()),
+            outcome,
+            "{message}"
+        );
     }
 }
 

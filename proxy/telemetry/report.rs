@@ -1,18 +1,16 @@
-//! The log lines about a connection's errors and its end. Refused messages are in `refusals.rs`.
+//! The fields of all log lines about a connection, and the lines about its end.
 //!
 //! Fields have the same names on all lines, and unknown ones are omitted. Names from peers are limited
 //! in length and logged as strings, which the formatter escapes, so that a client cannot forge a log
 //! line. Payloads and credentials are never logged.
 
 use std::borrow::Cow;
-use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gate::contract::{Ceiling, LoginRefusal};
+use gate::Ending;
 use gate::policy::Identity;
-use gate::{Ending, Side, VerdictKind};
-use tracing::{error, warn};
+use tracing::error;
 
 use super::Panic;
 use super::log::in_json;
@@ -110,88 +108,6 @@ pub fn panicked(
         duration_seconds = closed.lasted.as_secs_f64(),
         presettled_lost = (closed.lost > 0).then_some(closed.lost),
         "connection panicked"
-    );
-}
-
-/// Logs an oversized packet or frame that is not a message.
-pub fn control_oversize(
-    fields: &ConnectionFields<'_>,
-    side: Side,
-    verdict: VerdictKind,
-    size: u64,
-    limit: u64,
-) {
-    connection_line!(
-        warn,
-        fields,
-        side = side.as_str(),
-        size,
-        limit,
-        rule = "--max-control-size",
-        action = "close",
-        verdict = verdict.as_str(),
-        "control packet too large"
-    );
-}
-
-/// Logs a maximum other than the size of a message.
-pub(crate) fn ceiling_exceeded(fields: &ConnectionFields<'_>, ceiling: Ceiling) {
-    connection_line!(
-        warn,
-        fields,
-        ceiling = ceiling.name,
-        limit = ceiling.limit,
-        "ceiling exceeded"
-    );
-}
-
-/// Logs malformed data from a side.
-pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
-    connection_line!(
-        warn,
-        fields,
-        side = side.as_str(),
-        error = &*bounded(error),
-        what = in_json(&*bounded(error)),
-        "malformed data received"
-    );
-}
-
-/// Logs a login that `--local-user` forbids.
-pub(crate) fn login_refused(fields: &ConnectionFields<'_>, why: LoginRefusal) {
-    let [.., claimed_name] = names(fields);
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        claimed_name = claimed_name.as_deref(),
-        rule = "--local-user",
-        error = why.to_string(),
-        "login refused"
-    );
-}
-
-/// Logs a remote client that a loopback broker accepted as `guest`.
-pub(crate) fn remote_guest(fields: &ConnectionFields<'_>) {
-    warn!(
-        connection = fields.connection,
-        peer = %fields.peer,
-        protocol = fields.protocol,
-        user = "guest",
-        hint = "the broker sees all clients as local; add --local-user guest",
-        "remote guest accepted"
-    );
-}
-
-/// Logs the TLS error of a side.
-pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
-    connection_line!(
-        warn,
-        fields,
-        side = side.as_str(),
-        error = &*bounded(&fault.to_string()),
-        what = in_json(&*bounded(&fault.to_string())),
-        "TLS failed"
     );
 }
 

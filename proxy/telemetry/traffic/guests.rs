@@ -1,11 +1,14 @@
 //! Remote clients that a broker accepted as `guest` because it saw a loopback address.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use tracing::warn;
+
+use super::{ConnectionFields, lock};
 
 /// The logins of such clients.
 #[derive(Debug, Default)]
@@ -31,9 +34,10 @@ pub(crate) struct RemoteGuestReport {
 }
 
 impl RemoteGuests {
-    /// Adds a login. Returns whether a warning is due.
-    pub(crate) fn add(&self, peer: IpAddr, now: Instant) -> bool {
-        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Adds a login, and logs it if a warning is due.
+    pub(crate) fn add(&self, fields: &ConnectionFields<'_>) {
+        let (peer, now) = (fields.peer.ip(), Instant::now());
+        let mut latest = lock(&self.0);
         let warned_at = latest.map(|latest| latest.warned_at);
         let warned_at = warned_at.filter(|&at| now < at + WARNING_INTERVAL);
         *latest = Some(LatestLogin {
@@ -42,12 +46,16 @@ impl RemoteGuests {
             at: now,
             warned_at: warned_at.unwrap_or(now),
         });
-        warned_at.is_none()
+        if warned_at.is_none() {
+            let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
+            let hint = "the broker sees all clients as local; add --local-user guest";
+            warn!(connection, %peer, protocol, user = "guest", hint, "remote guest accepted");
+        }
     }
 
     /// The logins, if there were any.
     pub(crate) fn report(&self) -> Option<RemoteGuestReport> {
-        let latest = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = *lock(&self.0);
         latest.map(|latest| RemoteGuestReport {
             logins: latest.number,
             peer: latest.peer,

@@ -1,0 +1,92 @@
+//! What goes wrong on a connection, other than an oversized message: one event for the log, the metrics and
+//! the problems in `sizegate top`.
+
+use std::io;
+
+use gate::contract::{Ceiling, LoginRefusal};
+use gate::{Side, VerdictKind};
+
+use super::Metrics;
+use super::log::in_json;
+use super::report::{ConnectionFields, bounded, connection_line};
+
+/// A problem of one connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Incident<'a> {
+    /// A packet or frame that is not a message, with its size and its limit.
+    ControlOversize(Side, VerdictKind, u64, u64),
+    /// A maximum other than the size of a message.
+    Ceiling(Ceiling),
+    Malformed(Side, &'a str),
+    Tls(Side, &'a io::Error),
+    /// A login that `--local-user` forbids.
+    Login(LoginRefusal),
+}
+
+impl Incident<'_> {
+    pub(crate) const MALFORMED: &'static str = "malformed data received";
+    pub(crate) const CONTROL_OVERSIZE: &'static str = "control packet too large";
+
+    /// Counts, logs and lists the incident.
+    #[cold]
+    pub(crate) fn report(self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
+        if let Self::Malformed(side, _) = self {
+            let protocol = fields.protocol.unwrap_or_default();
+            metrics.protocol(protocol).malformed(side);
+        }
+        let (kind, detail) = self.log(fields);
+        metrics.traffic().problems().add(kind, fields, &detail);
+    }
+
+    /// Returns the message of the line and its main detail.
+    fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
+        let fault = |kind, side: Side, error: &str| {
+            let (side, error) = (side.as_str(), &*bounded(error));
+            connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");
+            (kind, format!("{side}: {error}"))
+        };
+        match self {
+            Self::Malformed(side, error) => fault(Self::MALFORMED, side, error),
+            Self::Tls(side, error) => fault("TLS failed", side, &error.to_string()),
+            Self::ControlOversize(side, verdict, size, limit) => {
+                let (kind, rule, action) = (Self::CONTROL_OVERSIZE, "--max-control-size", "close");
+                let (side, verdict) = (side.as_str(), verdict.as_str());
+                connection_line!(
+                    warn, fields, side, size, limit, rule, action, verdict, "{kind}"
+                );
+                (kind, rule.to_owned())
+            }
+            Self::Ceiling(Ceiling { name, limit, .. }) => {
+                let kind = "ceiling exceeded";
+                connection_line!(warn, fields, ceiling = name, limit, "{kind}");
+                (kind, name.to_owned())
+            }
+            Self::Login(why) => {
+                let (kind, error) = ("login refused", why.to_string());
+                connection_line!(warn, fields, rule = "--local-user", error, "{kind}");
+                (kind, error)
+            }
+        }
+    }
+}
+
+/// Logs an oversized packet or frame that is not a message.
+pub fn control_oversize(
+    fields: &ConnectionFields<'_>,
+    side: Side,
+    verdict: VerdictKind,
+    size: u64,
+    limit: u64,
+) {
+    Incident::ControlOversize(side, verdict, size, limit).log(fields);
+}
+
+/// Logs malformed data from a side.
+pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
+    Incident::Malformed(side, error).log(fields);
+}
+
+/// Logs the TLS error of a side.
+pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
+    Incident::Tls(side, fault).log(fields);
+}
