@@ -9,6 +9,7 @@ pub mod contract;
 mod guard;
 pub mod policy;
 pub mod protocols;
+mod settings;
 mod timer;
 mod walk;
 

@@ -60,17 +60,28 @@ impl Meter {
         size: u64,
         address: impl FnOnce() -> A,
     ) {
-        self.message(direction, VerdictKind::Allowed, size);
-        if !self.is_small(direction, size) {
-            self.note(direction, size, address().as_ref());
-        }
+        self.judged(direction, size, None, address);
     }
 
-    /// Counts and reports a message of `size` bytes that is over its limit.
-    #[cold]
-    pub(crate) fn refused(&mut self, size: u64, refusal: Refusal) {
-        self.message(refusal.direction, refusal.verdict, size);
-        self.reports.push(Report::Refused(refusal));
+    /// Counts a judged message, and reports its refusal or, if it is large, its address. Protocols count through
+    /// this function alone.
+    #[inline(always)]
+    pub(crate) fn judged<A: AsRef<[u8]>>(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        refusal: Option<Refusal>,
+        address: impl FnOnce() -> A,
+    ) {
+        let verdict = refusal
+            .as_ref()
+            .map_or(VerdictKind::Allowed, |it| it.verdict);
+        self.message(direction, verdict, size);
+        match refusal {
+            Some(refusal) => self.reports.push(Report::Refused(refusal)),
+            None if self.is_small(direction, size) => {}
+            None => self.note(direction, size, address().as_ref()),
+        }
     }
 
     /// Whether a message of this size is counted without its address.

@@ -36,7 +36,7 @@ impl Excess {
         self.verdict == VerdictKind::Denied
     }
 
-    /// The report for [`Meter::refused`](crate::Meter::refused).
+    /// The report for [`Meter::judged`](crate::Meter::judged).
     #[cold]
     pub(crate) fn report(&self, from: Side, action: Action, address: Option<&[u8]>) -> Refusal {
         Refusal {

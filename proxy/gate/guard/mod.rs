@@ -9,7 +9,7 @@
 //! | the client logs in | [`Guard::log_in`] |
 //! | the client is identified | [`Guard::identify`] |
 //! | the client is accepted | [`Guard::accept`] |
-//! | a message is judged | [`Meter::message`]; over its limit, through [`Meter::refused`] |
+//! | a message is judged | [`Meter::judged`] |
 
 mod admission;
 mod excess;
@@ -31,7 +31,7 @@ use crate::contract::{
     VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode};
-use crate::protocols::{Advertise, Opening, Settings};
+use crate::settings::{Advertise, Opening, Settings};
 
 /// The shared part of the gate of one connection.
 #[derive(Debug)]
@@ -254,7 +254,7 @@ impl Guard {
         self.exceeded.get_or_insert_with(|| Box::new(ceiling));
     }
 
-    /// The value that each protocol returns from [`Gate::exceeded`](crate::Gate::exceeded).
+    /// See [`Gate::exceeded`](crate::Gate::exceeded).
     pub(crate) fn exceeded(&self) -> Option<Ceiling> {
         self.exceeded.as_deref().copied()
     }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::policy::{AddressSyntax, Identity, Limits, Policy};
-use crate::protocols::Opening;
+use crate::settings::Opening;
 
 /// The names of a client. Invalid UTF-8 is replaced, because no rule can contain it.
 #[derive(Debug)]

@@ -7,18 +7,14 @@ pub mod amqp091;
 pub mod amqp10;
 pub mod mqtt;
 mod opaque;
-mod settings;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
 
-use std::net::IpAddr;
-use std::sync::Arc;
-
 pub use self::opaque::Opaque;
-pub use self::settings::{Advertise, Settings, SettingsVersion};
 use crate::contract::{Gate, OwnMetric};
+pub use crate::settings::{Advertise, OnUnknown, Opening, Settings, SettingsVersion};
 
 /// Every protocol, in the order of detection. A new protocol is one more entry.
 pub static PROTOCOLS: &[Protocol] = &[
@@ -90,27 +86,4 @@ impl ProtocolChoice {
             Self::Only(name) => name,
         }
     }
-}
-
-/// The treatment of a connection that sizegate cannot read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnUnknown {
-    /// It is closed.
-    #[default]
-    Close,
-    /// It is forwarded unread.
-    Forward,
-}
-
-/// The data that a gate needs about a new connection.
-#[derive(Clone, Copy, Debug)]
-pub struct Opening<'a> {
-    /// The settings for all connections.
-    pub settings: &'a Arc<Settings>,
-    /// The client's network address.
-    pub peer: IpAddr,
-    /// The server name that the client sent in TLS.
-    pub server_name: Option<&'a str>,
-    /// The subject of the client's certificate in the form of RFC 4514, if the client has one.
-    pub subject: Option<&'a str>,
 }

@@ -1,9 +1,11 @@
 //! The interface between the walker and a protocol: the calls, and the decisions that they return.
 
-use crate::contract::{Ceiling, Ending, Meter, Reason, Report, Side, Step};
+use std::time::Instant;
+
+use crate::contract::{Ceiling, Ending, Meter, PeerClose, Reason, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
-/// The part of a protocol that the walker calls.
+/// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
 pub(crate) trait FrameHandler {
     /// The action after a [`Decision`] has been carried out.
     type FollowUp;
@@ -100,6 +102,44 @@ pub(crate) trait FrameHandler {
 
     /// Runs the action after a decision.
     fn proceed(&mut self, from: Side, then: Self::FollowUp) -> Option<Decision<Self::FollowUp>>;
+
+    /// Whether [`FrameHandler::finish`] is due before the next step.
+    fn has_due_reports(&self) -> bool {
+        false
+    }
+
+    /// Updates the protocol's own metrics.
+    fn after_step(&mut self, _meter: &mut Meter) {}
+
+    fn hang_up(&mut self);
+    fn closed_by(&self) -> Option<&PeerClose>;
+    fn next_tick(&mut self, now: Instant) -> Option<Instant>;
+    fn tick(&mut self, now: Instant);
+    fn finish(&mut self, _meter: &mut Meter) {}
+
+    fn client_left(&mut self) -> bool {
+        false
+    }
+
+    fn ending(&self) -> Option<Ending> {
+        None
+    }
+
+    fn is_done_with_client(&self) -> bool {
+        false
+    }
+
+    fn advertised(&self) -> Option<u64> {
+        None
+    }
+
+    fn refused_ahead(&self, _from: Side) -> u64 {
+        0
+    }
+
+    fn is_lower_bound(&self, _position: usize) -> bool {
+        false
+    }
 }
 
 /// The walker's state for one side.

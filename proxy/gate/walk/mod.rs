@@ -12,19 +12,20 @@
 
 mod handler;
 mod paced;
+mod walker;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream};
 pub(crate) use self::paced::PacedHandler;
+pub(crate) use self::walker::Walker;
 use crate::contract::{Meter, Side, Step};
 use crate::guard::Breach;
-use crate::protocols::Settings;
+use crate::settings::Settings;
 
 /// The next step in the stream of a side.
 #[inline(never)]
-pub(crate) fn step<P: FrameHandler>(
+fn step<P: FrameHandler>(
     protocol: &mut P,
     from: Side,
     input: &[u8],
@@ -74,7 +75,7 @@ fn close_for<P: FrameHandler>(protocol: &mut P, from: Side, breach: Breach, mete
 
 /// Whether the stream of a side has a step that needs no new input.
 #[inline]
-pub(crate) fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
+fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
     let stream = protocol.stream(from);
     let is_decided = stream.decision.is_some() && !is_blocked(protocol, from);
     let is_ready = (is_decided || protocol.has_own_step(from)) && stream.dropping == 0;
@@ -83,29 +84,13 @@ pub(crate) fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
 }
 
 /// Whether only an action is left of the decision, and that has to wait.
-pub(crate) fn is_blocked<P: FrameHandler>(protocol: &P, from: Side) -> bool {
+fn is_blocked<P: FrameHandler>(protocol: &P, from: Side) -> bool {
     match &protocol.stream(from).decision {
         Some(decision) if decision.is_done() => {
             let then = decision.then.as_ref();
             then.is_some_and(|then| !protocol.may_continue(from, then))
         }
         _ => false,
-    }
-}
-
-/// When a side needs a sign of life.
-pub(crate) fn next_tick<P: FrameHandler>(protocol: &mut P, now: Instant) -> Option<Instant> {
-    let client = protocol.stream_mut(Side::Client).keep_alive.next_tick(now);
-    let broker = protocol.stream_mut(Side::Broker).keep_alive.next_tick(now);
-    client.into_iter().chain(broker).min()
-}
-
-/// Writes the signs of life that are due.
-pub(crate) fn tick<P: FrameHandler>(protocol: &mut P, now: Instant) {
-    for to in [Side::Client, Side::Broker] {
-        if protocol.stream_mut(to).keep_alive.take_due(now) && !protocol.guard().is_unread() {
-            protocol.write_sign_of_life(to);
-        }
     }
 }
 
@@ -173,7 +158,7 @@ fn drop_arrived<P: FrameHandler>(
 }
 
 /// Counts bytes of the frame that is being dropped, and returns how many are left.
-pub(crate) fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u64 {
+fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u64 {
     if bytes > 0 {
         protocol.stream_mut(from).dropping -= bytes;
         protocol.stream_mut(from.other()).keep_alive.dropped();

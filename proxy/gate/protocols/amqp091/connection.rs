@@ -11,15 +11,12 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
-use super::repeats::Streak;
-use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, PerSide, Phase,
-    Reason, Side, Step,
-};
+use super::streak::Streak;
+use crate::contract::{Ceiling, Ending, Meter, PeerClose, PerSide, Reason, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
-use crate::walk::{self, Decision, FrameHandler, Stream};
+use crate::walk::{Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 0-9-1 connection.
 #[derive(Debug)]
@@ -271,16 +268,6 @@ impl FrameHandler for Connection {
     fn proceed(&mut self, _: Side, then: Infallible) -> Option<Decision<Infallible>> {
         match then {}
     }
-}
-
-impl Gate for Connection {
-    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        walk::step(self, from, input, meter, inject)
-    }
-
-    fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from)
-    }
 
     fn refused_ahead(&self, from: Side) -> u64 {
         let only = self.channels.values().next();
@@ -288,14 +275,6 @@ impl Gate for Connection {
         let begun = self.sides.of(from).partial.as_ref();
         only.map_or(0, |channel| channel.refused_left(from))
             .saturating_sub(begun.map_or(0, |it| it.header.size.into()))
-    }
-
-    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
-        walk::count_dropped(self, from, bytes)
-    }
-
-    fn paced(&mut self) -> Option<&mut dyn Paced> {
-        Some(self)
     }
 
     fn hang_up(&mut self) {
@@ -330,34 +309,11 @@ impl Gate for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let pause = self.streak.next_tick(&self.guard, now);
-        let ticks = walk::next_tick(self, now).into_iter().chain(pause);
-        ticks.min().filter(|_| self.ending.is_none())
+        self.streak.next_tick(&self.guard, now)
     }
 
     fn tick(&mut self, now: Instant) {
         self.streak.tick(now);
-        walk::tick(self, now);
-    }
-
-    fn phase(&self) -> Phase {
-        self.guard.phase()
-    }
-
-    fn login_outcome(&self) -> Option<LoginOutcome> {
-        self.guard.login_outcome()
-    }
-
-    fn exceeded(&self) -> Option<Ceiling> {
-        self.guard.exceeded()
-    }
-
-    fn identity(&self) -> Identity<'_> {
-        self.guard.identity()
-    }
-
-    fn limits(&self) -> Option<&Limits> {
-        self.guard.limits()
     }
 }
 

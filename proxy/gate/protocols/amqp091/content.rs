@@ -61,7 +61,7 @@ impl Connection {
             confirms.forward();
             self.streak.forwarded(&self.guard);
         }
-        meter.allowed(direction, size, || method.address(&mut self.address));
+        meter.judged(direction, size, None, || method.address(&mut self.address));
         true
     }
 
@@ -360,14 +360,13 @@ impl Connection {
         };
         let consumers = self.channels.get(&channel).map(|state| &state.consumers);
         let verdict = method.judge(limits, consumers, properties, size, &mut self.address);
-        match Excess::of(verdict, size) {
+        let refusal = match Excess::of(verdict, size) {
             Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, meter),
-            Some(excess) => meter.refused(
-                size,
-                excess.report(from, self.action(incoming), Some(&self.address)),
-            ),
-            None => meter.allowed(direction, size, || method.address(&mut self.address)),
-        }
+            excess => excess.map(|it| it.report(from, self.action(incoming), Some(&self.address))),
+        };
+        meter.judged(direction, size, refusal, || {
+            method.address(&mut self.address)
+        });
         if let Some(state) = self.channels.get_mut(&channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
                 confirms.forward();

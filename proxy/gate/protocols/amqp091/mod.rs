@@ -19,11 +19,11 @@ mod oversize;
 mod paced;
 mod queues;
 mod refuse;
-mod repeats;
+mod streak;
 #[cfg(test)]
 mod tests;
 
-pub use repeats::Repeats;
+pub use crate::settings::repeats::Repeats;
 
 use std::convert::Infallible;
 
@@ -55,5 +55,5 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(connection::Connection::new(opening))
+    Box::new(walk::Walker::new(connection::Connection::new(opening)))
 }

@@ -8,10 +8,10 @@ use super::connection::Connection;
 use super::consumers::Acknowledges;
 use super::incoming::{ContentMethod, IncomingContent};
 use super::refuse::{CONTENT_TOO_LARGE, CloseReason, precondition_failed, text};
-use super::repeats::{Attempt, PublisherKey};
-use crate::contract::{Gate, Meter, Reason, Side};
+use crate::contract::{Meter, Reason, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize};
+use crate::settings::repeats::{Attempt, PublisherKey};
 
 impl Connection {
     /// Refuses a message and drops it.
@@ -27,10 +27,8 @@ impl Connection {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        meter.refused(
-            incoming.size,
-            excess.report(incoming.from, action, Some(&self.address)),
-        );
+        let refusal = excess.report(incoming.from, action, Some(&self.address));
+        meter.judged(refusal.direction, incoming.size, Some(refusal), || "");
         let text = text(incoming.size, &excess.limit);
         let mut replies = Replies::default();
         match (action, incoming.method) {
@@ -120,7 +118,7 @@ impl Connection {
         };
         let knows = self.sides.client.stream.to_send.is_empty() && state.parked.client.is_empty();
         Some(Attempt {
-            client: PublisherKey::of(&self.identity()),
+            client: PublisherKey::of(&self.guard.identity()),
             address: &self.address,
             size: incoming.size,
             now: self.streak.now(),

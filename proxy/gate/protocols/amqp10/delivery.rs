@@ -212,7 +212,7 @@ impl Delivery {
     pub(super) fn record(&self, sender: Side, address: Option<&str>, meter: &mut Meter) {
         if self.action.is_none() && !self.is_aborted {
             meter.own[RESTORED] += i64::from(self.change.restores());
-            meter.allowed(sender.direction(), self.size_so_far(), || {
+            meter.judged(sender.direction(), self.size_so_far(), None, || {
                 address.unwrap_or_default()
             });
         }

@@ -31,25 +31,15 @@ use parsers::Parsed;
 use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 
 pub(super) use self::presettled::METRICS;
-pub use self::presettled::Presettled;
 use self::store::{LinkId, SessionKey};
 use super::{OnUnknown, Opening, Recognition};
 use crate::contract::Gate;
+pub use crate::settings::amqp10::{Presettled, Settings};
 use crate::walk::{self, Decision};
 
 /// The earlier name of [`OnUnknown`].
 #[deprecated = "use `OnUnknown`"]
 pub type OnOpaque = OnUnknown;
-
-/// The settings that only AMQP 1.0 uses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Settings {
-    /// The treatment of a client with a SASL mechanism that may encrypt all following data (AMQP 1.0
-    /// §5.3).
-    pub on_opaque: OnUnknown,
-    /// The treatment of clients' pre-settled deliveries. A dry run does not change them.
-    pub presettled: Presettled,
-}
 
 /// Whether a client's first bytes are a protocol header of AMQP 1.0.
 pub(super) fn recognise(octets: &[u8]) -> Recognition {
@@ -91,5 +81,5 @@ fn unexpected(header: &FrameHeader) -> Halt {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(connection::Connection::new(opening))
+    Box::new(walk::Walker::new(connection::Connection::new(opening)))
 }

@@ -56,7 +56,7 @@ impl Reports {
         if precision == Precision::LowerBound {
             self.lower_bounds.push(position);
         }
-        meter.refused(refusal.size, refusal);
+        meter.judged(refusal.direction, refusal.size, Some(refusal), || "");
         if self.waiting.is_empty() {
             self.timer = Timer::default();
         }

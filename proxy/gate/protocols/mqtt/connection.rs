@@ -15,10 +15,7 @@ use super::peer::Peer;
 use super::pings::Pings;
 use super::refuse::{Answer, Answers, ClosePacket, Connack, PendingClose, SendClose};
 use super::{Halt, VhostSource};
-use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Reason,
-    Side, Step,
-};
+use crate::contract::{Ceiling, Ending, Meter, PeerClose, Phase, Reason, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
@@ -212,7 +209,7 @@ impl Connection {
 
     fn close_is_due(&self) -> bool {
         self.pending_close.as_ref().is_some_and(|pending_close| {
-            pending_close.when == SendClose::Now || self.phase() == Phase::Accepted
+            pending_close.when == SendClose::Now || self.guard.phase() == Phase::Accepted
         })
     }
 }
@@ -325,28 +322,6 @@ impl FrameHandler for Connection {
         }
         None
     }
-}
-
-impl Gate for Connection {
-    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        // Each turn of the relay ends with this question.
-        if input.is_empty() && !walk::is_pending(self, from) && !self.must_wait(from) {
-            return Step::More(1);
-        }
-        walk::step(self, from, input, meter, inject)
-    }
-
-    fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from)
-    }
-
-    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
-        walk::count_dropped(self, from, bytes)
-    }
-
-    fn paced(&mut self) -> Option<&mut dyn Paced> {
-        Some(self)
-    }
 
     fn hang_up(&mut self) {
         self.end(
@@ -365,33 +340,11 @@ impl Gate for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let answers = self.answers.next_tick(now);
-        walk::next_tick(self, now).into_iter().chain(answers).min()
+        self.answers.next_tick(now)
     }
 
     fn tick(&mut self, now: Instant) {
         self.answers.tick(now);
-        walk::tick(self, now);
-    }
-
-    fn phase(&self) -> Phase {
-        self.guard.phase()
-    }
-
-    fn login_outcome(&self) -> Option<LoginOutcome> {
-        self.guard.login_outcome()
-    }
-
-    fn exceeded(&self) -> Option<Ceiling> {
-        self.guard.exceeded()
-    }
-
-    fn identity(&self) -> Identity<'_> {
-        self.guard.identity()
-    }
-
-    fn limits(&self) -> Option<&Limits> {
-        self.guard.limits()
     }
 }
 

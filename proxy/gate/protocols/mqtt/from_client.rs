@@ -121,10 +121,8 @@ impl Connection {
             let verdict = limits.judge(Direction::ToBroker, topic, size);
             let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
-                meter.refused(
-                    size,
-                    excess.report(Side::Client, Action::Close, Some(topic)),
-                );
+                let refusal = excess.report(Side::Client, Action::Close, Some(topic));
+                meter.judged(Direction::ToBroker, size, Some(refusal), || topic);
             }
             if let Some(excess) = excess.filter(Excess::is_denied) {
                 let packet = self.close_packet(PACKET_TOO_LARGE, excess.text());

@@ -35,40 +35,8 @@ use self::fault::Fault;
 use self::refuse::Answer;
 use super::{Opening, Recognition};
 use crate::contract::Gate;
+pub use crate::settings::mqtt::{MessageSize, Settings, VhostSource};
 use crate::walk::{self, Decision};
-
-/// The settings that only MQTT uses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Settings {
-    /// Which bytes of a PUBLISH are its size.
-    pub message_size: MessageSize,
-    /// Where a client names its virtual host.
-    pub vhost: VhostSource,
-}
-
-/// Where an MQTT client names its virtual host (`--mqtt-vhost`). MQTT itself has none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum VhostSource {
-    /// In the server name of TLS.
-    #[default]
-    ServerName,
-    /// In its user name, before the last colon, as in RabbitMQ. The user follows the colon.
-    UserName,
-    /// Nowhere.
-    Nowhere,
-}
-
-/// Which bytes of a PUBLISH are its size (`--mqtt-size`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MessageSize {
-    /// The whole control packet, as Maximum Packet Size counts (MQTT 5.0 §3.1.2.11.4).
-    #[default]
-    Packet,
-    /// The Remaining Length: all but the fixed header (MQTT 5.0 §2.1.4).
-    RemainingLength,
-    /// Only the payload.
-    Payload,
-}
 
 /// Whether a client's first bytes are a CONNECT. This includes a CONNECT that cannot be read, because a
 /// broker may accept it and messages may follow. A TLS ClientHello (`16 03`) would be too short for a
@@ -84,7 +52,7 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(connection::Connection::new(opening))
+    Box::new(walk::Walker::new(connection::Connection::new(opening)))
 }
 
 /// Why a run of packets ends before the next one.

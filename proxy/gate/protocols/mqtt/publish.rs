@@ -61,7 +61,7 @@ impl Connection {
         match limits.judge(direction, publish.topic, size) {
             Verdict::Allowed if fits => {
                 self.guard.admit(from, header.packet_len())?;
-                meter.allowed(direction, size, || publish.topic);
+                meter.judged(direction, size, None, || publish.topic);
                 self.passes(from, publish);
                 Ok(header.packet_len())
             }
@@ -92,18 +92,14 @@ impl Connection {
         if !is_denied {
             self.guard.admit(from, measured.len)?;
         }
-        match &excess {
-            None => meter.allowed(direction, measured.size, || measured.topic.text()),
-            Some((excess, on_oversize)) => {
-                let client = self.client.as_ref();
-                let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
-                let action = action(*on_oversize, publish.qos, takes_error);
-                meter.refused(
-                    measured.size,
-                    excess.report(from, action, Some(measured.topic.text())),
-                );
-            }
-        }
+        let topic = || measured.topic.text();
+        let refusal = excess.as_ref().map(|(excess, on_oversize)| {
+            let client = self.client.as_ref();
+            let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
+            let action = action(*on_oversize, publish.qos, takes_error);
+            excess.report(from, action, Some(topic()))
+        });
+        meter.judged(direction, measured.size, refusal, topic);
         let Measured {
             alias,
             may_hide_alias,

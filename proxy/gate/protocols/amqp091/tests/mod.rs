@@ -1,27 +1,23 @@
 //! The rules of the AMQP 0-9-1 gate: one by one, and for random schedules between strict peers.
 
 mod beginnings;
-mod broker;
 mod ceilings;
 mod channels;
-mod client;
 mod closing;
 mod confirms;
 mod copies;
 mod malformed;
-mod peer;
 mod receiving;
 mod recorded;
 mod refusals;
 mod schedule;
 mod sizes;
-mod words;
 
-use self::words::*;
 use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, Reason, Report, Side};
 use crate::policy::{Action, Mode, OnOversize};
 use crate::protocols::testing::{Terms, TestGate};
+use peers::amqp091::words::*;
 
 /// A gate without any input.
 fn new(terms: Terms) -> TestGate {

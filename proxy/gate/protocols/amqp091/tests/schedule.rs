@@ -6,13 +6,13 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::broker::StrictBroker;
-use super::client::StrictClient;
-use super::peer::{Outcome, PROPERTIES};
-use super::words::*;
 use super::{Terms, TestGate, connected};
 use crate::contract::Side;
 use crate::policy::{Mode, OnOversize};
+use peers::amqp091::broker::StrictBroker;
+use peers::amqp091::client::StrictClient;
+use peers::amqp091::words::*;
+use peers::amqp091::{Outcome, PROPERTIES};
 
 /// An event, as random bytes. Smaller bytes make simpler events.
 type Event = [u8; 5];

@@ -6,8 +6,8 @@ use parsers::amqp10::{
     frame_header, performative, whole_delivery,
 };
 
+use super::super::Presettled;
 use super::super::incoming::IncomingTransfer;
-use super::super::presettled::Presettled;
 use super::super::session::Session;
 use super::super::store::SessionKey;
 use super::super::{Halt, unexpected};

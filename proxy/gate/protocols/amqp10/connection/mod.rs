@@ -23,10 +23,7 @@ use super::session::Session;
 use super::store::{SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
-use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, PerSide, Phase,
-    Reason, Side, Step,
-};
+use crate::contract::{Ending, Meter, PeerClose, PerSide, Reason, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
@@ -225,6 +222,7 @@ impl FrameHandler for Connection {
     fn has_own_step(&self, from: Side) -> bool {
         match self.ending {
             Some(_) => !self.awaits_close(),
+            None if from == Side::Client && self.client_has_left => !self.awaits_close(),
             None => self.sides.of(from).stream.decision.is_none() && self.has_credit_to_send(from),
         }
     }
@@ -287,24 +285,16 @@ impl FrameHandler for Connection {
             }
         }
     }
-}
 
-impl Gate for Connection {
-    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        if self.shared.reports.is_due() {
-            self.shared.reports.finish_all(meter);
-        }
-        let step = walk::step(self, from, input, meter, inject);
-        if self.shared.unsettles {
-            self.shared
-                .presettled
-                .count(self.unsettled_deliveries(), meter);
-        }
-        step
+    fn has_due_reports(&self) -> bool {
+        self.shared.reports.is_due()
     }
 
-    fn pending(&self, from: Side) -> bool {
-        walk::is_pending(self, from) || self.shared.reports.is_due()
+    fn after_step(&mut self, meter: &mut Meter) {
+        if self.shared.unsettles {
+            let unsettled = self.unsettled_deliveries();
+            self.shared.presettled.count(unsettled, meter);
+        }
     }
 
     fn finish(&mut self, meter: &mut Meter) {
@@ -318,14 +308,6 @@ impl Gate for Connection {
     fn refused_ahead(&self, from: Side) -> u64 {
         let only = self.sessions.only().filter(|_| self.ending.is_none());
         only.map_or(0, |session| session.refused_ahead(from))
-    }
-
-    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
-        walk::count_dropped(self, from, bytes)
-    }
-
-    fn paced(&mut self) -> Option<&mut dyn Paced> {
-        Some(self)
     }
 
     fn hang_up(&mut self) {
@@ -355,10 +337,6 @@ impl Gate for Connection {
         self.ending == Some(Ending::ours(Reason::Drain)) && !self.has_frames_for(Side::Client)
     }
 
-    fn exceeded(&self) -> Option<Ceiling> {
-        self.guard.exceeded()
-    }
-
     fn closed_by(&self) -> Option<&PeerClose> {
         self.closed_by.as_ref()
     }
@@ -369,7 +347,6 @@ impl Gate for Connection {
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
         let timers = [
-            walk::next_tick(self, now),
             self.shared.reports.next_tick(now),
             self.shared
                 .pending_close
@@ -391,23 +368,6 @@ impl Gate for Connection {
         }
         self.shared.presettled.tick(now);
         self.shared.reports.tick(now);
-        walk::tick(self, now);
-    }
-
-    fn phase(&self) -> Phase {
-        self.guard.phase()
-    }
-
-    fn login_outcome(&self) -> Option<LoginOutcome> {
-        self.guard.login_outcome()
-    }
-
-    fn identity(&self) -> Identity<'_> {
-        self.guard.identity()
-    }
-
-    fn limits(&self) -> Option<&Limits> {
-        self.guard.limits()
     }
 }
 

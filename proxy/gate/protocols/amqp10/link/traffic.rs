@@ -9,7 +9,7 @@ use super::super::incoming::IncomingTransfer;
 use super::super::presettled::{DeliveryChange, change};
 use super::super::refuse::Cause;
 use super::{Link, LinkLimit, LinkState};
-use crate::contract::{Direction, Meter, Side, VerdictKind};
+use crate::contract::{Meter, Side};
 use crate::guard::Guard;
 
 impl Link {
@@ -28,12 +28,7 @@ impl Link {
         };
         let direction = self.sender.direction();
         // The address of a large message is noted.
-        let [to_broker, to_client] = meter.noted_from;
-        let noted_from = match direction {
-            Direction::ToBroker => to_broker,
-            Direction::ToClient => to_client,
-        };
-        let most = limit.ceiling().min(noted_from.wrapping_sub(1));
+        let most = limit.ceiling().min(meter.largest_small(direction));
         let (mut run, mut frames) = (0, 0);
         let mut next = Some(first);
         while let Some(delivery) = next
@@ -41,7 +36,7 @@ impl Link {
             && delivery.frame_len <= ceiling
             && delivery.payload_len as u64 <= most
         {
-            meter.message(direction, VerdictKind::Allowed, delivery.payload_len as u64);
+            meter.judged(direction, delivery.payload_len as u64, None, || "");
             run += delivery.frame_len;
             frames += 1;
             next = input.get(run..).and_then(whole_delivery);

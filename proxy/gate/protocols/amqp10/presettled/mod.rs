@@ -21,16 +21,6 @@ pub(super) use metrics::{PresettledOutcome, UNSETTLED};
 pub(super) use outcomes::{PresettledState, note, outcome};
 pub(super) use unsettled::Unsettled;
 
-/// What is done with pre-settled deliveries of clients.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Presettled {
-    /// They are forwarded settled.
-    #[default]
-    Forward,
-    /// They are forwarded unsettled, so that clients send no faster than the broker settles.
-    Unsettled,
-}
-
 /// The key of the message annotation that marks a delivery as pre-settled.
 const KEY: &str = "x-opt-sizegate-presettled";
 

@@ -1,10 +1,10 @@
 //! Two strict peers with a gate between them.
 
 use super::SIDES;
-use super::frames::{spelt_out, units};
-use super::peer::{Peer, PeerTerms};
 use crate::contract::Side;
 use crate::contract::harness::Harness;
+use peers::amqp10::frames::{spelt_out, units};
+use peers::amqp10::{Peer, PeerTerms};
 
 /// A client and a broker, and the bytes between them.
 pub(super) struct Conversation {
@@ -35,8 +35,8 @@ impl Conversation {
     pub(super) fn new(gate: Harness, client: PeerTerms, broker: PeerTerms) -> Self {
         Self {
             gate,
-            client: Peer::new(Side::Client, client),
-            broker: Peer::new(Side::Broker, broker),
+            client: Peer::new(peers::Side::Client, client),
+            broker: Peer::new(peers::Side::Broker, broker),
             under_way: Default::default(),
             said: Default::default(),
             heard: Default::default(),

@@ -2,8 +2,6 @@
 
 mod cases;
 mod conversation;
-mod frames;
-mod peer;
 mod schedule;
 mod translate;
 

@@ -6,11 +6,12 @@ mod beginnings;
 mod closing;
 mod malformed;
 mod names;
-mod peer;
 mod pings;
 mod receiving;
 mod refusals;
 mod schedule;
+
+use peers::mqtt::{ack, packet, sized, string};
 
 use super::{MessageSize, VhostSource};
 use crate::contract::Side::{Broker, Client};
@@ -43,28 +44,6 @@ fn connected_with(terms: Terms, level: u8, properties: &[u8], resumes: bool) -> 
     connack[2] = resumes.into();
     gate.forwards(Broker, connack);
     gate
-}
-
-/// A packet: the first byte, the remaining length, and the body.
-fn packet(first: u8, body: &[u8]) -> Vec<u8> {
-    [&[first], &*sized(body)].concat()
-}
-
-/// A variable byte integer with the length of `body`, and then `body` (MQTT 5.0 §1.5.5).
-fn sized(body: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let mut left = body.len();
-    while left > 127 {
-        bytes.push((left % 128) as u8 | 0x80);
-        left /= 128;
-    }
-    bytes.push(left as u8);
-    bytes.extend_from_slice(body);
-    bytes
-}
-
-fn string(text: &str) -> Vec<u8> {
-    [&(text.len() as u16).to_be_bytes(), text.as_bytes()].concat()
 }
 
 /// A CONNECT with the client id `c`, these properties (MQTT 5.0 only) and connect flags, and this after
@@ -104,11 +83,6 @@ fn publish_with(level: u8, flags: u8, id: u16, len: usize) -> Vec<u8> {
 
 fn publish(level: u8, qos: u8, id: u16, len: usize) -> Vec<u8> {
     publish_with(level, qos << 1, id, len)
-}
-
-/// PUBACK, PUBREC, PUBREL or PUBCOMP without a reason code.
-fn ack(first: u8, id: u16) -> Vec<u8> {
-    packet(first, &id.to_be_bytes())
 }
 
 /// The same with a reason code, which only MQTT 5.0 has.

@@ -9,8 +9,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::peer::{Peer, Sent};
 use super::*;
+use peers::mqtt::{Peer, Sent};
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -158,8 +158,8 @@ proptest! {
         let mut play = Play {
             gate: connected_with(Terms::DEFAULT, level, &properties, false),
             peers: [
-                Peer::new(Client, level, largest, quota, ignores_errors && level == V5),
-                Peer::new(Broker, level, usize::MAX, quota, false),
+                Peer::new(peers::Side::Client, level, largest, quota, ignores_errors && level == V5),
+                Peer::new(peers::Side::Broker, level, usize::MAX, quota, false),
             ],
             sent: Default::default(),
         };

@@ -15,13 +15,13 @@ use parsers::amqp10::{
     SenderSettleMode, Terminus, Transfer, encode,
 };
 
-use super::frames::{Fate, frame, line, units};
 use super::schedule::{assert_refusal, assert_texts};
 use super::{LIMIT, SIDES, Terms, outcomes, restored_count, unsettled_count};
 use crate::contract::harness::Harness;
 use crate::contract::{Report, Side};
 use crate::policy::OnOversize;
 use crate::protocols::amqp10::Presettled;
+use peers::amqp10::frames::{Fate, frame, line, units};
 use words::*;
 
 /// A gate between two sides that send what a test writes.

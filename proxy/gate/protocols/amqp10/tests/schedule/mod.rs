@@ -8,11 +8,11 @@ mod settling;
 use proptest::prelude::*;
 
 use super::conversation::Form;
-use super::frames::spelt_out;
 use super::{Advertise, LIMIT, SIDES, Terms};
 use crate::policy::{Mode, OnOversize};
 use crate::protocols::amqp10::Presettled;
 use oracle::Refusals;
+use peers::amqp10::frames::spelt_out;
 use plan::{Plan, Scope};
 use play::Play;
 

@@ -1,10 +1,10 @@
 //! Checks the deliveries of both sides at the end of a schedule.
 
 use super::super::SIDES;
-use super::super::frames::Fate;
-use super::super::peer::{Life, Link, Received, Receiving, Sending, Sent, Session};
 use super::play::Play;
 use crate::contract::Side;
+use peers::amqp10::frames::Fate;
+use peers::amqp10::{Life, Link, Received, Receiving, Sending, Sent, Session};
 
 /// What happens when a message is over the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

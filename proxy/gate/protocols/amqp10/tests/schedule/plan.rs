@@ -8,8 +8,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::super::SIDES;
-use super::super::peer::{Content, Counts, Delivery, LinkTerms, PeerTerms};
 use crate::contract::Side;
+use peers::amqp10::{Content, Counts, Delivery, LinkTerms, PeerTerms};
 
 /// A schedule.
 #[derive(Clone, Debug)]

@@ -3,12 +3,12 @@
 use parsers::amqp10::Role;
 
 use super::super::conversation::Conversation;
-use super::super::frames::Fate;
-use super::super::peer::{Delivery, Life, LinkTerms, Peer};
 use super::super::{SIDES, Terms};
 use super::plan::{Op, Plan};
 use crate::contract::Side;
 use crate::policy::OnOversize;
+use peers::amqp10::frames::Fate;
+use peers::amqp10::{Delivery, Life, LinkTerms, Peer};
 
 /// The state of a schedule.
 pub(super) struct Play {

@@ -3,13 +3,13 @@
 use parsers::amqp10::SenderSettleMode;
 
 use super::super::SIDES;
-use super::super::frames::Fate;
-use super::super::peer::{Life, Link, Received, Receiving, Sending, Sent};
 use super::oracle::{Ends, Refusals};
 use super::play::Play;
 use crate::contract::Side;
 use crate::protocols::amqp10::presettled::PresettledOutcome;
 use crate::protocols::amqp10::tests::{outcomes, restored_count, unsettled_count};
+use peers::amqp10::frames::Fate;
+use peers::amqp10::{Life, Link, Received, Receiving, Sending, Sent};
 
 impl Ends<'_> {
     /// The payload and the settlement with which a delivery has to arrive.

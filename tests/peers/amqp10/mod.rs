@@ -6,6 +6,7 @@
 //! deliveries.
 
 mod content;
+pub mod frames;
 mod link;
 mod receiving;
 mod sending;
@@ -18,46 +19,46 @@ use parsers::amqp10::{
     ProtocolHeader, encode,
 };
 
-use super::frames::{Unit, line, unit, unit_len, units};
-use crate::contract::Side;
+use self::frames::{Unit, line, unit, unit_len, units};
+use crate::Side;
 
-pub(crate) use content::Content;
-pub(crate) use link::{Counts, Life, Link, LinkTerms};
-pub(crate) use receiving::{Received, Receiving};
-pub(crate) use sending::{Delivery, Sending, Sent};
-pub(crate) use session::Session;
+pub use content::Content;
+pub use link::{Counts, Life, Link, LinkTerms};
+pub use receiving::{Received, Receiving};
+pub use sending::{Delivery, Sending, Sent};
+pub use session::Session;
 
 /// The behaviour of a peer.
 #[derive(Clone, Debug)]
-pub(crate) struct PeerTerms {
+pub struct PeerTerms {
     /// Its first channel. Each further session uses the next one.
-    pub(crate) channel: u16,
+    pub channel: u16,
     /// Its first handle in a session. Each further link uses the next one.
-    pub(crate) handle: u32,
-    pub(crate) next_outgoing_id: u32,
+    pub handle: u32,
+    pub next_outgoing_id: u32,
     /// The id of its first delivery in a session.
-    pub(crate) delivery_id: u32,
+    pub delivery_id: u32,
     /// The number of transfer frames that its begin allows.
-    pub(crate) incoming_window: u32,
+    pub incoming_window: u32,
     /// The initial delivery-count of links that the other side attaches.
-    pub(crate) initial_delivery_count: u32,
+    pub initial_delivery_count: u32,
     /// Whether its dispositions run from the last delivery to the first, as those of RabbitMQ 3.10 do.
-    pub(crate) reverses_ranges: bool,
-    pub(crate) counts: Counts,
+    pub reverses_ranges: bool,
+    pub counts: Counts,
     /// Whether all settled deliveries have the same empty tag.
-    pub(crate) empty_tags: bool,
+    pub empty_tags: bool,
     /// Whether it answers a request for a mixed link with unsettled, as RabbitMQ 4 does.
-    pub(crate) insists_on_unsettled: bool,
+    pub insists_on_unsettled: bool,
     /// Whether frames of unsettled deliveries contain `settled: false`.
-    pub(crate) says_unsettled: bool,
+    pub says_unsettled: bool,
     /// Whether its credit may be reduced.
-    pub(crate) credit_may_shrink: bool,
+    pub credit_may_shrink: bool,
 }
 
 /// One side of a connection.
-pub(crate) struct Peer {
-    pub(crate) side: Side,
-    pub(crate) terms: PeerTerms,
+pub struct Peer {
+    pub side: Side,
+    pub terms: PeerTerms,
     /// The received part of an incomplete frame.
     input: Vec<u8>,
     /// Bytes to send.
@@ -66,10 +67,12 @@ pub(crate) struct Peer {
     has_header: bool,
     /// Whether the open of the other side has arrived.
     has_open: bool,
-    pub(crate) sessions: Vec<Session>,
+    pub sessions: Vec<Session>,
     /// The close of the other side: condition and description of its error.
-    pub(crate) closed_by_other: Option<Option<(String, String)>>,
-    pub(crate) said_close: bool,
+    pub closed_by_other: Option<Option<(String, String)>>,
+    pub said_close: bool,
+    /// The idle-time-out of its open.
+    pub idle_time_out: Option<u32>,
     /// The next delivery-tag.
     next_tag: u32,
 }
@@ -78,7 +81,7 @@ pub(crate) struct Peer {
 const MAX_FRAME_SIZE: usize = 512;
 
 impl Peer {
-    pub(crate) fn new(side: Side, terms: PeerTerms) -> Self {
+    pub fn new(side: Side, terms: PeerTerms) -> Self {
         Self {
             side,
             terms,
@@ -89,6 +92,7 @@ impl Peer {
             sessions: Vec::new(),
             closed_by_other: None,
             said_close: false,
+            idle_time_out: None,
             next_tag: match side {
                 Side::Client => 0xC000_0000,
                 Side::Broker => 0xB000_0000,
@@ -97,31 +101,31 @@ impl Peer {
     }
 
     /// Returns the bytes to send.
-    pub(crate) fn take(&mut self) -> Vec<u8> {
+    pub fn take(&mut self) -> Vec<u8> {
         let output = std::mem::take(&mut self.output);
         if *TRANSCRIPT {
             for unit in units(&output) {
-                println!("{} sends    {}", self.side.as_str(), line(unit));
+                println!("{:?} sends    {}", self.side, line(unit));
             }
         }
         output
     }
 
     /// Sends the protocol header and the open.
-    pub(crate) fn start(&mut self) {
+    pub fn start(&mut self) {
         self.output.extend(ProtocolHeader::AMQP.octets());
         let open = Open {
             container_id: "peer",
             hostname: None,
             max_frame_size: MAX_FRAME_SIZE as u32,
             channel_max: Channel(u16::MAX),
-            idle_time_out: None,
+            idle_time_out: self.idle_time_out,
         };
         encode::open(&mut self.output, &open);
     }
 
     /// Begins a session. With a channel of the other side, this is the answer to its begin.
-    pub(crate) fn begin(&mut self, remote_channel: Option<Channel>) -> &mut Session {
+    pub fn begin(&mut self, remote_channel: Option<Channel>) -> &mut Session {
         let session = Session::new(&self.terms, self.sessions.len(), remote_channel);
         let begin = Begin {
             remote_channel,
@@ -135,12 +139,12 @@ impl Peer {
         self.sessions.last_mut().expect("the new session")
     }
 
-    pub(crate) fn heartbeat(&mut self) {
+    pub fn heartbeat(&mut self) {
         encode::empty_frame(&mut self.output);
     }
 
     /// Receives bytes, and checks and answers all complete frames.
-    pub(crate) fn receive(&mut self, octets: &[u8]) {
+    pub fn receive(&mut self, octets: &[u8]) {
         self.input.extend_from_slice(octets);
         let mut input = std::mem::take(&mut self.input);
         let mut at = 0;
@@ -153,14 +157,14 @@ impl Peer {
     }
 
     /// Whether the last received frame is complete.
-    pub(crate) fn is_between_frames(&self) -> bool {
+    pub fn is_between_frames(&self) -> bool {
         self.input.is_empty()
     }
 
     fn unit(&mut self, octets: &[u8]) {
         let side = self.side;
         if *TRANSCRIPT {
-            println!("{} receives {}", side.as_str(), line(octets));
+            println!("{side:?} receives {}", line(octets));
         }
         assert!(self.closed_by_other.is_none(), "{side:?}: after a close");
         match unit(octets) {

@@ -13,27 +13,27 @@ use super::{Peer, Receiving, error_texts};
 
 /// The settings of a link.
 #[derive(Clone, Debug)]
-pub(crate) struct LinkTerms {
-    pub(crate) name: String,
-    pub(crate) role: Role,
+pub struct LinkTerms {
+    pub name: String,
+    pub role: Role,
     /// A free handle; `None` for the next one that was never used.
-    pub(crate) handle: Option<u32>,
-    pub(crate) snd_settle_mode: SenderSettleMode,
-    pub(crate) rcv_settle_mode: ReceiverSettleMode,
-    pub(crate) initial_delivery_count: u32,
+    pub handle: Option<u32>,
+    pub snd_settle_mode: SenderSettleMode,
+    pub rcv_settle_mode: ReceiverSettleMode,
+    pub initial_delivery_count: u32,
 }
 
 /// The frame of a delivery at which a peer advances the delivery-count. Libraries differ, and the
 /// specification leaves it open (AMQP 1.0 §2.6.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Counts {
+pub enum Counts {
     AtFirst,
     AtLast,
 }
 
 /// The state of a link, by the frames that this side has sent and received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Life {
+pub enum Life {
     /// This side has sent an attach.
     Attaching,
     Attached,
@@ -43,42 +43,42 @@ pub(crate) enum Life {
 }
 
 /// A link. Deliveries are counted from its attach, so that the delivery-count may wrap.
-pub(crate) struct Link {
-    pub(crate) name: String,
-    pub(crate) role: Role,
-    pub(crate) life: Life,
-    pub(crate) handle: Handle,
+pub struct Link {
+    pub name: String,
+    pub role: Role,
+    pub life: Life,
+    pub handle: Handle,
     /// The handle of the other side, while it has one.
     remote_handle: Option<Handle>,
-    pub(crate) rcv_settle_mode: ReceiverSettleMode,
+    pub rcv_settle_mode: ReceiverSettleMode,
     /// The modes in the attach of this side and in that of the other side.
-    pub(crate) snd_settle_mode: SenderSettleMode,
-    pub(crate) remote_snd_settle_mode: SenderSettleMode,
+    pub snd_settle_mode: SenderSettleMode,
+    pub remote_snd_settle_mode: SenderSettleMode,
     /// The detach of the other side: whether it closes the link, and its error.
-    pub(crate) detached_by_other: Option<(bool, Option<(String, String)>)>,
+    pub detached_by_other: Option<(bool, Option<(String, String)>)>,
     /// The sender's first delivery-count, once it is known.
     initial_delivery_count: Option<u32>,
     /// Deliveries that have begun, and returned credit.
-    pub(crate) count: i64,
+    pub count: i64,
     /// Deliveries that the receiver allows in total: delivery-count and link-credit.
     allowed: i64,
     /// The last link-credit that changed this total, and the total in the last flow.
-    pub(crate) granted: u32,
+    pub granted: u32,
     stated: i64,
     /// The total up to which the sender may return credit; 0 before a drain.
     may_drain: i64,
     /// Whether the receiver has asked the sender to use its credit or return it.
-    pub(crate) drain: bool,
+    pub drain: bool,
     counts: Counts,
     credit_may_shrink: bool,
     /// The index of the delivery whose last frame is missing.
-    pub(crate) open: Option<usize>,
+    pub open: Option<usize>,
     /// Deliveries to send.
-    pub(crate) queue: VecDeque<Delivery>,
+    pub queue: VecDeque<Delivery>,
 }
 
 impl Link {
-    pub(crate) fn credit(&self) -> i64 {
+    pub fn credit(&self) -> i64 {
         self.allowed - self.count
     }
 
@@ -137,7 +137,7 @@ impl Link {
 
 impl Peer {
     /// Attaches a link and returns its index in the session.
-    pub(crate) fn attach(&mut self, session: usize, terms: &LinkTerms) -> usize {
+    pub fn attach(&mut self, session: usize, terms: &LinkTerms) -> usize {
         let node = Terminus::Node {
             address: Some("q"),
             dynamic: false,
@@ -158,7 +158,7 @@ impl Peer {
         self.send_attach(session, &attach)
     }
 
-    pub(crate) fn detach(&mut self, session: usize, link: usize, closed: bool) {
+    pub fn detach(&mut self, session: usize, link: usize, closed: bool) {
         let session = &mut self.sessions[session];
         let link = &mut session.links[link];
         assert!(matches!(link.life, Life::Attaching | Life::Attached));
@@ -172,7 +172,7 @@ impl Peer {
     }
 
     /// Allows this many more deliveries.
-    pub(crate) fn grant_credit(&mut self, session: usize, link: usize, credit: u32) {
+    pub fn grant_credit(&mut self, session: usize, link: usize, credit: u32) {
         let receiver = &mut self.sessions[session].links[link];
         assert_eq!(receiver.role, Role::Receiver);
         receiver.allowed = receiver.allowed.max(receiver.count + i64::from(credit));
@@ -181,7 +181,7 @@ impl Peer {
     }
 
     /// Asks the sender to use its credit or return it (AMQP 1.0 §2.6.7).
-    pub(crate) fn ask_to_drain(&mut self, session: usize, link: usize) {
+    pub fn ask_to_drain(&mut self, session: usize, link: usize) {
         let receiver = &mut self.sessions[session].links[link];
         assert_eq!(receiver.role, Role::Receiver);
         receiver.drain = receiver.credit() > 0;
@@ -190,7 +190,7 @@ impl Peer {
     }
 
     /// Sends the state of a link. With `echo`, the other side has to answer with its own.
-    pub(crate) fn send_link_flow(&mut self, session: usize, link: usize, echo: bool) {
+    pub fn send_link_flow(&mut self, session: usize, link: usize, echo: bool) {
         let session = &mut self.sessions[session];
         let flow = Flow {
             echo,

@@ -4,23 +4,23 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use parsers::amqp091::Method;
 
-use super::peer::{Assembler, Item, Outcome, Sent, Wire, body, number, properties};
 use super::words::*;
+use super::{Assembler, Item, Outcome, Sent, Wire, body, number, properties};
 
 #[derive(Debug, Default)]
-pub(super) struct StrictClient {
-    pub(super) wire: Wire,
-    pub(super) assembler: Assembler,
+pub struct StrictClient {
+    pub wire: Wire,
+    pub assembler: Assembler,
     channels: BTreeMap<u16, ClientChannel>,
     /// All publishes, by number.
-    pub(super) sent: BTreeMap<u32, Sent>,
+    pub sent: BTreeMap<u32, Sent>,
     /// The outcomes of each publish.
-    pub(super) outcomes: BTreeMap<u32, Vec<Outcome>>,
+    pub outcomes: BTreeMap<u32, Vec<Outcome>>,
     /// The numbers of the messages that it was sent.
-    pub(super) received: Vec<u32>,
+    pub received: Vec<u32>,
     /// The code and the text of connection.close, and of each channel.close.
-    pub(super) closed: Option<(u16, String)>,
-    pub(super) channels_closed: Vec<(u16, String)>,
+    pub closed: Option<(u16, String)>,
+    pub channels_closed: Vec<(u16, String)>,
 }
 
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl StrictClient {
     }
 
     /// Opens a channel with or without confirms, unless it is open.
-    pub(super) fn open(&mut self, channel: u16, is_confirmed: bool, no_wait: bool) {
+    pub fn open(&mut self, channel: u16, is_confirmed: bool, no_wait: bool) {
         let its = self.channels.entry(channel).or_default();
         if its.is_open {
             return;
@@ -72,7 +72,7 @@ impl StrictClient {
         }
     }
 
-    pub(super) fn close(&mut self, channel: u16) {
+    pub fn close(&mut self, channel: u16) {
         if let Some(its) = self.usable(channel) {
             its.is_closing = true;
             self.wire
@@ -81,7 +81,7 @@ impl StrictClient {
     }
 
     /// Publishes a message with its body in so many frames.
-    pub(super) fn publish(&mut self, channel: u16, size: usize, pieces: usize) {
+    pub fn publish(&mut self, channel: u16, size: usize, pieces: usize) {
         let number = self.sent.len() as u32;
         let Some(its) = self.usable(channel) else {
             return;
@@ -106,7 +106,7 @@ impl StrictClient {
     }
 
     /// Begins a consumer. Without a name, the broker gives it one.
-    pub(super) fn consume(&mut self, channel: u16, name: &str, no_ack: bool) {
+    pub fn consume(&mut self, channel: u16, name: &str, no_ack: bool) {
         if let Some(its) = self.usable(channel) {
             its.due
                 .extend(name.is_empty().then_some((CONSUME_OK, false)));
@@ -115,7 +115,7 @@ impl StrictClient {
         }
     }
 
-    pub(super) fn get(&mut self, channel: u16, no_ack: bool) {
+    pub fn get(&mut self, channel: u16, no_ack: bool) {
         if let Some(its) = self.usable(channel) {
             its.due.push_back((GET_OK, no_ack));
             self.wire.send(channel, get(channel, no_ack));
@@ -123,7 +123,7 @@ impl StrictClient {
     }
 
     /// Acknowledges a delivery, and with `multiple` all before it.
-    pub(super) fn acknowledge(&mut self, channel: u16, pick: usize, multiple: bool) {
+    pub fn acknowledge(&mut self, channel: u16, pick: usize, multiple: bool) {
         let Some(its) = self.usable(channel) else {
             return;
         };
@@ -136,18 +136,18 @@ impl StrictClient {
     }
 
     /// Whether the channel of a publish has been open ever since.
-    pub(super) fn is_alive(&self, sent: &Sent) -> bool {
+    pub fn is_alive(&self, sent: &Sent) -> bool {
         let its = &self.channels[&sent.channel];
         its.is_open && !its.is_closing && its.life == sent.life
     }
 
     /// Whether no open channel awaits an answer.
-    pub(super) fn has_all_answers(&self) -> bool {
+    pub fn has_all_answers(&self) -> bool {
         let mut open = self.channels.values().filter(|its| its.is_open);
         open.all(|its| its.due.is_empty() && !its.is_closing)
     }
 
-    pub(super) fn receive(&mut self, bytes: &[u8]) {
+    pub fn receive(&mut self, bytes: &[u8]) {
         for item in self.assembler.take(bytes) {
             self.take(&item);
         }

@@ -2,6 +2,10 @@
 //!
 //! Each sends only frames that are allowed, and fails at the first frame that it may not be sent.
 
+pub mod broker;
+pub mod client;
+pub mod words;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use parsers::Parsed;
@@ -9,11 +13,11 @@ use parsers::amqp091::{
     FrameHeader, FrameType, Method, Version, content_header, frame_header, method,
 };
 
-use super::words::*;
+use self::words::*;
 
 /// What a client learns about a publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub enum Outcome {
     Returned(u16),
     Nacked,
     Acked,
@@ -21,34 +25,34 @@ pub(super) enum Outcome {
 
 /// A message that a peer has sent.
 #[derive(Clone, Debug)]
-pub(super) struct Sent {
-    pub(super) channel: u16,
+pub struct Sent {
+    pub channel: u16,
     /// How often the channel had been opened.
-    pub(super) life: u32,
+    pub life: u32,
     /// Whether the channel has confirms.
-    pub(super) is_confirmed: bool,
-    pub(super) size: usize,
+    pub is_confirmed: bool,
+    pub size: usize,
     /// Whether no acknowledgement is expected; for deliveries only.
-    pub(super) no_ack: bool,
+    pub no_ack: bool,
 }
 
 /// The frames that a peer sends. Between the frames of a content there may be frames of other channels.
 #[derive(Debug, Default)]
-pub(super) struct Wire {
-    pub(super) output: Vec<u8>,
+pub struct Wire {
+    pub output: Vec<u8>,
     /// The rest of the content that each channel is sending.
     rest: BTreeMap<u16, VecDeque<Vec<u8>>>,
 }
 
 impl Wire {
     /// Sends a method, after the rest of the content on its channel.
-    pub(super) fn send(&mut self, channel: u16, method: Vec<u8>) {
+    pub fn send(&mut self, channel: u16, method: Vec<u8>) {
         self.push(channel, usize::MAX);
         self.output.extend(method);
     }
 
     /// Sends a method, and keeps its content for [`Wire::push`].
-    pub(super) fn begin(&mut self, method: Vec<u8>, number: u32, sent: &Sent, pieces: usize) {
+    pub fn begin(&mut self, method: Vec<u8>, number: u32, sent: &Sent, pieces: usize) {
         self.send(sent.channel, method);
         let body = body(number, sent.size - PROPERTIES);
         let header = Message::on(sent.channel, body.len()).header_with(&properties(number));
@@ -64,7 +68,7 @@ impl Wire {
     }
 
     /// Sends up to so many frames of the content on a channel.
-    pub(super) fn push(&mut self, channel: u16, frames: usize) {
+    pub fn push(&mut self, channel: u16, frames: usize) {
         let rest = self.rest.entry(channel).or_default();
         let frames = frames.min(rest.len());
         self.output.extend(rest.drain(..frames).flatten());
@@ -73,24 +77,24 @@ impl Wire {
 
 /// Puts frames together to methods and complete contents.
 #[derive(Debug, Default)]
-pub(super) struct Assembler {
+pub struct Assembler {
     input: Vec<u8>,
     contents: BTreeMap<u16, Item>,
 }
 
 /// A method, with its content if it has one.
 #[derive(Debug)]
-pub(super) struct Item {
-    pub(super) channel: u16,
+pub struct Item {
+    pub channel: u16,
     frame: Vec<u8>,
     /// The property flags and properties, once the content header has arrived.
-    pub(super) properties: Option<Vec<u8>>,
+    pub properties: Option<Vec<u8>>,
     body_size: usize,
-    pub(super) body: Vec<u8>,
+    pub body: Vec<u8>,
 }
 
 impl Item {
-    pub(super) fn method(&self) -> Method<'_> {
+    pub fn method(&self) -> Method<'_> {
         let Ok(Parsed::Value(header)) = frame_header(&self.frame) else {
             panic!("not a frame: {self}");
         };
@@ -98,7 +102,7 @@ impl Item {
     }
 
     /// The numbers of the class and the method.
-    pub(super) fn id(&self) -> (u16, u16) {
+    pub fn id(&self) -> (u16, u16) {
         let number = |at: usize| u16::from_be_bytes([self.frame[at], self.frame[at + 1]]);
         (number(7), number(9))
     }
@@ -112,7 +116,7 @@ impl std::fmt::Display for Item {
 
 impl Assembler {
     /// Adds input and returns everything that is complete.
-    pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<Item> {
+    pub fn take(&mut self, bytes: &[u8]) -> Vec<Item> {
         self.input.extend_from_slice(bytes);
         let mut items = Vec::new();
         loop {
@@ -131,7 +135,7 @@ impl Assembler {
     }
 
     /// Whether no frame and no content is incomplete.
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.input.is_empty() && self.contents.is_empty()
     }
 
@@ -180,22 +184,22 @@ impl Assembler {
 }
 
 /// The largest frame that both sides accept.
-pub(super) const FRAME_MAX: usize = 4_096;
+pub const FRAME_MAX: usize = 4_096;
 /// The size of the properties of each message.
-pub(super) const PROPERTIES: usize = 5;
+pub const PROPERTIES: usize = 5;
 
 /// The body of a message; no part of it can be mistaken for another.
-pub(super) fn body(number: u32, size: usize) -> Vec<u8> {
+pub fn body(number: u32, size: usize) -> Vec<u8> {
     (0..size).map(|at| (number as usize + at) as u8).collect()
 }
 
 /// The properties of a message: its number as correlation-id.
-pub(super) fn properties(number: u32) -> Vec<u8> {
+pub fn properties(number: u32) -> Vec<u8> {
     [b"\x04\0\x04", format!("{number:04}").as_bytes()].concat()
 }
 
 /// The number of a message, which is its routing key.
-pub(super) fn number(routing_key: &[u8]) -> u32 {
+pub fn number(routing_key: &[u8]) -> u32 {
     String::from_utf8_lossy(routing_key)
         .parse()
         .expect("a number")

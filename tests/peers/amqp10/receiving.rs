@@ -2,32 +2,32 @@
 
 use parsers::amqp10::{Disposition, ReceiverSettleMode, Role, SenderSettleMode, Transfer, encode};
 
+use super::frames::Fate;
 use super::link::Life;
 use super::sending::ids;
 use super::{Peer, Session};
-use crate::protocols::amqp10::tests::frames::Fate;
 
 /// A delivery that has begun to arrive.
 #[derive(Debug)]
-pub(crate) struct Received {
+pub struct Received {
     /// The index of its link in the session.
-    pub(crate) link: usize,
-    pub(crate) tag: Vec<u8>,
-    pub(crate) message_format: u32,
-    pub(crate) payload: Vec<u8>,
-    pub(crate) receiving: Receiving,
+    pub link: usize,
+    pub tag: Vec<u8>,
+    pub message_format: u32,
+    pub payload: Vec<u8>,
+    pub receiving: Receiving,
     /// Whether the sender has settled it in a transfer.
-    pub(crate) settled: bool,
+    pub settled: bool,
     /// Whether the receiver settles second (AMQP 1.0 §2.8.3).
-    pub(crate) is_second: bool,
+    pub is_second: bool,
     /// The outcome that was sent.
-    pub(crate) fate: Option<Fate>,
-    pub(crate) settled_by_other: bool,
+    pub fate: Option<Fate>,
+    pub settled_by_other: bool,
 }
 
 /// The part of a delivery that has arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Receiving {
+pub enum Receiving {
     Open,
     Whole,
     Aborted,
@@ -45,7 +45,7 @@ impl Received {
 impl Peer {
     /// Sends an outcome for up to `most` deliveries, beginning with the first that needs one. Returns
     /// whether there were any.
-    pub(crate) fn dispose_next(&mut self, session: usize, most: usize, fate: &Fate) -> bool {
+    pub fn dispose_next(&mut self, session: usize, most: usize, fate: &Fate) -> bool {
         let session = &mut self.sessions[session];
         let links = &session.links;
         let is_due =

@@ -3,78 +3,78 @@
 use parsers::amqp10::{Disposition, ReceiverSettleMode, Role, SenderSettleMode, Transfer, encode};
 
 use super::content::Content;
+use super::frames::Fate;
 use super::link::Life;
 use super::{MAX_FRAME_SIZE, Peer, Session};
-use crate::protocols::amqp10::tests::frames::Fate;
 
 /// A delivery to send.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Delivery {
+pub struct Delivery {
     /// The payload length of each frame.
-    pub(crate) pieces: Vec<usize>,
-    pub(crate) content: Content,
+    pub pieces: Vec<usize>,
+    pub content: Content,
     /// The first frame with `settled: true`; `None` for an unsettled delivery.
-    pub(crate) settled_from: Option<usize>,
+    pub settled_from: Option<usize>,
     /// Whether a further frame aborts it.
-    pub(crate) aborts: bool,
-    pub(crate) message_format: u32,
-    pub(crate) rcv_settle_mode: Option<ReceiverSettleMode>,
+    pub aborts: bool,
+    pub message_format: u32,
+    pub rcv_settle_mode: Option<ReceiverSettleMode>,
     /// Its transaction.
-    pub(crate) txn_id: Option<Vec<u8>>,
+    pub txn_id: Option<Vec<u8>>,
     /// Whether all frames contain the delivery-id.
-    pub(crate) repeats_id: bool,
+    pub repeats_id: bool,
     /// Whether each frame is as large as the other side allows.
-    pub(crate) fills: bool,
+    pub fills: bool,
 }
 
 impl Delivery {
     /// An unsettled delivery.
-    pub(crate) fn of(pieces: &[usize]) -> Self {
+    pub fn of(pieces: &[usize]) -> Self {
         Self {
             pieces: pieces.to_vec(),
             ..Self::default()
         }
     }
 
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         self.pieces.iter().sum()
     }
 
     /// Its payload, which depends on its tag.
-    pub(crate) fn payload(&self, tag: &[u8]) -> Vec<u8> {
+    pub fn payload(&self, tag: &[u8]) -> Vec<u8> {
         self.content.octets(tag, self.size())
     }
 }
 
 /// A delivery with at least one frame sent.
 #[derive(Debug)]
-pub(crate) struct Sent {
+pub struct Sent {
     /// The index of its link in the session.
-    pub(crate) link: usize,
-    pub(crate) tag: Vec<u8>,
-    pub(crate) delivery: Delivery,
+    pub link: usize,
+    pub tag: Vec<u8>,
+    pub delivery: Delivery,
     /// The number of frames that were sent.
     frames: usize,
-    pub(crate) sending: Sending,
+    pub sending: Sending,
     /// Whether a sent frame has settled it.
-    pub(crate) settled: bool,
+    pub settled: bool,
     /// Whether the receiver settles second (AMQP 1.0 §2.8.3).
-    pub(crate) is_second: bool,
+    pub is_second: bool,
     /// The outcome that the receiver has sent.
-    pub(crate) fate: Option<Fate>,
-    pub(crate) settled_by_other: bool,
+    pub fate: Option<Fate>,
+    pub settled_by_other: bool,
 }
 
 impl Sent {
     /// The number of payload bytes that were sent.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         self.delivery.pieces.iter().take(self.frames).sum()
     }
 }
 
 /// The part of a delivery that was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sending {
+pub enum Sending {
     Open,
     Whole,
     Aborted,
@@ -84,14 +84,14 @@ pub(crate) enum Sending {
 
 impl Peer {
     /// Queues a delivery on a link. [`Self::push_frame`] sends it.
-    pub(crate) fn queue(&mut self, session: usize, link: usize, delivery: Delivery) {
+    pub fn queue(&mut self, session: usize, link: usize, delivery: Delivery) {
         let link = &mut self.sessions[session].links[link];
         assert_eq!(link.role, Role::Sender);
         link.queue.push_back(delivery);
     }
 
     /// Sends the next frame of a link, if there is one and the receiver allows it.
-    pub(crate) fn push_frame(&mut self, session: usize, link: usize) -> bool {
+    pub fn push_frame(&mut self, session: usize, link: usize) -> bool {
         if !self.may_push(session, link) {
             return false;
         }
@@ -179,7 +179,7 @@ impl Peer {
     }
 
     /// Settles all deliveries whose receiver settles second, with one disposition for each run of ids.
-    pub(crate) fn settle(&mut self, session: usize) {
+    pub fn settle(&mut self, session: usize) {
         let session = &mut self.sessions[session];
         let mut due = std::mem::take(&mut session.to_settle);
         due.sort_unstable();

@@ -8,14 +8,14 @@ use parsers::amqp10::{
 };
 
 /// A protocol header or a frame.
-pub(crate) enum Unit<'a> {
+pub enum Unit<'a> {
     Header(ProtocolHeader),
     Empty,
     Frame(Performative<'a>),
 }
 
 /// The length of the first unit of `input`, if the unit is complete.
-pub(crate) fn unit_len(input: &[u8]) -> Option<usize> {
+pub fn unit_len(input: &[u8]) -> Option<usize> {
     let len = if input.starts_with(b"AMQP") {
         ProtocolHeader::LEN
     } else {
@@ -28,7 +28,7 @@ pub(crate) fn unit_len(input: &[u8]) -> Option<usize> {
 }
 
 /// Reads a complete unit.
-pub(crate) fn unit(octets: &[u8]) -> Unit<'_> {
+pub fn unit(octets: &[u8]) -> Unit<'_> {
     if let Parsed::Value(Some(header)) = protocol_header(octets) {
         return Unit::Header(header);
     }
@@ -46,7 +46,7 @@ pub(crate) fn unit(octets: &[u8]) -> Unit<'_> {
 }
 
 /// The units of a stream without an incomplete one.
-pub(crate) fn units(mut stream: &[u8]) -> Vec<&[u8]> {
+pub fn units(mut stream: &[u8]) -> Vec<&[u8]> {
     let mut all = Vec::new();
     while !stream.is_empty() {
         let len = unit_len(stream).expect("a complete unit");
@@ -59,7 +59,7 @@ pub(crate) fn units(mut stream: &[u8]) -> Vec<&[u8]> {
 
 /// The same stream with null fields at the end of each transfer, so that no frame has the form of the
 /// fast path.
-pub(crate) fn spelt_out(stream: &[u8]) -> Vec<u8> {
+pub fn spelt_out(stream: &[u8]) -> Vec<u8> {
     units(stream).into_iter().flat_map(spell_out).collect()
 }
 
@@ -82,7 +82,7 @@ fn spell_out(octets: &[u8]) -> Vec<u8> {
 }
 
 /// Reads a frame that is neither empty nor a protocol header.
-pub(crate) fn frame(octets: &[u8]) -> Performative<'_> {
+pub fn frame(octets: &[u8]) -> Performative<'_> {
     match unit(octets) {
         Unit::Frame(frame) => frame,
         _ => panic!("not a performative: {octets:02X?}"),
@@ -90,7 +90,7 @@ pub(crate) fn frame(octets: &[u8]) -> Performative<'_> {
 }
 
 /// A unit as text.
-pub(crate) fn line(octets: &[u8]) -> String {
+pub fn line(octets: &[u8]) -> String {
     let frame = match unit(octets) {
         Unit::Header(header) => return format!("{header:?}"),
         Unit::Empty => return "empty frame".to_owned(),
@@ -112,7 +112,7 @@ pub(crate) fn line(octets: &[u8]) -> String {
 
 /// The state of a delivery in a disposition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub enum Fate {
     Accepted,
     Released,
     Modified,
@@ -131,7 +131,7 @@ pub(crate) enum Fate {
 }
 
 impl Fate {
-    pub(crate) fn rejected(condition: &str, description: &str) -> Self {
+    pub fn rejected(condition: &str, description: &str) -> Self {
         Self::Rejected {
             condition: condition.to_owned(),
             description: description.to_owned(),
@@ -139,7 +139,7 @@ impl Fate {
     }
 
     /// Reads an encoded state.
-    pub(crate) fn read(state: Option<&[u8]>) -> Self {
+    pub fn read(state: Option<&[u8]>) -> Self {
         let Some(state) = state else {
             return Self::Forgotten;
         };
@@ -158,7 +158,7 @@ impl Fate {
     }
 
     /// The encoded state.
-    pub(crate) fn octets(&self) -> Option<Vec<u8>> {
+    pub fn octets(&self) -> Option<Vec<u8>> {
         let (txn_id, outcome) = match self {
             Self::Transactional {
                 txn_id,

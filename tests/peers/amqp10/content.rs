@@ -2,32 +2,32 @@
 
 /// A message with a data section as its body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Content {
-    pub(crate) header: bool,
-    pub(crate) delivery_annotations: bool,
+pub struct Content {
+    pub header: bool,
+    pub delivery_annotations: bool,
     /// Whether it has the mark of pre-settled deliveries, which is a message annotation.
-    pub(crate) marked: bool,
+    pub marked: bool,
     /// The length of the value of its other message annotation.
-    pub(crate) message_annotation: Option<u8>,
-    pub(crate) properties: bool,
+    pub message_annotation: Option<u8>,
+    pub properties: bool,
 }
 
 impl Content {
     /// The number of bytes from which the size of the message is known.
-    pub(crate) fn head_len(self) -> usize {
+    pub fn head_len(self) -> usize {
         self.head().len() + 8
     }
 
     /// The number of bytes in the first frame from which the mark can be changed: up to the end of the
     /// message annotations, or the descriptor of the next section if there are none.
-    pub(crate) fn marked_up_to(self) -> usize {
+    pub fn marked_up_to(self) -> usize {
         let properties = false;
         let has_annotations = self.marked || self.message_annotation.is_some();
         Self { properties, ..self }.head().len() + if has_annotations { 0 } else { 3 }
     }
 
     /// A payload of this size. If the size is too small for the message, the payload is not a message.
-    pub(crate) fn octets(self, tag: &[u8], size: usize) -> Vec<u8> {
+    pub fn octets(self, tag: &[u8], size: usize) -> Vec<u8> {
         let head = self.head();
         let Some(len) = size.checked_sub(head.len() + 5) else {
             return random(tag, size);
@@ -43,17 +43,17 @@ impl Content {
     }
 
     /// Whether a payload of this size is a message.
-    pub(crate) fn is_message(self, size: usize) -> bool {
+    pub fn is_message(self, size: usize) -> bool {
         size >= self.head().len() + 5
     }
 
     /// The same message with the mark, or without it.
-    pub(crate) fn with_mark(self, marked: bool) -> Self {
+    pub fn with_mark(self, marked: bool) -> Self {
         Self { marked, ..self }
     }
 
     /// The length of the mark.
-    pub(crate) fn mark_len(self) -> usize {
+    pub fn mark_len(self) -> usize {
         self.with_mark(true).head().len() - self.with_mark(false).head().len()
     }
 

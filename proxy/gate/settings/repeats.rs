@@ -1,4 +1,4 @@
-//! Finds publishers that resend a refused message in an endless loop.
+//! Finds AMQP 0-9-1 publishers that resend a refused message in an endless loop.
 //!
 //! RabbitMQ's shovel does this, also with several messages in turn, and so does kombu, with a new
 //! connection for each attempt. They treat a nack as a temporary error. All clients stop after a
@@ -11,7 +11,6 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::guard::Guard;
 use crate::policy::Identity;
 
 /// The last refused publish of each client with confirms, and how often it was repeated.
@@ -38,106 +37,27 @@ struct Repeat {
 
 /// Identifies a client across connections: a hash of its network address and all its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct PublisherKey(u64);
+pub(crate) struct PublisherKey(u64);
 
 /// A publish over the limit.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Attempt<'a> {
+pub(crate) struct Attempt<'a> {
     /// The client.
-    pub(super) client: PublisherKey,
+    pub(crate) client: PublisherKey,
     /// The exchange and the routing key.
-    pub(super) address: &'a [u8],
+    pub(crate) address: &'a [u8],
     /// Its size in bytes.
-    pub(super) size: u64,
+    pub(crate) size: u64,
     /// Whether it may be a reaction to the last refusal: the client has been sent the nack, and has
     /// published nothing else on this channel since.
-    pub(super) follows_nack: bool,
+    pub(crate) follows_nack: bool,
     /// The last time that its connection knows.
-    pub(super) now: Option<Instant>,
-}
-
-/// The consecutive nacks of one connection.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Streak {
-    /// The nacks since the last forwarded publish or pause.
-    count: u32,
-    /// Whether the client was removed from [`Repeats`] since the last nack, so that no lock is needed.
-    is_cleared: bool,
-    /// When the count ends; none before the end of the turn of the last nack.
-    expires: Option<Instant>,
-    /// The end of the last turn.
-    now: Option<Instant>,
-}
-
-impl Streak {
-    /// Refusals of any messages in a row after which a publisher is in a loop.
-    const MAX: u32 = 100;
-
-    /// The streak after one more nack.
-    pub(super) fn with(self, attempt: Attempt<'_>) -> Self {
-        let before = if attempt.follows_nack { self.count } else { 0 };
-        Self {
-            count: before + 1,
-            now: self.now,
-            ..Self::default()
-        }
-    }
-
-    /// Whether a publish over the limit is part of a loop.
-    pub(super) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
-        self.count >= Self::MAX && attempt.follows_nack
-    }
-
-    /// The end of the last turn.
-    pub(super) fn now(&self) -> Option<Instant> {
-        self.now
-    }
-
-    /// Records a forwarded publish with a confirm.
-    #[inline]
-    pub(super) fn forwarded(&mut self, guard: &Guard) {
-        if !self.is_cleared {
-            self.clear(guard);
-        }
-    }
-
-    #[cold]
-    fn clear(&mut self, guard: &Guard) {
-        (self.count, self.expires, self.is_cleared) = (0, None, true);
-        let client = PublisherKey::of(&guard.identity());
-        guard
-            .settings()
-            .amqp091
-            .lock()
-            .retain(|it| it.client != client);
-    }
-
-    /// When the count ends.
-    #[inline]
-    pub(super) fn next_tick(&mut self, guard: &Guard, now: Instant) -> Option<Instant> {
-        self.now = Some(now);
-        if self.count > 0 && self.expires.is_none() {
-            self.expires = Some(now + MAX_PAUSE);
-            guard
-                .settings()
-                .amqp091
-                .renew(PublisherKey::of(&guard.identity()), now);
-        }
-        self.expires
-    }
-
-    /// Ends the count after a pause.
-    pub(super) fn tick(&mut self, now: Instant) {
-        self.now = Some(now);
-        if self.expires.take_if(|end| *end <= now).is_some() {
-            self.count = 0;
-        }
-    }
+    pub(crate) now: Option<Instant>,
 }
 
 impl PublisherKey {
     /// The client with these names.
-    pub(super) fn of(identity: &Identity<'_>) -> Self {
+    pub(crate) fn of(identity: &Identity<'_>) -> Self {
         let mut hasher = DefaultHasher::new();
         let Identity {
             peer,
@@ -157,7 +77,7 @@ impl Repeats {
     const MOST_CLIENTS: usize = 256;
 
     /// Records a publish that is nacked.
-    pub(super) fn note(&self, attempt: Attempt<'_>) {
+    pub(crate) fn note(&self, attempt: Attempt<'_>) {
         let mut clients = self.lock();
         let known = clients.iter().position(|it| it.client == attempt.client);
         let last = known.and_then(|known| clients.remove(known));
@@ -181,14 +101,14 @@ impl Repeats {
     }
 
     /// Whether a publish over the limit is part of a loop.
-    pub(super) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
+    pub(crate) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
         let clients = self.lock();
         let last = clients.iter().find(|it| it.client == attempt.client);
         last.is_some_and(|last| last.count >= Self::MOST && last.is_repeated_by(attempt))
     }
 
     /// Records the time of a client's last refusal.
-    fn renew(&self, client: PublisherKey, now: Instant) {
+    pub(crate) fn renew(&self, client: PublisherKey, now: Instant) {
         if let Some(last) = self.lock().iter_mut().find(|it| it.client == client) {
             // An idle connection did not know the time when it counted the refusal.
             if last.has_expired(now) {
@@ -196,6 +116,10 @@ impl Repeats {
             }
             last.expires = Some(now + MAX_PAUSE);
         }
+    }
+
+    pub(crate) fn forget(&self, client: PublisherKey) {
+        self.lock().retain(|it| it.client != client);
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<Repeat>> {
@@ -217,7 +141,7 @@ impl Repeat {
 }
 
 /// A publisher that pauses for this long between two refusals is not in a loop.
-const MAX_PAUSE: Duration = Duration::from_secs(3);
+pub(crate) const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {

@@ -1,9 +1,9 @@
 //! The frames of the tests, written as the specification has them (AMQP 0-9-1 §4.2).
 
-pub(super) const HEADER: &[u8] = b"AMQP\0\0\x09\x01";
+pub const HEADER: &[u8] = b"AMQP\0\0\x09\x01";
 
 /// A frame of any type, with any payload.
-pub(super) fn frame(frame_type: u8, channel: u16, payload: &[u8]) -> Vec<u8> {
+pub fn frame(frame_type: u8, channel: u16, payload: &[u8]) -> Vec<u8> {
     let size = payload.len() as u32;
     let header = [
         &[frame_type][..],
@@ -15,7 +15,7 @@ pub(super) fn frame(frame_type: u8, channel: u16, payload: &[u8]) -> Vec<u8> {
 }
 
 /// A method by the numbers of its class and its own, with these arguments.
-pub(super) fn method(channel: u16, id: (u16, u16), arguments: &[&[u8]]) -> Vec<u8> {
+pub fn method(channel: u16, id: (u16, u16), arguments: &[&[u8]]) -> Vec<u8> {
     let id = [id.0.to_be_bytes(), id.1.to_be_bytes()].concat();
     frame(1, channel, &[id, arguments.concat()].concat())
 }
@@ -26,15 +26,15 @@ fn short(text: impl AsRef<[u8]>) -> Vec<u8> {
 }
 
 /// A long string, or a table.
-pub(super) fn long(text: &[u8]) -> Vec<u8> {
+pub fn long(text: &[u8]) -> Vec<u8> {
     [&(text.len() as u32).to_be_bytes(), text].concat()
 }
 
-pub(super) fn heartbeat() -> Vec<u8> {
+pub fn heartbeat() -> Vec<u8> {
     frame(8, 0, b"")
 }
 
-pub(super) fn start() -> Vec<u8> {
+pub fn start() -> Vec<u8> {
     let mechanisms = long(b"PLAIN AMQPLAIN EXTERNAL");
     method(
         0,
@@ -44,12 +44,12 @@ pub(super) fn start() -> Vec<u8> {
 }
 
 /// start-ok of alice, with the connection name `billing`.
-pub(super) fn start_ok() -> Vec<u8> {
+pub fn start_ok() -> Vec<u8> {
     let name = b"\x0Fconnection_nameS\0\0\0\x07billing";
     start_ok_with(name, "PLAIN", b"\0alice\0secret")
 }
 
-pub(super) fn start_ok_with(properties: &[u8], mechanism: &str, response: &[u8]) -> Vec<u8> {
+pub fn start_ok_with(properties: &[u8], mechanism: &str, response: &[u8]) -> Vec<u8> {
     let arguments = [
         long(properties),
         short(mechanism),
@@ -60,11 +60,11 @@ pub(super) fn start_ok_with(properties: &[u8], mechanism: &str, response: &[u8])
 }
 
 /// connection.tune with these values: the largest frame, and the seconds between heartbeats.
-pub(super) fn tune(frame_max: u32, heartbeat: u16) -> Vec<u8> {
+pub fn tune(frame_max: u32, heartbeat: u16) -> Vec<u8> {
     tuning(30, frame_max, heartbeat)
 }
 
-pub(super) fn tune_ok(frame_max: u32, heartbeat: u16) -> Vec<u8> {
+pub fn tune_ok(frame_max: u32, heartbeat: u16) -> Vec<u8> {
     tuning(31, frame_max, heartbeat)
 }
 
@@ -73,32 +73,32 @@ fn tuning(number: u16, frame_max: u32, heartbeat: u16) -> Vec<u8> {
     method(0, (10, number), &arguments)
 }
 
-pub(super) fn open() -> Vec<u8> {
+pub fn open() -> Vec<u8> {
     method(0, (10, 40), &[b"\x04prod", b"\0\0"])
 }
 
-pub(super) fn open_ok() -> Vec<u8> {
+pub fn open_ok() -> Vec<u8> {
     method(0, (10, 41), &[b"\0"])
 }
 
-pub(super) fn close(code: u16, text: &str) -> Vec<u8> {
+pub fn close(code: u16, text: &str) -> Vec<u8> {
     method(0, (10, 50), &[&code.to_be_bytes(), &short(text), &[0; 4]])
 }
 
-pub(super) fn close_ok() -> Vec<u8> {
+pub fn close_ok() -> Vec<u8> {
     method(0, (10, 51), &[])
 }
 
-pub(super) fn channel_open(channel: u16) -> Vec<u8> {
+pub fn channel_open(channel: u16) -> Vec<u8> {
     method(channel, (20, 10), &[b"\0"])
 }
 
-pub(super) fn channel_open_ok(channel: u16) -> Vec<u8> {
+pub fn channel_open_ok(channel: u16) -> Vec<u8> {
     method(channel, (20, 11), &[&[0; 4]])
 }
 
 /// channel.close because of no method, or of basic.publish.
-pub(super) fn channel_close(channel: u16, code: u16, text: &str, publish: bool) -> Vec<u8> {
+pub fn channel_close(channel: u16, code: u16, text: &str, publish: bool) -> Vec<u8> {
     let failed = if publish {
         b"\0\x3C\0\x28"
     } else {
@@ -111,28 +111,28 @@ pub(super) fn channel_close(channel: u16, code: u16, text: &str, publish: bool) 
     )
 }
 
-pub(super) fn channel_close_ok(channel: u16) -> Vec<u8> {
+pub fn channel_close_ok(channel: u16) -> Vec<u8> {
     method(channel, (20, 41), &[])
 }
 
-pub(super) fn confirm_select(channel: u16, no_wait: bool) -> Vec<u8> {
+pub fn confirm_select(channel: u16, no_wait: bool) -> Vec<u8> {
     method(channel, (85, 10), &[&[no_wait.into()]])
 }
 
-pub(super) fn confirm_select_ok(channel: u16) -> Vec<u8> {
+pub fn confirm_select_ok(channel: u16) -> Vec<u8> {
     method(channel, (85, 11), &[])
 }
 
 /// A method of transactions: select is 10, commit 20, rollback 30, and each answer one more.
-pub(super) fn tx(channel: u16, number: u16) -> Vec<u8> {
+pub fn tx(channel: u16, number: u16) -> Vec<u8> {
     method(channel, (90, number), &[])
 }
 
-pub(super) fn ack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
+pub fn ack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
     method(channel, (60, 80), &[&tag.to_be_bytes(), &[multiple.into()]])
 }
 
-pub(super) fn nack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
+pub fn nack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
     method(
         channel,
         (60, 120),
@@ -141,19 +141,19 @@ pub(super) fn nack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
 }
 
 /// basic.reject without requeue.
-pub(super) fn reject(channel: u16, tag: u64) -> Vec<u8> {
+pub fn reject(channel: u16, tag: u64) -> Vec<u8> {
     method(channel, (60, 90), &[&tag.to_be_bytes(), b"\0"])
 }
 
-pub(super) fn get(channel: u16, no_ack: bool) -> Vec<u8> {
+pub fn get(channel: u16, no_ack: bool) -> Vec<u8> {
     method(channel, (60, 70), &[b"\0\0\x01q", &[no_ack.into()]])
 }
 
-pub(super) fn get_empty(channel: u16) -> Vec<u8> {
+pub fn get_empty(channel: u16) -> Vec<u8> {
     method(channel, (60, 72), &[b"\0"])
 }
 
-pub(super) fn consume(channel: u16, tag: &str, no_ack: bool, no_wait: bool) -> Vec<u8> {
+pub fn consume(channel: u16, tag: &str, no_ack: bool, no_wait: bool) -> Vec<u8> {
     let bits = u8::from(no_ack) << 1 | u8::from(no_wait) << 3;
     method(
         channel,
@@ -162,30 +162,30 @@ pub(super) fn consume(channel: u16, tag: &str, no_ack: bool, no_wait: bool) -> V
     )
 }
 
-pub(super) fn consume_ok(channel: u16, tag: &str) -> Vec<u8> {
+pub fn consume_ok(channel: u16, tag: &str) -> Vec<u8> {
     method(channel, (60, 21), &[&short(tag)])
 }
 
-pub(super) fn cancel(channel: u16, tag: &str, no_wait: bool) -> Vec<u8> {
+pub fn cancel(channel: u16, tag: &str, no_wait: bool) -> Vec<u8> {
     method(channel, (60, 30), &[&short(tag), &[no_wait.into()]])
 }
 
-pub(super) fn cancel_ok(channel: u16, tag: &str) -> Vec<u8> {
+pub fn cancel_ok(channel: u16, tag: &str) -> Vec<u8> {
     method(channel, (60, 31), &[&short(tag)])
 }
 
 /// A message without properties.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Message<'a> {
-    pub(super) channel: u16,
-    pub(super) exchange: &'a str,
-    pub(super) routing_key: &'a str,
-    pub(super) size: usize,
+pub struct Message<'a> {
+    pub channel: u16,
+    pub exchange: &'a str,
+    pub routing_key: &'a str,
+    pub size: usize,
 }
 
 impl Message<'_> {
     /// A message to the queue `orders`.
-    pub(super) fn on(channel: u16, size: usize) -> Self {
+    pub fn on(channel: u16, size: usize) -> Self {
         Self {
             channel,
             exchange: "",
@@ -200,12 +200,12 @@ impl Message<'_> {
     }
 
     /// basic.publish without its content.
-    pub(super) fn publish(&self) -> Vec<u8> {
+    pub fn publish(&self) -> Vec<u8> {
         method(self.channel, (60, 40), &[b"\0\0", &self.address(), b"\0"])
     }
 
     /// basic.deliver without its content.
-    pub(super) fn deliver(&self, consumer: &str, tag: u64) -> Vec<u8> {
+    pub fn deliver(&self, consumer: &str, tag: u64) -> Vec<u8> {
         let arguments = [
             &short(consumer)[..],
             &tag.to_be_bytes(),
@@ -216,25 +216,25 @@ impl Message<'_> {
     }
 
     /// basic.return without its content.
-    pub(super) fn return_with(&self, code: u16, text: &str) -> Vec<u8> {
+    pub fn return_with(&self, code: u16, text: &str) -> Vec<u8> {
         let arguments = [&code.to_be_bytes()[..], &short(text), &self.address()];
         method(self.channel, (60, 50), &arguments)
     }
 
     /// The basic.return for a refused publish, with the content: these properties, and no body.
-    pub(super) fn returned(&self, text: &str, properties: &[u8]) -> Vec<u8> {
+    pub fn returned(&self, text: &str, properties: &[u8]) -> Vec<u8> {
         let content = Self { size: 0, ..*self }.header_with(properties);
         [self.return_with(311, text), content].concat()
     }
 
     /// basic.get-ok without its content.
-    pub(super) fn get_ok(&self, tag: u64) -> Vec<u8> {
+    pub fn get_ok(&self, tag: u64) -> Vec<u8> {
         let arguments = [&tag.to_be_bytes()[..], b"\0", &self.address(), &[0; 4]];
         method(self.channel, (60, 71), &arguments)
     }
 
     /// The content header, with these property flags and properties.
-    pub(super) fn header_with(&self, properties: &[u8]) -> Vec<u8> {
+    pub fn header_with(&self, properties: &[u8]) -> Vec<u8> {
         let size = (self.size as u64).to_be_bytes();
         frame(
             2,
@@ -243,22 +243,22 @@ impl Message<'_> {
         )
     }
 
-    pub(super) fn header(&self) -> Vec<u8> {
+    pub fn header(&self) -> Vec<u8> {
         self.header_with(b"\0\0")
     }
 
     /// basic.publish and the content header.
-    pub(super) fn publish_head(&self) -> Vec<u8> {
+    pub fn publish_head(&self) -> Vec<u8> {
         [self.publish(), self.header()].concat()
     }
 
     /// basic.deliver to the consumer `c`, and the content header.
-    pub(super) fn deliver_head(&self) -> Vec<u8> {
+    pub fn deliver_head(&self) -> Vec<u8> {
         [self.deliver("c", 1), self.header()].concat()
     }
 
     /// The body in frames of up to `each` bytes.
-    pub(super) fn body_in(&self, each: usize) -> Vec<u8> {
+    pub fn body_in(&self, each: usize) -> Vec<u8> {
         let body = vec![b'b'; self.size];
         body.chunks(each)
             .flat_map(|piece| frame(3, self.channel, piece))
@@ -266,61 +266,61 @@ impl Message<'_> {
     }
 
     /// The content header and the body.
-    pub(super) fn content(&self) -> Vec<u8> {
+    pub fn content(&self) -> Vec<u8> {
         [self.header(), self.body_in(4_088)].concat()
     }
 
     /// A complete publish.
-    pub(super) fn published(&self) -> Vec<u8> {
+    pub fn published(&self) -> Vec<u8> {
         [self.publish(), self.content()].concat()
     }
 
     /// A complete delivery.
-    pub(super) fn delivered(&self, consumer: &str, tag: u64) -> Vec<u8> {
+    pub fn delivered(&self, consumer: &str, tag: u64) -> Vec<u8> {
         [self.deliver(consumer, tag), self.content()].concat()
     }
 
     /// A complete answer to basic.get.
-    pub(super) fn got(&self, tag: u64) -> Vec<u8> {
+    pub fn got(&self, tag: u64) -> Vec<u8> {
         [self.get_ok(tag), self.content()].concat()
     }
 }
 
 /// A complete publish of this size on channel 1.
-pub(super) fn publish(size: usize) -> Vec<u8> {
+pub fn publish(size: usize) -> Vec<u8> {
     Message::on(1, size).published()
 }
 
 /// A complete delivery of this size to a consumer on channel 1.
-pub(super) fn deliver(size: usize, consumer: &str, tag: u64) -> Vec<u8> {
+pub fn deliver(size: usize, consumer: &str, tag: u64) -> Vec<u8> {
     Message::on(1, size).delivered(consumer, tag)
 }
 
 /// The reason for the refusal of a publish, with the limit of 100 bytes.
-pub(super) fn reason(size: usize) -> String {
+pub fn reason(size: usize) -> String {
     format!("message size {size} is larger than configured max size 100, set by --max-message-size")
 }
 
 /// The basic.return for a refused publish on channel 1.
-pub(super) fn returned(size: usize) -> Vec<u8> {
+pub fn returned(size: usize) -> Vec<u8> {
     Message::on(1, size).returned(&reason(size), b"\0\0")
 }
 
 /// The text of a close because of a publish.
-pub(super) fn closed(size: usize) -> String {
+pub fn closed(size: usize) -> String {
     format!("PRECONDITION_FAILED - {}", reason(size))
 }
 
 /// The text of a close because of a delivery.
-pub(super) fn closed_receiving(size: usize) -> String {
+pub fn closed_receiving(size: usize) -> String {
     closed(size).replace("--max-message-size", "--max-receive-size")
 }
 
 /// The closes of channel 1 because of a publish of this size: for the broker, and for the client.
-pub(super) fn refused_for_broker(size: usize) -> Vec<u8> {
+pub fn refused_for_broker(size: usize) -> Vec<u8> {
     channel_close(1, 406, &closed(size), false)
 }
 
-pub(super) fn refused_for_client(size: usize) -> Vec<u8> {
+pub fn refused_for_client(size: usize) -> Vec<u8> {
     channel_close(1, 406, &closed(size), true)
 }

@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use parsers::Parsed;
 use parsers::mqtt::{PacketType, QoS, Version, fixed_header, publish};
 
-use super::*;
+use crate::Side::{self, Broker, Client};
 
 #[derive(Debug)]
-pub(super) struct Peer {
+pub struct Peer {
     side: Side,
-    pub(super) level: u8,
+    pub level: u8,
     /// The largest packet that it accepts.
     maximum: usize,
     /// Whether it sends PUBREL after an error too.
     ignores_errors: bool,
     /// The most messages of QoS 1 and 2 without an answer.
     quota: usize,
-    pub(super) output: VecDeque<u8>,
+    pub output: VecDeque<u8>,
     input: Vec<u8>,
     /// The messages without an answer, by packet identifier: the number, and the packet that is due.
     in_flight: BTreeMap<u16, (u32, PacketType)>,
@@ -32,31 +32,25 @@ pub(super) struct Peer {
     /// The received messages of QoS 2 without a PUBREL.
     unreleased: BTreeSet<u16>,
     /// The number and the topic of each received message.
-    pub(super) received: Vec<(u32, Vec<u8>)>,
+    pub received: Vec<(u32, Vec<u8>)>,
     /// The reason code for each of its own messages.
-    pub(super) codes: BTreeMap<u32, u8>,
+    pub codes: BTreeMap<u32, u8>,
 }
 
 /// A message that a peer has sent.
 #[derive(Clone, Debug)]
-pub(super) struct Sent {
-    pub(super) qos: u8,
-    pub(super) topic: String,
+pub struct Sent {
+    pub qos: u8,
+    pub topic: String,
     /// The length of its packet, and of the packet with the topic instead of an alias.
-    pub(super) len: usize,
-    pub(super) len_with_topic: usize,
+    pub len: usize,
+    pub len_with_topic: usize,
     /// The size that limits apply to.
-    pub(super) size: usize,
+    pub size: usize,
 }
 
 impl Peer {
-    pub(super) fn new(
-        side: Side,
-        level: u8,
-        maximum: usize,
-        quota: usize,
-        ignores_errors: bool,
-    ) -> Self {
+    pub fn new(side: Side, level: u8, maximum: usize, quota: usize, ignores_errors: bool) -> Self {
         Self {
             side,
             level,
@@ -78,7 +72,7 @@ impl Peer {
     }
 
     /// Sends a message, unless too many are without an answer (MQTT 5.0 §4.9).
-    pub(super) fn publish(
+    pub fn publish(
         &mut self,
         number: u32,
         qos: u8,
@@ -134,7 +128,7 @@ impl Peer {
     }
 
     /// Sends one of the packets that are due, if there is one. A client sends them in order.
-    pub(super) fn answer(&mut self, kind: usize, pick: usize) -> bool {
+    pub fn answer(&mut self, kind: usize, pick: usize) -> bool {
         let mut kinds = (0..4).map(|at| (kind + at) % 4);
         let Some(kind) = kinds.find(|&kind| !self.due[kind].is_empty()) else {
             return false;
@@ -149,7 +143,7 @@ impl Peer {
         true
     }
 
-    pub(super) fn receive(&mut self, bytes: &[u8]) {
+    pub fn receive(&mut self, bytes: &[u8]) {
         self.input.extend_from_slice(bytes);
         while let Parsed::Value(header) = fixed_header(&self.input).expect("a packet")
             && header.packet_len() <= self.input.len()
@@ -166,7 +160,7 @@ impl Peer {
     }
 
     /// Whether no packet is incomplete or due.
-    pub(super) fn is_at_rest(&self) -> bool {
+    pub fn is_at_rest(&self) -> bool {
         self.in_flight.is_empty()
             && self.input.is_empty()
             && self.order.iter().all(VecDeque::is_empty)
@@ -257,3 +251,32 @@ impl Peer {
         }
     }
 }
+
+/// A packet: the first byte, the remaining length, and the body.
+pub fn packet(first: u8, body: &[u8]) -> Vec<u8> {
+    [&[first], &*sized(body)].concat()
+}
+
+/// A variable byte integer with the length of `body`, and then `body` (MQTT 5.0 §1.5.5).
+pub fn sized(body: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut left = body.len();
+    while left > 127 {
+        bytes.push((left % 128) as u8 | 0x80);
+        left /= 128;
+    }
+    bytes.push(left as u8);
+    bytes.extend_from_slice(body);
+    bytes
+}
+
+pub fn string(text: &str) -> Vec<u8> {
+    [&(text.len() as u16).to_be_bytes(), text.as_bytes()].concat()
+}
+
+/// PUBACK, PUBREC, PUBREL or PUBCOMP without a reason code.
+pub fn ack(first: u8, id: u16) -> Vec<u8> {
+    packet(first, &id.to_be_bytes())
+}
+
+const V5: u8 = 5;

@@ -4,26 +4,26 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parsers::amqp091::Method;
 
-use super::peer::{Assembler, Item, Outcome, PROPERTIES, Sent, Wire, body, number};
 use super::words::*;
+use super::{Assembler, Item, Outcome, PROPERTIES, Sent, Wire, body, number};
 
 #[derive(Debug, Default)]
-pub(super) struct StrictBroker {
-    pub(super) wire: Wire,
-    pub(super) assembler: Assembler,
+pub struct StrictBroker {
+    pub wire: Wire,
+    pub assembler: Assembler,
     channels: BTreeMap<u16, BrokerChannel>,
     /// The publishes that arrived: channel and number.
-    pub(super) received: Vec<(u16, u32)>,
+    pub received: Vec<(u16, u32)>,
     /// The outcomes that it has sent for each publish.
-    pub(super) outcomes: BTreeMap<u32, Vec<Outcome>>,
+    pub outcomes: BTreeMap<u32, Vec<Outcome>>,
     /// All deliveries, by number.
-    pub(super) sent: BTreeMap<u32, Sent>,
+    pub sent: BTreeMap<u32, Sent>,
     /// The deliveries that were rejected.
-    pub(super) rejected: Vec<u32>,
+    pub rejected: Vec<u32>,
     /// The sizes of the messages for basic.get.
-    pub(super) ready: VecDeque<usize>,
+    pub ready: VecDeque<usize>,
     /// The code and the text of connection.close.
-    pub(super) closed: Option<(u16, String)>,
+    pub closed: Option<(u16, String)>,
 }
 
 #[derive(Debug, Default)]
@@ -49,13 +49,7 @@ impl StrictBroker {
     }
 
     /// Confirms a publish, and with `multiple` all before it. Returns whether there was one.
-    pub(super) fn confirm(
-        &mut self,
-        channel: u16,
-        pick: usize,
-        multiple: bool,
-        outcome: Outcome,
-    ) -> bool {
+    pub fn confirm(&mut self, channel: u16, pick: usize, multiple: bool, outcome: Outcome) -> bool {
         let Some(its) = self.usable(channel) else {
             return false;
         };
@@ -82,7 +76,7 @@ impl StrictBroker {
     }
 
     /// Delivers a message to a consumer.
-    pub(super) fn deliver(&mut self, channel: u16, pick: usize, size: usize, pieces: usize) {
+    pub fn deliver(&mut self, channel: u16, pick: usize, size: usize, pieces: usize) {
         let Some(its) = self.usable(channel) else {
             return;
         };
@@ -124,7 +118,7 @@ impl StrictBroker {
         self.sent.insert(number, sent);
     }
 
-    pub(super) fn close(&mut self, channel: u16) {
+    pub fn close(&mut self, channel: u16) {
         if let Some(its) = self.usable(channel) {
             its.is_closing = true;
             self.wire
@@ -133,12 +127,12 @@ impl StrictBroker {
     }
 
     /// Whether the channel of a delivery has been open ever since.
-    pub(super) fn is_alive(&self, sent: &Sent) -> bool {
+    pub fn is_alive(&self, sent: &Sent) -> bool {
         let its = &self.channels[&sent.channel];
         its.is_open && !its.is_closing && its.life == sent.life
     }
 
-    pub(super) fn receive(&mut self, bytes: &[u8]) {
+    pub fn receive(&mut self, bytes: &[u8]) {
         for item in self.assembler.take(bytes) {
             self.take(&item);
         }

@@ -1,10 +1,14 @@
 //! The settings of gates. They can be replaced while connections are open.
 
+pub(crate) mod amqp10;
+pub(crate) mod mqtt;
+pub(crate) mod repeats;
+
+use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::{amqp10, amqp091, mqtt};
 use crate::policy::{ByteSize, Policy};
 
 /// The settings for all connections, whatever their protocol.
@@ -18,7 +22,7 @@ pub struct Settings {
     /// Whether limits are advertised to clients.
     pub advertise: Advertise,
     /// AMQP 0-9-1 messages that a publisher sends again after each refusal.
-    pub amqp091: Arc<amqp091::Repeats>,
+    pub amqp091: Arc<repeats::Repeats>,
     /// The settings for AMQP 1.0 alone.
     pub amqp10: amqp10::Settings,
     /// The settings for MQTT alone.
@@ -108,4 +112,27 @@ pub enum Advertise {
     Nothing,
     /// The largest limit that applies to any message of the client is advertised.
     Largest,
+}
+
+/// The treatment of a connection that sizegate cannot read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnUnknown {
+    /// It is closed.
+    #[default]
+    Close,
+    /// It is forwarded unread.
+    Forward,
+}
+
+/// The data that a gate needs about a new connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Opening<'a> {
+    /// The settings for all connections.
+    pub settings: &'a Arc<Settings>,
+    /// The client's network address.
+    pub peer: IpAddr,
+    /// The server name that the client sent in TLS.
+    pub server_name: Option<&'a str>,
+    /// The subject of the client's certificate in the form of RFC 4514, if the client has one.
+    pub subject: Option<&'a str>,
 }

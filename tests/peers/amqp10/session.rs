@@ -7,31 +7,31 @@ use super::sending::Sent;
 use super::{Link, Peer, PeerTerms};
 
 /// A session. Frames are counted from its begin, so that ids may wrap.
-pub(crate) struct Session {
+pub struct Session {
     /// The channel of this side.
-    pub(crate) channel: Channel,
+    pub channel: Channel,
     /// The channel of the other side, once its begin has arrived.
-    pub(crate) remote_channel: Option<Channel>,
-    pub(crate) links: Vec<Link>,
+    pub remote_channel: Option<Channel>,
+    pub links: Vec<Link>,
     /// The first next-outgoing-id of this side.
     initial_outgoing_id: u32,
     /// Transfer frames that were sent.
-    pub(crate) frames_sent: i64,
+    pub frames_sent: i64,
     /// Transfer frames that may be sent in total; 0 before the other side's begin.
     may_send: i64,
     /// The deliveries that were sent. Their ids begin with `first_sent_id` and have no gaps.
-    pub(crate) sent: Vec<Sent>,
-    pub(crate) first_sent_id: u32,
+    pub sent: Vec<Sent>,
+    pub first_sent_id: u32,
     /// Deliveries with an outcome that this side still has to settle.
-    pub(crate) to_settle: Vec<usize>,
+    pub to_settle: Vec<usize>,
     /// The first next-outgoing-id of the other side.
     initial_incoming_id: Option<u32>,
     /// Transfer frames that were received.
     frames_received: i64,
     /// Transfer frames that the other side may send in total. This is never reduced.
     granted: i64,
-    pub(crate) received: Vec<Received>,
-    pub(crate) first_received_id: Option<u32>,
+    pub received: Vec<Received>,
+    pub first_received_id: Option<u32>,
     /// The handle of the next link.
     pub(super) next_handle: u32,
 }
@@ -68,12 +68,12 @@ impl Session {
     }
 
     /// Transfer frames that the other side may still send.
-    pub(crate) fn window(&self) -> u32 {
+    pub fn window(&self) -> u32 {
         (self.granted - self.frames_received) as u32
     }
 
     /// Transfer frames that this side may still send.
-    pub(crate) fn remote_window(&self) -> i64 {
+    pub fn remote_window(&self) -> i64 {
         self.may_send - self.frames_sent
     }
 
@@ -121,7 +121,7 @@ impl Session {
 
 impl Peer {
     /// Sends a flow that allows this many more transfer frames.
-    pub(crate) fn grant_window(&mut self, session: usize, frames: u32) {
+    pub fn grant_window(&mut self, session: usize, frames: u32) {
         let session = &mut self.sessions[session];
         let granted = session.frames_received + i64::from(frames);
         session.granted = session.granted.max(granted);

@@ -1,0 +1,119 @@
+//! The gate of every protocol.
+
+use std::time::Instant;
+
+use super::{PacedHandler, count_dropped, is_pending, step};
+use crate::contract::{
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Side,
+    Step,
+};
+
+/// Walks over the frames of the protocol `P`.
+pub(crate) struct Walker<P>(P);
+
+impl<P> Walker<P> {
+    pub(crate) fn new(protocol: P) -> Self {
+        Self(protocol)
+    }
+}
+
+impl<P: PacedHandler + Send> Gate for Walker<P> {
+    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        if input.is_empty() && !self.pending(from) {
+            return Step::More(1);
+        }
+        if self.0.has_due_reports() {
+            self.0.finish(meter);
+        }
+        let step = step(&mut self.0, from, input, meter, inject);
+        self.0.after_step(meter);
+        step
+    }
+
+    fn pending(&self, from: Side) -> bool {
+        is_pending(&self.0, from) || self.0.has_due_reports()
+    }
+
+    fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
+        count_dropped(&mut self.0, from, bytes)
+    }
+
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        Some(&mut self.0)
+    }
+
+    fn next_tick(&mut self, now: Instant) -> Option<Instant> {
+        let client = self.0.stream_mut(Side::Client).keep_alive.next_tick(now);
+        let broker = self.0.stream_mut(Side::Broker).keep_alive.next_tick(now);
+        client
+            .into_iter()
+            .chain(broker)
+            .chain(self.0.next_tick(now))
+            .min()
+    }
+
+    fn tick(&mut self, now: Instant) {
+        self.0.tick(now);
+        for to in [Side::Client, Side::Broker] {
+            if self.0.stream_mut(to).keep_alive.take_due(now) && !self.0.guard().is_unread() {
+                self.0.write_sign_of_life(to);
+            }
+        }
+    }
+
+    fn refused_ahead(&self, from: Side) -> u64 {
+        self.0.refused_ahead(from)
+    }
+
+    fn hang_up(&mut self) {
+        self.0.hang_up();
+    }
+
+    fn client_left(&mut self) -> bool {
+        self.0.client_left()
+    }
+
+    fn finish(&mut self, meter: &mut Meter) {
+        self.0.finish(meter);
+    }
+
+    fn is_lower_bound(&self, position: usize) -> bool {
+        self.0.is_lower_bound(position)
+    }
+
+    fn ending(&self) -> Option<Ending> {
+        self.0.ending()
+    }
+
+    fn is_done_with_client(&self) -> bool {
+        self.0.is_done_with_client()
+    }
+
+    fn closed_by(&self) -> Option<&PeerClose> {
+        self.0.closed_by()
+    }
+
+    fn advertised(&self) -> Option<u64> {
+        self.0.advertised()
+    }
+
+    fn phase(&self) -> Phase {
+        self.0.guard().phase()
+    }
+
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        self.0.guard().login_outcome()
+    }
+
+    fn exceeded(&self) -> Option<Ceiling> {
+        self.0.guard().exceeded()
+    }
+
+    fn identity(&self) -> Identity<'_> {
+        self.0.guard().identity()
+    }
+
+    fn limits(&self) -> Option<&Limits> {
+        self.0.guard().limits()
+    }
+}
