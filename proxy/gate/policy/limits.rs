@@ -21,7 +21,7 @@ pub struct Limits {
     /// The limits that can apply to the client, for each direction.
     reach: Both<Reach>,
     /// The same for the other names under which the broker may know the client.
-    other: Option<Box<Both<Reach>>>,
+    others: Box<[Both<Reach>]>,
     /// The labels under which the client is counted.
     labels: Labels,
     /// The lookups that only find out which rules apply.
@@ -45,7 +45,7 @@ impl Limits {
                 to_broker: reach(Direction::ToBroker),
                 to_client: reach(Direction::ToClient),
             },
-            other: None,
+            others: Box::default(),
             labels,
             samples: Samples::default(),
             has_unverified_user: false,
@@ -54,7 +54,7 @@ impl Limits {
     }
 
     /// Also applies the rules for other names under which the broker may know the client. For each
-    /// message, the smaller of the two limits applies.
+    /// message, the smallest of the limits applies.
     pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
         // These names are complete, so no vhost is implied.
         let client = self.policy.clients.know(who, AddressSyntax::Name);
@@ -62,7 +62,7 @@ impl Limits {
         let lower = |own: &mut Reach, other: &Reach| own.floor = own.floor.min(other.floor);
         lower(&mut self.reach.to_broker, &other.to_broker);
         lower(&mut self.reach.to_client, &other.to_client);
-        self.other = Some(Box::new(other));
+        self.others = self.others.into_iter().chain([other]).collect();
         self.with_samples()
     }
 
@@ -142,9 +142,8 @@ impl Limits {
     /// Whether the limit in this direction can depend on the address.
     #[inline]
     pub fn heeds_addresses(&self, direction: Direction) -> bool {
-        let other = self.other.as_ref().map(|other| other.get(direction));
-        let mut reaches = [self.reach.get(direction)].into_iter().chain(other);
-        reaches.any(|reach| !reach.scopes.is_empty())
+        let heeds = |reach: &Both<Reach>| !reach.get(direction).scopes.is_empty();
+        heeds(&self.reach) || self.others.iter().any(heeds)
     }
 
     /// The limit for messages to or from `address`.
@@ -182,12 +181,12 @@ impl Limits {
         let table = self.table(direction);
         let decide =
             |reach: &Both<Reach>| table.decide(reach.get(direction), addresses, self.syntax);
-        let own = decide(&self.reach);
-        let other = self.other.as_deref().map(decide);
-        match other.filter(|&other| other != Position::DEFAULT) {
-            Some(other) if table.limit(other).ceiling() < table.limit(own).ceiling() => other,
-            _ => own,
-        }
+        let others = self.others.iter().map(decide);
+        others
+            .filter(|&other| other != Position::DEFAULT)
+            .fold(decide(&self.reach), |own, other| {
+                std::cmp::min_by_key(own, other, |&it| table.limit(it).ceiling())
+            })
     }
 
     /// Judges a message of `size` bytes by a limit from [`Limits::limit`].
