@@ -18,6 +18,13 @@ pub trait Paced {
     /// The names under which rules see the client; the first is as the client gave them.
     fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax);
 
+    /// The names of the client with its token's subject as the user, each with a pool. A token may be forged,
+    /// so these names share allowances only within their pool.
+    #[doc(hidden)]
+    fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
+        Vec::new()
+    }
+
     /// Whether the broker closes an earlier connection with the same client id.
     fn takes_over(&self) -> bool;
 

@@ -13,7 +13,7 @@ use std::task::Context;
 use std::time::Duration;
 
 use gate::contract::{Paced, Standing};
-use gate::policy::{Mode, Policy, Quota, QuotaKind};
+use gate::policy::{Mode, Policy, Quota, QuotaKind, Selector};
 use tokio::time::Instant;
 
 use self::buckets::{Buckets, Nanos};
@@ -159,14 +159,22 @@ impl Tenant {
             None => self.connection,
         };
         let mut shares: Vec<(&Quota, u64)> = Vec::new();
-        for who in identities.iter().filter(|_| standing > Standing::Unnamed) {
+        let tokens = gate.token_identities();
+        let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
+        let all = identities.iter().map(|who| (who, None)).chain(pooled);
+        for (who, pool) in all.filter(|_| standing > Standing::Unnamed) {
             for quota in self
                 .policy
                 .quotas()
                 .into_iter()
                 .flat_map(|it| it.of(who, syntax))
             {
-                let share = (quota, hasher.hash_one((&quota.selectors, quota.owner(who))));
+                let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
+                if pool.is_some() && !quota.selectors.iter().any(by_user) {
+                    continue;
+                }
+                let owner = (&quota.selectors, quota.owner(who), pool);
+                let share = (quota, hasher.hash_one(owner));
                 if quota.amount > 0 && !shares.contains(&share) {
                     shares.push(share);
                 }
