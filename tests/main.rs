@@ -39,5 +39,6 @@ mod quotas;
 mod released;
 mod rules;
 mod tls;
+mod tokens;
 mod unread_log;
 mod websocket;

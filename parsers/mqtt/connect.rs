@@ -155,10 +155,12 @@ pub fn credentials<'a>(
     if (Properties { rest }).any(|it| it.identifier == AUTHENTICATION_METHOD) {
         return Some(Credentials::Method);
     }
-    let (rest, _) = fields(version, body).ok()?;
-    let password = (binary, binary)
-        .parse(rest)
-        .map(|(_, (_user, password))| password);
+    let (mut rest, connect) = fields(version, body).ok()?;
+    // MQTT 5.0 allows a password without a user name.
+    if connect.user_name.is_some() {
+        (rest, _) = binary(rest).ok()?;
+    }
+    let password = binary(rest).map(|(_, password)| password);
     Some(Credentials::Password(password.unwrap_or_default()))
 }
 

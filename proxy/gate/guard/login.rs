@@ -7,7 +7,8 @@
 use parsers::amqp10::{Mechanism, authorization_identity, identity};
 use parsers::amqp091::Table;
 
-use super::{Breach, Guard, token};
+use super::token::{self, Token};
+use super::{Breach, Guard};
 use crate::contract::{LoginOutcome, LoginRefusal, Side};
 
 /// The names in a login.
@@ -20,6 +21,7 @@ pub(crate) struct Login {
     aliases: Vec<String>,
     /// Whether the broker may accept the login whatever its user is.
     is_unverified: bool,
+    token: Option<Token>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +59,7 @@ impl Login {
             user: None,
             aliases: Vec::new(),
             is_unverified: false,
+            token: None,
         }
     }
 
@@ -67,6 +70,7 @@ impl Login {
             user: Some(user.into()),
             aliases: alias.into_iter().map(Into::into).collect(),
             is_unverified: false,
+            token: None,
         }
     }
 
@@ -80,7 +84,12 @@ impl Login {
         let mut passwords = Vec::new();
         let kind = match mechanism {
             Mechanism::Plain => {
-                passwords.extend(message.splitn(3, |&byte| byte == 0).nth(2));
+                if let [_, name, password] =
+                    Vec::from_iter(message.splitn(3, |&byte| byte == 0))[..]
+                {
+                    user = user.or(name.is_empty().then(String::new));
+                    passwords.push(password);
+                }
                 LoginKind::Named
             }
             Mechanism::Scram(_) => LoginKind::Challenged,
@@ -103,11 +112,17 @@ impl Login {
                     LoginKind::Unreadable
                 }
             }
+            Mechanism::Other("XOAUTH2" | "OAUTHBEARER") => {
+                let fields = message.split(|&byte| byte == 1);
+                passwords.extend(fields.filter_map(|it| it.strip_prefix(b"auth=")));
+                LoginKind::Unreadable
+            }
             Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Unreadable,
         };
         let login = Self {
             kind,
-            user: user.filter(|user| !user.is_empty()),
+            user,
+            token: None,
             aliases,
             // RabbitMQ ignores the name in EXTERNAL, and the response to its challenge may be a token.
             is_unverified: !matches!(
@@ -115,24 +130,41 @@ impl Login {
                 (LoginKind::Named, _) | (_, Mechanism::Scram(_))
             ),
         };
-        passwords.into_iter().fold(login, Self::with_password)
+        let mut login = passwords.into_iter().fold(login, Self::with_password);
+        login.user.take_if(|user| user.is_empty());
+        login
     }
 
     /// The same login with a password. A token proves only the name of its own subject.
     pub(crate) fn with_password(mut self, password: &[u8]) -> Self {
-        self.is_unverified |= self
-            .user
-            .as_ref()
-            .is_some_and(|user| token::is_for_another(password, user));
+        let Some(mut token) = Token::find(password) else {
+            return self;
+        };
+        if let Some(user) = &self.user {
+            // Beside another name, the token may be that user's password. In MQTT a vhost may come first.
+            let readings = [Some(&**user), user.rsplit(':').next()];
+            token.may_be_ignored = self.is_unverified
+                || !readings
+                    .iter()
+                    .any(|it| *it == Some("") || *it == token.subject.as_deref());
+            self.is_unverified |= !token::proves(password, user);
+        }
+        self.token.get_or_insert(token);
         self
     }
 
-    /// The same login for a broker that may ignore its name.
+    /// The same login for a broker that may ignore its name and its password.
     pub(crate) fn unverified(self) -> Self {
         Self {
             is_unverified: true,
             ..self
         }
+    }
+
+    /// Whether the broker would choose the user. RabbitMQ never does for a token beside an empty name.
+    fn lacks_user(&self) -> bool {
+        let has_token = self.kind == LoginKind::Named && self.token.is_some();
+        !has_token && (self.user.is_none() || self.names().any(str::is_empty))
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
@@ -149,6 +181,7 @@ impl Guard {
             self.names.user = Some(user.into());
             self.names.is_unverified = login.is_unverified;
         }
+        self.names.token = login.token.clone().map(Box::new);
         let policy = &self.settings.policy;
         let subject = self.presented_subject();
         let is_by_certificate = login.kind == LoginKind::External && subject.is_some();
@@ -156,12 +189,13 @@ impl Guard {
         let is_local = login
             .names()
             .chain(certified)
+            .chain(login.token.iter().filter_map(|it| it.subject.as_deref()))
             .any(|name| policy.is_local_user(name));
         if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) && !is_by_certificate {
             self.refuse_remote(LoginRefusal::Unreadable)?;
         } else if is_local {
             self.refuse_remote(LoginRefusal::LocalUser)?;
-        } else if login.user.is_none() && !is_by_certificate || login.names().any(str::is_empty) {
+        } else if login.lacks_user() && !is_by_certificate {
             self.refuse_remote(LoginRefusal::NoUser)?;
         }
         self.login = LoginState::Forwarded {

@@ -130,6 +130,11 @@ impl Guard {
         )
     }
 
+    /// See [`Paced::token_identities`](crate::contract::Paced::token_identities).
+    pub(crate) fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
+        self.names.pooled(self.grammar.addresses)
+    }
+
     /// How far these names can be trusted.
     pub(crate) fn standing(&self) -> Standing {
         match self.limits {

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::token::Token;
 use crate::policy::{AddressSyntax, Identity, Limits, Policy};
 use crate::settings::Opening;
 
@@ -17,6 +18,7 @@ pub(crate) struct Names {
     pub(super) user: Option<Box<str>>,
     /// Whether the broker may accept the client without verifying `user`, which can then only lower limits.
     pub(super) is_unverified: bool,
+    pub(super) token: Option<Box<Token>>,
     client: Option<Box<str>>,
     /// Whether the broker chose `client`.
     is_assigned: bool,
@@ -32,6 +34,7 @@ impl Names {
             user: None,
             is_unverified: false,
             subject: opening.subject.map(Into::into),
+            token: None,
             client: None,
             is_assigned: false,
             known_as: None,
@@ -93,20 +96,51 @@ impl Names {
         (own, other)
     }
 
+    /// The names with another user, in each virtual host in which the broker may see the client.
+    fn with_user<'a>(&'a self, user: &'a str, syntax: AddressSyntax) -> Vec<Identity<'a>> {
+        let (own, other) = self.verified();
+        let mut vhosts = vec![own.vhost, other.and_then(|it| it.vhost)];
+        vhosts.retain(Option::is_some);
+        if vhosts.is_empty() {
+            // RabbitMQ's default for MQTT.
+            vhosts.push((syntax == AddressSyntax::Topic).then_some("/"));
+        }
+        let user = Some(user);
+        vhosts
+            .into_iter()
+            .map(|vhost| Identity { vhost, user, ..own })
+            .collect()
+    }
+
+    fn token_subject(&self) -> Option<&str> {
+        self.token.as_ref()?.subject.as_deref()
+    }
+
+    /// The names with the token's subject as the user, in each of the token's pools.
+    pub(super) fn pooled(&self, syntax: AddressSyntax) -> Vec<(Identity<'_>, u64)> {
+        let Some((token, subject)) = self.token.as_ref().zip(self.token_subject()) else {
+            return Vec::new();
+        };
+        let all = self.with_user(subject, syntax).into_iter();
+        all.flat_map(|who| token.pools().map(|pool| (who, pool)))
+            .collect()
+    }
+
     /// The limits for these names. A name that is not verified can only lower them.
     pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
         let (own, other) = self.verified();
-        let claimed = Identity {
-            user: self.identity().user,
-            ..own
-        };
         let mut limits = policy.identify(&own, syntax);
+        let mut claimed = Vec::from_iter(self.token_subject().filter(|it| Some(*it) != own.user));
         if self.is_unverified {
             limits = limits.with_unverified_user();
+            claimed.extend(self.user.as_deref());
+            claimed.extend(self.known_as.as_deref().map(|[_, user]| &**user));
         }
-        match other.or(self.is_unverified.then_some(claimed)) {
-            Some(other) => limits.or_known_as(&other),
-            None => limits,
-        }
+        let claimed = claimed
+            .into_iter()
+            .flat_map(|user| self.with_user(user, syntax));
+        claimed
+            .chain(other)
+            .fold(limits, |limits, other| limits.or_known_as(&other))
     }
 }

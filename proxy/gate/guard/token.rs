@@ -1,34 +1,82 @@
 //! JSON Web Tokens in the place of a password (RFC 7519).
 //!
-//! A broker that accepts a token takes the user from the token, and ignores the name beside it. The
-//! broker verifies the signature; this module only reads.
+//! A broker that accepts a token takes the user from the token, and ignores the name beside it. Only the
+//! broker can verify the signature, and it does not show whether it has. This module only reads.
+
+use std::hash::{DefaultHasher, Hasher};
 
 use data_encoding::BASE64URL_NOPAD;
 use serde_json::Value;
 
-/// Whether a password contains a token whose subject is not `user`.
-pub(super) fn is_for_another(password: &[u8], user: &str) -> bool {
-    let password = String::from_utf8_lossy(password);
-    // Some decoders skip white space.
-    let joined = password.replace(char::is_whitespace, "");
-    (has_header(&password) || has_header(&joined)) && subject(&password).is_none_or(|it| it != user)
+/// What is kept of a token.
+#[derive(Clone, Debug)]
+pub(super) struct Token {
+    pub(super) subject: Option<Box<str>>,
+    /// The same for logins with the same token.
+    hash: u64,
+    /// Whether the broker may have accepted the client for something else than the token.
+    pub(super) may_be_ignored: bool,
 }
 
-/// Whether the header of a token stands anywhere in a text, such as after `Bearer`.
+impl Token {
+    /// Finds a token anywhere in a password, such as after `Bearer`.
+    pub(super) fn find(password: &[u8]) -> Option<Self> {
+        let password = String::from_utf8_lossy(password);
+        // Some decoders skip white space.
+        let joined = password.replace(char::is_whitespace, "");
+        if !has_header(&password) && !has_header(&joined) {
+            return None;
+        }
+        let mut hasher = DefaultHasher::new();
+        hasher.write(joined.as_bytes());
+        // RabbitMQ takes `client_id` in the absence of `sub`.
+        let subject = joined
+            .split('.')
+            .skip(1)
+            .filter_map(json)
+            .find_map(|claims| {
+                ["sub", "client_id"]
+                    .iter()
+                    .find_map(|it| claims.get(it)?.as_str().map(Into::into))
+            });
+        Some(Self {
+            subject,
+            hash: hasher.finish(),
+            may_be_ignored: true,
+        })
+    }
+
+    /// The pools in which the subject has an allowance. None is that of a user with a password, and the
+    /// first keeps tokens that may be forged apart from the others. The second prevents that one token gets
+    /// the allowances of both kinds.
+    pub(super) fn pools(&self) -> [u64; 2] {
+        [self.may_be_ignored.into(), self.hash]
+    }
+}
+
+/// Whether a password is exactly one token, whose `sub` is `user`.
+pub(super) fn proves(password: &[u8], user: &str) -> bool {
+    match Vec::from_iter(String::from_utf8_lossy(password).splitn(4, '.'))[..] {
+        [header, claims, _] => json(header)
+            .and(json(claims))
+            .is_some_and(|it| it.get("sub").is_some_and(|it| it == user)),
+        _ => false,
+    }
+}
+
 fn has_header(text: &str) -> bool {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric() && !"-_".contains(it));
-    words.filter_map(json).any(|it| it.get("alg").is_some())
+    words
+        .chain(text.split('.'))
+        .filter_map(json)
+        .any(|it| it.get("alg").is_some())
 }
 
-/// The subject of a text that is exactly one token.
-fn subject(token: &str) -> Option<Value> {
-    let mut parts = token.splitn(3, '.');
-    let (_header, claims) = (json(parts.next()?)?, json(parts.next()?)?);
-    parts.next().filter(|signature| !signature.contains('.'))?;
-    claims.get("sub").cloned()
-}
-
+/// Decodes a part as leniently as a broker may: in either alphabet, padded, or with spare bits set.
 fn json(part: &str) -> Option<Value> {
-    let bytes = BASE64URL_NOPAD.decode(part.trim_end_matches('=').as_bytes());
-    serde_json::from_slice(&bytes.ok()?).ok()
+    let mut part = part.replace('=', "").replace('+', "-").replace('/', "_");
+    let len = part.len() * 3 / 4;
+    part.extend(std::iter::repeat_n('A', part.len().wrapping_neg() % 4));
+    let bytes = BASE64URL_NOPAD.decode(part.as_bytes()).ok()?;
+    serde_json::from_slice(bytes.get(..len)?).ok()
 }

@@ -41,6 +41,10 @@ impl<P: PacedHandler> Paced for P {
         self.guard().identities()
     }
 
+    fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
+        self.guard().token_identities()
+    }
+
     fn takes_over(&self) -> bool {
         P::TAKES_OVER
     }

@@ -105,8 +105,12 @@ pub(super) fn log_in(
     if !connect.client_id.is_empty() {
         guard.names_mut().set_client(connect.client_id);
     }
+    let password = credentials.and_then(|it| match it {
+        Credentials::Password(password) => Some(password),
+        Credentials::Method => None,
+    });
     let Some(name) = connect.user_name.map(String::from_utf8_lossy) else {
-        return guard.log_in(&Login::anonymous());
+        return guard.log_in(&Login::anonymous().with_password(password.unwrap_or_default()));
     };
     let login = match name.rsplit_once(':') {
         None => Login::named(&name, None),
@@ -121,11 +125,11 @@ pub(super) fn log_in(
         }
     };
     // A broker may replace the user name by the name in the certificate, without a sign to the client.
-    let login = match credentials.filter(|_| guard.presented_subject().is_none()) {
-        Some(Credentials::Password(password)) => login.with_password(password),
-        Some(Credentials::Method) | None => login.unverified(),
+    let login = match (password, guard.presented_subject()) {
+        (Some(_), None) => login,
+        _ => login.unverified(),
     };
-    guard.log_in(&login)
+    guard.log_in(&login.with_password(password.unwrap_or_default()))
 }
 
 /// The name of the client's own limit in the log.

@@ -75,17 +75,60 @@ fn mqtt_limit(
     size(gate.gate.limits())
 }
 
-#[test]
-fn a_token_raises_only_the_limit_of_its_own_subject() {
-    let token = |user| {
-        [
-            r#"{"alg":"HS256"}"#,
-            &format!(r#"{{"sub":"{user}"}}"#),
-            "signed",
-        ]
+fn token_with(claims: &str) -> String {
+    [r#"{"alg":"HS256"}"#, claims, "signed"]
         .map(|it| BASE64URL_NOPAD.encode(it.as_bytes()))
         .join(".")
-    };
+}
+
+fn token(subject: &str) -> String {
+    token_with(&format!(r#"{{"sub":"{subject}"}}"#))
+}
+
+#[test]
+fn a_token_replaces_an_empty_name_unless_it_is_for_a_local_user() {
+    for (user, password, refusal) in [
+        ("", token("eve"), None),
+        ("", token_with("{}"), None),
+        ("", "eye.of.newt".into(), Some(NoUser)),
+        ("", token("guest"), Some(LocalUser)),
+        ("eve", token("guest"), Some(LocalUser)),
+        ("guest", token("eve"), Some(LocalUser)),
+    ] {
+        let table = format!(
+            "\x05LOGINS\0\0{}\x08PASSWORDS\0\0{}",
+            field(user),
+            field(&password)
+        );
+        for login in [
+            Login::sasl("PLAIN", format!("\0{user}\0{password}").as_bytes()),
+            Login::sasl("AMQPLAIN", table.as_bytes()),
+            Login::named(&format!("/:{user}"), Some(user)).with_password(password.as_bytes()),
+        ] {
+            let result =
+                guard(policy().with_local_users(vec!["guest".into()]), None).log_in(&login);
+            assert_eq!(result.err(), refusal.map(Breach::Login), "{login:?}");
+        }
+    }
+}
+
+#[test]
+fn a_subject_lowers_limits_also_beside_a_certificate_and_in_a_bearer_mechanism() {
+    let token = token("tiny");
+    assert_eq!(
+        mqtt_limit(policy().with_issuer(), Some("CN=camera"), "", ["a", &token]),
+        20
+    );
+    for mechanism in ["XOAUTH2", "OAUTHBEARER"] {
+        assert_eq!(
+            sasl_limit(mechanism, &format!("user=a\x01auth=Bearer {token}\x01\x01")),
+            20
+        );
+    }
+}
+
+#[test]
+fn a_subject_lowers_limits_beside_any_name_and_raises_them_only_beside_its_own() {
     for (user, password, expected) in [
         ("loader", "eye.of.newt".to_owned(), 900),
         ("loader", token("loader"), 900),
@@ -94,6 +137,13 @@ fn a_token_raises_only_the_limit_of_its_own_subject() {
         ("loader", token("eve").replacen('J', "\nJ", 1), 100),
         ("loader", [token("loader"), token("eve")].join(" "), 100),
         ("tiny", token("eve"), 20),
+        ("", token("loader"), 100),
+        ("", token("tiny"), 20),
+        ("loader", token("tiny"), 20),
+        ("/:loader", token("tiny"), 20),
+        ("eve", format!("Bearer {}", token("tiny")), 20),
+        ("eve", token("tiny").replace("n0.", "\nn1=."), 20),
+        ("eve", token_with(r#"{"client_id":"tiny"}"#), 20),
     ] {
         let table = format!(
             "\x05LOGINS\0\0{}\x08PASSWORDS\0\0{}",
