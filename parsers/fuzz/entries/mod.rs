@@ -5,20 +5,23 @@
 //! a stream is cut, allowed traffic must be forwarded unchanged, and memory use must be limited.
 //! The tests of sizegate also call these functions.
 
+mod certificate;
 mod gate;
 mod grammar;
 mod script;
 
+pub use certificate::x509;
 pub use gate::{amqp10_gate, amqp091_gate, mqtt_gate};
 pub use grammar::{amqp10, amqp091, mqtt, proxy_protocol, websocket};
 
 /// All functions, with the names of their fuzz targets.
-pub const ENTRIES: [Entry; 8] = [
+pub const ENTRIES: [Entry; 9] = [
     ("mqtt", mqtt),
     ("amqp10", amqp10),
     ("amqp091", amqp091),
     ("proxy_protocol", proxy_protocol),
     ("websocket", websocket),
+    ("x509", x509),
     ("mqtt_gate", mqtt_gate),
     ("amqp10_gate", amqp10_gate),
     ("amqp091_gate", amqp091_gate),
