@@ -70,7 +70,7 @@ fn a_refused_handshake_gets_an_http_status_and_a_helpful_text() {
             "clients that use WebSocket",
         ),
         (
-            handshake("").replace("Key: dGhl", "Key: "),
+            handshake("").replace("dGhlIHNhbXBsZSBub25jZQ==", ""),
             "400",
             "malformed",
         ),
@@ -365,4 +365,12 @@ fn unusual_handshakes_that_mosquitto_accepts_are_accepted() {
         assert_eq!(&response(&mut client)[9..12], "101", "{unusual}");
         client.expect([0x8A, 0], "a pong");
     }
+}
+
+#[test]
+fn a_short_key_as_from_paho_java_is_accepted() {
+    let conversation = Conversation::start(&WEBSOCKET);
+    let mut client = conversation.connect();
+    client.send(handshake("").replace("ZQ==", ""));
+    client.expect("HTTP/1.1 101", "the upgrade");
 }

@@ -189,14 +189,14 @@ fn parse(bytes: &[u8]) -> Result<Option<(usize, Request)>, Error> {
     Ok(parsed.map(|(len, request)| (len - LINE.len() + end, request)))
 }
 
-/// Accepts an upgrade. Like mosquitto, it allows a long key and several `Connection` headers.
+/// Accepts an upgrade. Like mosquitto, it allows a key of any length and several `Connection` headers.
 fn switch_protocols(headers: &HeaderMap) -> Option<Response> {
     let has = |name, word| list(headers, name).any(|it| it.eq_ignore_ascii_case(word));
     let is_upgrade =
         has(CONNECTION, "upgrade") && has(UPGRADE, "websocket") && has(SEC_WEBSOCKET_VERSION, "13");
     let key = headers
         .get(SEC_WEBSOCKET_KEY)
-        .filter(|key| is_upgrade && key.len() >= MIN_KEY)?;
+        .filter(|key| is_upgrade && !key.is_empty())?;
     Response::builder()
         .status(StatusCode::SWITCHING_PROTOCOLS)
         .header(CONNECTION, "Upgrade")
@@ -261,8 +261,6 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
 
 /// The subprotocols of MQTT (MQTT 5.0 §6) and AMQP. Some clients use `binary` for both.
 const SUBPROTOCOLS: [&str; 5] = ["mqtt", "mqttv3.1", "amqp", "AMQPWSB10", "binary"];
-/// The length of 16 bytes in base64.
-const MIN_KEY: usize = 24;
 /// The maximum length of an origin in the log.
 const LONGEST_ORIGIN: usize = 256;
 /// The maximum length of a request.
