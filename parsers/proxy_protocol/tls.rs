@@ -43,6 +43,16 @@ impl TlsFields {
         Self([text(AUTHORITY, server_name), tlv(SSL, &ssl.concat())].concat())
     }
 
+    /// Adds the name of the cipher to a handshake.
+    #[doc(hidden)]
+    pub fn with_cipher(self, name: &str) -> Self {
+        let fields = tlvs(&self.0).flat_map(|(kind, value)| match kind {
+            SSL => tlv(kind, &[value, &tlv(SSL_CIPHER, name.as_bytes())].concat()),
+            _ => tlv(kind, value),
+        });
+        Self(fields.collect())
+    }
+
     /// The fields of a header that was read from `bytes`.
     pub fn of(header: &Header, bytes: &[u8]) -> Self {
         let start = match (header.version, header.addresses) {
@@ -91,6 +101,7 @@ const AUTHORITY: u8 = 0x02;
 const SSL: u8 = 0x20;
 const SSL_VERSION: u8 = 0x21;
 const SSL_CN: u8 = 0x22;
+const SSL_CIPHER: u8 = 0x23;
 const CLIENT_SSL: u8 = 0x01;
 /// The client has presented a certificate in this connection, and in this session.
 const CLIENT_CERTIFICATE: u8 = 0x02 | 0x04;

@@ -136,13 +136,29 @@ fn client_from_handshake(
             Some(_) => ClientCertificate::Verified(name.as_deref()),
             None => ClientCertificate::Absent,
         };
-        tls.fields = TlsFields::new(version, connection.server_name(), certificate);
+        let cipher = connection
+            .negotiated_cipher_suite()
+            .and_then(|it| it.suite().as_str());
+        tls.fields = TlsFields::new(version, connection.server_name(), certificate)
+            .with_cipher(&openssl_name(cipher.unwrap_or_default()));
     }
     Ok(NegotiatedTls {
         stream: SocketStream::Tls(TlsSocket::server(stream)),
         server_name,
         subject,
     })
+}
+
+/// Turns rustls's name of a cipher suite into OpenSSL's, which the PROXY protocol uses.
+fn openssl_name(suite: &str) -> String {
+    match suite.strip_prefix("TLS_") {
+        None => suite.replace("TLS13_", "TLS_"),
+        Some(tls12) => tls12
+            .replace("WITH_", "")
+            .replace("AES_", "AES")
+            .replace("POLY1305_SHA256", "POLY1305")
+            .replace('_', "-"),
+    }
 }
 
 /// AMQP's protocol header for TLS: protocol id 2, version 1.0.0 (AMQP 1.0 §5.2).

@@ -110,13 +110,13 @@ fn a_proxy_header_describes_the_first_tls_on_the_way() {
             &MUTUAL[..],
             alice.clone(),
             &b""[..],
-            &b"\x02\0\x09localhost\x20\0\x17\x07\0\0\0\0\x21\0\x07TLSv1.3\x22\0\x05alice"[..],
+            &b"\x02\0\x09localhost\x20\0\x30\x07\0\0\0\0\x21\0\x07TLSv1.3\x22\0\x05alice\x23\0\x16TLS_AES_256_GCM_SHA384"[..],
         ),
         (
             &[],
             alice.clone().tls_12(),
             b"",
-            b"\x02\0\x09localhost\x20\0\x0F\x01\0\0\0\x01\x21\0\x07TLSv1.2",
+            b"\x02\0\x09localhost\x20\0\x2F\x01\0\0\0\x01\x21\0\x07TLSv1.2\x23\0\x1DECDHE-ECDSA-AES256-GCM-SHA384",
         ),
         (
             &MUTUAL,
