@@ -94,6 +94,12 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateCertificateExpires"}', value: 1}]
   - interval: 1m
+    input_series: [{series: 'sizegate_certificate_expiry_timestamp_seconds{role="client-crl"}', values: 9000x90}]
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", role="client-crl"})
+        eval_time: 90m
+        exp_samples: [{labels: '{alertname="SizegateCertificateExpires"}', value: 1}]
+  - interval: 1m
     input_series: [{series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 80000x90}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateCertificateExpiresToday"})
@@ -131,6 +137,7 @@ tests:
       - {series: 'sizegate_limits_last_reload_successful', values: 0x85 1x5}
       - {series: 'sizegate_certificate_last_reload_successful', values: 0x85 1x5}
       - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 691200x90}
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="client-crl"}', values: 80000x90}
       - {series: 'sizegate_certificate_reloads_total{result="success"}', values: 0+1x90}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 90m, exp_samples: []}

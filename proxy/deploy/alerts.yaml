@@ -173,18 +173,21 @@ groups:
             The shutdown takes longer than --drain-timeout and --linger allow.
 
       - alert: SizegateCertificateExpires
-        expr: sizegate_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        # Many revocation lists are valid for only a day.
+        expr: >-
+          sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 7 * 86400
+          or sizegate_certificate_expiry_timestamp_seconds{role="client-crl"} - time() < 4 * 3600
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: the certificate for {{ $labels.role }} expires in less than a week
+          summary: the certificate or revocation list for {{ $labels.role }} expires soon
           description: >-
             It expires in {{ $value | humanizeDuration }} and has not been renewed. Replace the
             file; sizegate reloads it without a restart.
 
       - alert: SizegateCertificateExpiresToday
-        expr: sizegate_certificate_expiry_timestamp_seconds - time() < 86400
+        expr: sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 86400
         labels:
           severity: critical
         annotations:

@@ -5,6 +5,7 @@
 //! connection ends.
 
 mod drain;
+mod expiry;
 mod reload;
 mod signals;
 

@@ -5,14 +5,15 @@
 
 use std::future::pending;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls, Reload};
+use certs::{BrokerTls, ListenerTls, Reload};
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::expiry::Expiries;
 use super::{Lifecycle, ReloadSignal};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
 use crate::telemetry::Metrics;
@@ -61,7 +62,7 @@ impl FileReloader {
         mut reload_signal: ReloadSignal,
         metrics: Arc<Metrics>,
     ) {
-        self.log_lifetimes(&metrics);
+        let mut expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &metrics);
         if let Some(limits) = &self.limits {
             metrics.limits_read();
             limits.log_if_empty();
@@ -73,6 +74,7 @@ impl FileReloader {
             let trigger = tokio::select! {
                 () = reload_signal.next() => ReloadTrigger::Signal,
                 () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
+                never = expiries.watch() => never,
             };
             let (clients, upstream) = (self.clients.clone(), self.upstream.clone());
             let mut limits = self.limits.take();
@@ -88,6 +90,9 @@ impl FileReloader {
                 // A signal is always answered, even if there is nothing to reload.
                 if has_tls || limits.is_none() {
                     self.log_reloads(&reloads, trigger, &metrics);
+                }
+                if reloads.contains(&Reload::Reloaded) {
+                    expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &metrics);
                 }
                 if let (Some(limits), Some(reload)) = (&limits, reload) {
                     if let LimitsReload::Reloaded { .. } = reload {
@@ -127,32 +132,10 @@ impl FileReloader {
         }
         if reloads.contains(&Reload::Reloaded) {
             info!("certificates reloaded");
-            self.log_lifetimes(metrics);
         } else if trigger == ReloadTrigger::Signal
             && reloads.iter().all(|it| *it == Reload::Unchanged)
         {
             info!(signal = "SIGHUP", "certificates unchanged");
-        }
-    }
-
-    /// Logs when the certificates in use expire, and updates the metric.
-    fn log_lifetimes(&self, metrics: &Metrics) {
-        let clients = self.clients.iter().flat_map(|it| it.lifetimes());
-        let upstream = self.upstream.iter().flat_map(|it| it.lifetimes());
-        let mut logged = Vec::new();
-        for lifetime in clients.chain(upstream) {
-            // Two listeners may use the same certificate.
-            if logged.contains(&lifetime) {
-                continue;
-            }
-            log_lifetime(&lifetime);
-            logged.push(lifetime);
-        }
-        // Several files may have one role. The metric shows the first to expire.
-        logged.sort_by_key(|it| (it.role.as_str(), it.not_after));
-        logged.dedup_by_key(|it| it.role);
-        for first in logged {
-            metrics.certificate_expiry(first.role.as_str(), first.not_after);
         }
     }
 }
@@ -240,20 +223,6 @@ fn listed(flags: &[String]) -> String {
         return "none".to_owned();
     }
     text.join(" ")
-}
-
-fn log_lifetime(lifetime: &Lifetime) {
-    let role = lifetime.role.as_str();
-    let file = lifetime.file.display();
-    let [not_before, not_after] =
-        [lifetime.not_before, lifetime.not_after].map(humantime::format_rfc3339_seconds);
-    match lifetime.at(SystemTime::now()) {
-        CertificateValidity::Valid => info!(role, %file, %not_after, "certificate in force"),
-        CertificateValidity::Expired => warn!(role, %file, %not_after, "certificate expired"),
-        CertificateValidity::NotYetValid => {
-            warn!(role, %file, %not_before, "certificate not yet valid")
-        }
-    }
 }
 
 /// Waits for the next check.
