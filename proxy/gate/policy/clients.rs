@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 
 use super::pattern::{Pattern, PatternMap, UserMap, VhostPattern, matches_user};
 use super::precedence::Fit;
@@ -37,14 +38,14 @@ pub(crate) struct Clients {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct ClientScope {
     /// The selectors, except for address and group.
-    selectors: Vec<Selector>,
+    selectors: Arc<[Selector]>,
     /// The required group membership, if the rule has a group selector.
     member: Option<Member>,
 }
 
 /// The number of a scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct ScopeId(usize);
+pub(crate) struct ScopeId(u32);
 
 /// Membership in a group through one kind of entry in its list of users. The greatest value is the most
 /// specific.
@@ -220,7 +221,7 @@ impl Clients {
         rule: &'a Rule,
         filed: &mut HashMap<&'a Selector, usize>,
     ) -> ScopeId {
-        let id = ScopeId(self.scopes.len());
+        let id = ScopeId(self.scopes.len() as u32);
         let selectors = rule
             .selectors()
             .iter()
@@ -244,7 +245,7 @@ impl ClientScope {
         let mut selectors = rule.selectors().to_vec();
         selectors.retain(|it| !matches!(it, Selector::Address(_) | Selector::Group(_)));
         let scope = |member| Self {
-            selectors: selectors.clone(),
+            selectors: selectors.as_slice().into(),
             member,
         };
         let Some(group) = rule.group() else {
@@ -270,7 +271,7 @@ impl KnownClient<'_> {
         let groups = self.members.iter().filter_map(|it| self.group(it));
         let mut ids = self.clients.index.find(&self.who, groups);
         ids.retain(|id| {
-            self.clients.scopes.get(id.0).is_some_and(|scope| {
+            self.clients.scopes.get(id.0 as usize).is_some_and(|scope| {
                 scope
                     .member
                     .is_none_or(|it| self.members.binary_search(&it).is_ok())

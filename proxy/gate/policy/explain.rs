@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use super::clients::KnownClient;
 use super::pattern::AddressMap;
-use super::precedence::Precedence;
-use super::{AddressSyntax, Direction, Identity, Limit, Policy, PolicySpec, Rule, Selector};
+use super::precedence::{Fit, Precedence};
+use super::{
+    AddressPattern, AddressSyntax, Direction, Identity, Limit, Policy, PolicySpec, Rule, Selector,
+};
 
 /// A message whose limit is to be explained.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +22,29 @@ pub struct Question<'a> {
     pub address: Option<&'a str>,
     /// How the address is interpreted.
     pub syntax: AddressSyntax,
+}
+
+impl Question<'_> {
+    /// Names a selector that does not match, or else the names that the question lacks.
+    fn describe<'a>(&self, mismatches: impl Iterator<Item = &'a Selector>) -> String {
+        let (who, mut missing) = (self.who, Vec::new());
+        for selector in mismatches {
+            missing.push(match selector {
+                Selector::Peer(_) if who.peer.is_none() => "peer:",
+                Selector::Address(_) if self.address.is_none() => "address:",
+                Selector::Client(_) if who.client.is_none() => "client:",
+                Selector::User(_) | Selector::Group(_) if who.user.is_none() => "user:",
+                Selector::Group(it) if it.vhost().is_some() && who.vhost.is_none() => "vhost:",
+                Selector::Vhost(_) if who.vhost.is_none() => "vhost:",
+                _ => return format!("{selector} does not match"),
+            });
+        }
+        missing.dedup();
+        format!(
+            "may apply, but the message is missing {}",
+            missing.join(" and ")
+        )
+    }
 }
 
 /// The answer to a [`Question`].
@@ -73,7 +98,15 @@ impl Policy {
                         format!("matches, but the chosen rule {reason}"),
                     ));
                 }
-                Err(selector) => others.push((rule.limit(), format!("{selector} does not match"))),
+                Err(_) => {
+                    let mismatches = rule.selectors().iter().filter(|it| match it {
+                        Selector::Address(pattern) => {
+                            address_fit(pattern, address, syntax).is_none()
+                        }
+                        _ => !client.matches(it),
+                    });
+                    others.push((rule.limit(), question.describe(mismatches)));
+                }
             }
         }
         matching.extend(others);
@@ -93,22 +126,29 @@ pub(super) fn place<'a>(
     address: Option<&str>,
     syntax: AddressSyntax,
 ) -> Result<Precedence, &'a Selector> {
-    let mut fit = None;
-    if let Some((pattern, address)) = rule.address().zip(address) {
-        let mut map = AddressMap::default();
-        for (pattern, fit) in pattern.readings(syntax) {
-            map.insert(&pattern, syntax, fit);
-        }
-        map.find(address.as_bytes(), syntax, |found| {
-            fit = fit.max(Some(found))
-        });
-    }
+    let fit = rule
+        .address()
+        .and_then(|it| address_fit(it, address, syntax));
     let mismatch = rule.selectors().iter().find(|selector| match selector {
         Selector::Address(_) => fit.is_none(),
         _ => !client.matches(selector),
     });
     let member = rule.group().and_then(|group| client.fit_in(group));
     mismatch.map_or_else(|| Ok(Precedence::of(rule, given, member, fit)), Err)
+}
+
+/// How specific the best reading of a pattern is that matches an address.
+fn address_fit(
+    pattern: &AddressPattern,
+    address: Option<&str>,
+    syntax: AddressSyntax,
+) -> Option<Fit> {
+    let readings = pattern.readings(syntax).map(|(it, fit)| ((), it, fit));
+    let (map, mut best) = (AddressMap::new(readings, syntax), None);
+    map.find((), address?.as_bytes(), syntax, |fit| {
+        best = best.max(Some(fit))
+    });
+    best
 }
 
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";

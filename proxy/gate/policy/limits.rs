@@ -122,7 +122,7 @@ impl Limits {
         if self.allow_anywhere(direction, size) && !self.is_sampling(direction) {
             return Verdict::Allowed;
         }
-        self.weigh(self.apply(direction, address), size)
+        self.weigh(self.measure(direction, address, size), size)
     }
 
     /// Whether a message of `size` bytes is within every limit that can apply to this client.
@@ -163,7 +163,28 @@ impl Limits {
     /// Judges a message to a client by the first rule for its address or for its queue.
     pub(crate) fn judge_delivery(&self, address: &[u8], queue: &[u8], size: u64) -> Verdict<'_> {
         let position = self.position(Direction::ToClient, &[address, queue]);
-        self.weigh(self.applied(Direction::ToClient, position), size)
+        self.weigh(self.measured(Direction::ToClient, position, size), size)
+    }
+
+    /// The limit of a message. Its rule records the size, if that is within the limit.
+    #[doc(hidden)]
+    pub fn measure(&self, direction: Direction, address: &[u8], size: u64) -> &Limit {
+        self.measured(direction, self.position(direction, &[address]), size)
+    }
+
+    fn measured(&self, direction: Direction, position: Position, size: u64) -> &Limit {
+        let limit = self.applied(direction, position);
+        if limit.allows(size) {
+            let given = self.table(direction).given(position);
+            self.policy.usage.get(direction).mark_passed(given, size);
+        }
+        limit
+    }
+
+    /// How the addresses of the connection are interpreted.
+    #[doc(hidden)]
+    pub fn syntax(&self) -> AddressSyntax {
+        self.syntax
     }
 
     fn applied(&self, direction: Direction, position: Position) -> &Limit {

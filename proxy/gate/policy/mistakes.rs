@@ -20,12 +20,22 @@ impl Group {
     /// A likely mistake in its list of users, and what to write instead.
     #[doc(hidden)]
     pub fn mistake(&self) -> Option<String> {
-        self.users
-            .iter()
-            .find_map(|user| match user.text().strip_prefix("user:") {
-                Some(name) => Some(format!("a group lists names, not selectors; write {name}")),
-                None => in_name(user.text()),
-            })
+        let names = || self.users.iter().map(Pattern::text);
+        let kinds = || names().filter_map(|it| Some(it.split_once('=')?.0));
+        if kinds().any(|it| it == "CN") && kinds().any(|it| ["O", "C", "DC"].contains(&it)) {
+            return Some("a comma separates users, so each attribute of this subject matches by itself; write only \
+                         its CN, or repeat --group for each attribute".to_owned());
+        }
+        let in_users = names().find_map(|user| match user.split_once(':') {
+            Some(("user" | "client" | "group" | "peer", name)) => Some(format!(
+                "a group lists user names, not selectors; write {name}"
+            )),
+            _ if user.contains(';') => Some(format!(
+                "`{user}` is read as one name; write a comma between users"
+            )),
+            _ => in_name(user),
+        });
+        in_users.or_else(|| in_vhost(self.name.vhost()?.text()))
     }
 }
 
@@ -52,6 +62,16 @@ fn in_any(text: &str) -> Option<String> {
         )
     } else if text.contains("${") || text.trim().is_empty() {
         format!("`{text}` is matched literally; write the name itself, or *")
+    } else if text.contains('[') && text.contains("-9]")
+        || text.contains("[a-")
+        || text.ends_with("\\d+")
+    {
+        format!("`{text}` is not read as a regular expression; write * for any characters")
+    } else if text.contains('|') && !text.contains(|c: char| c.is_ascii_digit())
+        || text.starts_with('!')
+    {
+        // OAuth providers have subjects such as auth0|1234.
+        format!("`{text}` is read as one name; write a rule for each name")
     } else if has_selector {
         format!("`{text}` is read as one name; write a comma between selectors")
     } else {
@@ -64,6 +84,12 @@ fn in_name(text: &str) -> Option<String> {
         let start = text.trim_end_matches(['#', '?', '+']);
         return Some(format!(
             "the only wildcard for users and clients is *; write {start}*"
+        ));
+    }
+    if text.contains('?') {
+        return Some(format!(
+            "? matches only itself; write {}",
+            text.replace('?', "*")
         ));
     }
     if let Some((_, rest)) = text.split_once("/CN=").or(text.split_once("CN = ")) {
@@ -107,6 +133,9 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
             "a rule cannot match a shared subscription; write address:{filter}"
         ));
     }
+    if let Some(mistake) = in_spelling(pattern, syntaxes) {
+        return Some(mistake);
+    }
     if is_mqtt && pattern.is_amqp_only() {
         return Some("this is an AMQP address, but --protocol is mqtt; write the MQTT topic, such as address:sensors/#".to_owned());
     }
@@ -116,6 +145,49 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
     Some(format!(
         "this is an AMQP 1.0 address, but --protocol is amqp091; write address:{name}"
     ))
+}
+
+/// An address that matches more or less than it does for the users of some broker.
+fn in_spelling(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<String> {
+    let text = pattern.text();
+    let has_mqtt = syntaxes.contains(&AddressSyntax::Topic);
+    let has_amqp = syntaxes != [AddressSyntax::Topic];
+    if let Some(key) = text.strip_prefix("/topic/").filter(|_| has_mqtt) {
+        return match pattern.routed_topics() {
+            Some(topics) if key.starts_with(['*', '#', '+']) || !has_amqp => Some(format!(
+                "/topic/ is RabbitMQ's name for amq.topic, so this also matches the MQTT topics {topics}; write \
+                 address:amq.topic/{key} for that, or a filter with + or # for the topics under /topic"
+            )),
+            None if has_amqp && key == "#" => Some(
+                "this matches only the MQTT topics under /topic, but all AMQP messages to amq.topic; write \
+                 address:amq.topic/# for all topics, or add --protocol mqtt".to_owned(),
+            ),
+            _ => None,
+        };
+    }
+    let exchange = text
+        .strip_prefix("/exchanges/")
+        .or(text.strip_prefix("/exchange/"));
+    if let Some(name) =
+        exchange.filter(|it| has_amqp && !it.contains('/') && pattern.wildcard().is_some())
+    {
+        let name = name.replace(['#', '+', '>'], "*");
+        return Some(format!(
+            "this matches only messages without a routing key; write address:{name}/*"
+        ));
+    }
+    let is_binding = pattern.is_bare_pattern() && text.split('.').any(|it| it == "*");
+    if has_amqp && is_binding && !pattern.has_word_wildcards() && !text.starts_with('*') {
+        let words = text.replace('*', "+");
+        return Some(format!(
+            "this matches topics, queues and exchanges, but routing keys only of amq.topic; write address:{words} \
+             for the routing keys of any exchange, or address:/{text} for queues"
+        ));
+    }
+    (text.contains('?') || text.contains(".>.")).then(|| {
+        "? matches only itself, and so does > before the last word; write * for any characters"
+            .to_owned()
+    })
 }
 
 const QUOTES: [char; 7] = ['"', '\'', '`', '“', '”', '‘', '’'];

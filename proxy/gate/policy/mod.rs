@@ -79,6 +79,8 @@ pub struct Policy {
     unadvertised: Option<Arc<Self>>,
     /// The rules for rates and connections.
     quotas: Option<Quotas>,
+    /// The limits for sending on the command line, one a line, and the text of the limits file.
+    source: (String, Option<Arc<str>>),
 }
 
 impl Policy {
@@ -94,24 +96,36 @@ impl Policy {
     /// Compiles a configuration without checking it for problems.
     pub fn compile(spec: &PolicySpec) -> Self {
         let (clients, rules) = Clients::new(spec);
+        let usage = Both {
+            to_broker: Usage::new(&spec.send_rules, &spec.send),
+            to_client: Usage::new(&spec.receive_rules, &spec.receive),
+        };
         let tables = |syntax| Both {
-            to_broker: RuleTable::new(&rules.to_broker, &spec.send, syntax),
-            to_client: RuleTable::new(&rules.to_client, &spec.receive, syntax),
+            to_broker: RuleTable::new(
+                &rules.to_broker,
+                usage.to_broker.limits(),
+                &spec.send,
+                syntax,
+            ),
+            to_client: RuleTable::new(
+                &rules.to_client,
+                usage.to_client.limits(),
+                &spec.receive,
+                syntax,
+            ),
         };
         Self {
             names: tables(AddressSyntax::Name),
             topics: tables(AddressSyntax::Topic),
             clients,
-            usage: Both {
-                to_broker: Usage::new(&spec.send_rules, &spec.send),
-                to_client: Usage::new(&spec.receive_rules, &spec.receive),
-            },
+            usage,
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             local_users: Vec::new(),
             has_issuer: false,
             unadvertised: None,
             quotas: None,
+            source: Default::default(),
         }
     }
 
@@ -174,6 +188,19 @@ impl Policy {
     #[doc(hidden)]
     pub fn with_quotas(self, quotas: Option<Quotas>) -> Self {
         Self { quotas, ..self }
+    }
+
+    /// The same policy with the flags from which it was made.
+    #[doc(hidden)]
+    pub fn with_source(self, command_line: String, file: Option<Arc<str>>) -> Self {
+        let source = (command_line, file);
+        Self { source, ..self }
+    }
+
+    /// The limits for sending on the command line, one a line, and the text of the limits file.
+    #[doc(hidden)]
+    pub fn source(&self) -> (&str, Option<&str>) {
+        (&self.source.0, self.source.1.as_deref())
     }
 
     /// The rules for rates and connections, if there are any.

@@ -111,12 +111,23 @@ impl Quotas {
         &self.searches
     }
 
+    /// Each rule, and whether it has applied to a client.
+    pub fn usage(&self) -> impl Iterator<Item = (&Quota, bool)> {
+        let rules = self.searches.iter().flat_map(|(.., search)| search.usage());
+        rules.filter_map(|it| {
+            Some((
+                self.all.get(it.limit.size.0.checked_sub(1)? as usize)?,
+                it.has_applied,
+            ))
+        })
+    }
+
     /// The rule of each kind that applies to a client, in the order of [`QuotaKind::ALL`].
     pub fn of(&self, who: &Identity<'_>, syntax: AddressSyntax) -> impl Iterator<Item = &Quota> {
         self.searches.iter().filter_map(move |(_, _, search)| {
             let number = search
                 .identify(who, syntax)
-                .limit(Direction::ToBroker, b"")
+                .apply(Direction::ToBroker, b"")
                 .size;
             self.all.get(number.0.checked_sub(1)? as usize)
         })

@@ -42,6 +42,7 @@ impl Rule {
                     Selector::Peer(network) => Selector::Peer(canonical(network)),
                     selector => selector,
                 };
+                self.selectors.reserve_exact(1);
                 self.selectors.insert(at, selector);
                 Ok(())
             }

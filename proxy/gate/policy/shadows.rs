@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 
 use super::explain::place;
-use super::pattern::{MQTT_EXCHANGE, Pattern};
+use super::pattern::Pattern;
 use super::{
     AddressPattern, AddressSyntax, Direction, Glob, GroupName, Identity, Policy, PolicySpec, Rule,
     Selector,
@@ -148,8 +148,8 @@ fn addresses(
         let readings = pattern.into_iter().flat_map(move |it| it.readings(syntax));
         let examples = readings.filter_map(move |(pattern, _)| {
             let canonical = pattern.canonical();
-            let text = match (syntax, canonical.strip_prefix(MQTT_EXCHANGE)) {
-                (AddressSyntax::Topic, Some(key)) => key.replace('.', "/"),
+            let text = match (syntax, pattern.routed_topics()) {
+                (AddressSyntax::Topic, Some(topics)) => topics,
                 (AddressSyntax::Topic, None) if pattern.is_amqp_only() => return None,
                 _ if syntax == AddressSyntax::Topic || pattern.is_bare_pattern() => {
                     pattern.with_hash().into_owned()

@@ -4,26 +4,29 @@
 //! lowest position applies. The rules are grouped by scope, so a verdict searches only the rules for
 //! its client.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
+use std::sync::Arc;
 
 use super::clients::{ScopeId, ScopedRule};
-use super::pattern::AddressMap;
+use super::pattern::{AddressMap, with_key};
 use super::precedence::Precedence;
 use super::{AddressSyntax, Limit};
 
 /// The rules of one direction.
 #[derive(Debug)]
 pub(crate) struct RuleTable {
-    /// The limits of the rules, by position.
-    limits: Vec<Limit>,
+    /// The limits of the rules in the configured order.
+    limits: Arc<[Limit]>,
     /// The index of each rule in the configured order, by position.
-    given: Vec<usize>,
+    given: Vec<u32>,
     /// The limit if no rule matches.
     default: Limit,
-    /// For each scope, its first rule that applies to every address.
-    everywhere: HashMap<ScopeId, Position>,
-    /// For each scope, its rules with an address.
-    addresses: HashMap<ScopeId, AddressRules>,
+    /// The rules that apply to every address, sorted.
+    everywhere: Box<[(ScopeId, Position)]>,
+    /// The rules with an address, sorted.
+    addresses: Box<[(ScopeId, Position)]>,
+    /// Their patterns.
+    patterns: AddressMap<ScopeId, Position>,
 }
 
 /// The index of a rule in the order of precedence. The matching rule with the lowest position applies.
@@ -33,15 +36,6 @@ pub(crate) struct Position(u32);
 impl Position {
     /// The position of the default limit, after all rules.
     pub(crate) const DEFAULT: Self = Self(u32::MAX);
-}
-
-/// The rules of one scope that have an address.
-#[derive(Debug, Default)]
-struct AddressRules {
-    /// The rules in order of precedence, each with the largest size that it allows.
-    ceilings: Vec<(Position, u64)>,
-    /// Their patterns.
-    patterns: AddressMap<Position>,
 }
 
 /// The limits that can apply to one client in one direction.
@@ -60,7 +54,12 @@ pub(crate) struct Reach {
 
 impl RuleTable {
     /// Sorts the rules.
-    pub(crate) fn new(rules: &[ScopedRule<'_>], default: &Limit, syntax: AddressSyntax) -> Self {
+    pub(crate) fn new(
+        rules: &[ScopedRule<'_>],
+        limits: &Arc<[Limit]>,
+        default: &Limit,
+        syntax: AddressSyntax,
+    ) -> Self {
         // A rule has one position for each reading of its address.
         let mut rules = Vec::from_iter(rules.iter().flat_map(|it| {
             let address = it.rule.address();
@@ -80,32 +79,31 @@ impl RuleTable {
                 reading.as_ref().map(|&(_, fit)| fit),
             )
         });
-        let mut table = Self {
-            limits: rules
-                .iter()
-                .map(|(it, _)| it.rule.limit().clone())
-                .collect(),
-            given: rules.iter().map(|(it, _)| it.given).collect(),
-            default: default.clone(),
-            everywhere: HashMap::new(),
-            addresses: HashMap::new(),
-        };
-        let mut seen = HashSet::new();
-        for (&(&ScopedRule { rule, scope, .. }, ref reading), position) in
-            rules.iter().zip((0..).map(Position))
-        {
+        let given = rules.iter().map(|(it, _)| it.given as u32).collect();
+        let (mut everywhere, mut addresses, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+        let positions = rules.iter().zip((0..).map(Position));
+        let patterns = positions.filter_map(|((rule, reading), position)| {
             let Some((address, _)) = reading else {
-                table.everywhere.entry(scope).or_insert(position);
-                continue;
+                everywhere.push((rule.scope, position));
+                return None;
             };
             // If two rules of a scope have the same address, the second one never applies.
-            if seen.insert((scope, address.text())) {
-                let rules = table.addresses.entry(scope).or_default();
-                rules.ceilings.push((position, rule.limit().ceiling()));
-                rules.patterns.insert(address, syntax, position);
-            }
+            seen.insert((rule.scope, address)).then(|| {
+                addresses.push((rule.scope, position));
+                (rule.scope, address.clone(), position)
+            })
+        });
+        let patterns = AddressMap::new(patterns, syntax);
+        everywhere.sort_unstable();
+        addresses.sort_unstable();
+        Self {
+            limits: Arc::clone(limits),
+            given,
+            default: default.clone(),
+            everywhere: everywhere.into(),
+            addresses: addresses.into(),
+            patterns,
         }
-        table
     }
 
     /// The limits that can apply to a client in these scopes.
@@ -114,9 +112,10 @@ impl RuleTable {
         let default = self.limit(everywhere).ceiling();
         let (mut floor, mut largest) = (default, (default, everywhere));
         let has_earlier = |id: &&ScopeId| {
-            let rules = self.addresses.get(id).map_or(&[][..], |it| &it.ceilings);
-            let earlier = rules.partition_point(|&(position, _)| position < everywhere);
-            for &(position, ceiling) in rules.iter().take(earlier) {
+            let rules = with_key(&self.addresses, **id, |it| it.0);
+            let earlier = rules.partition_point(|&(_, position)| position < everywhere);
+            for &(_, position) in rules.iter().take(earlier) {
+                let ceiling = self.limit(position).ceiling();
                 floor = floor.min(ceiling);
                 if ceiling > largest.0 {
                     largest = (ceiling, position);
@@ -158,8 +157,10 @@ impl RuleTable {
     }
 
     fn first_everywhere(&self, scopes: &[ScopeId]) -> Position {
-        let first = scopes.iter().filter_map(|id| self.everywhere.get(id)).min();
-        first.copied().unwrap_or(Position::DEFAULT)
+        let rules = scopes
+            .iter()
+            .filter_map(|&id| with_key(&self.everywhere, id, |it| it.0).first());
+        rules.map(|it| it.1).min().unwrap_or(Position::DEFAULT)
     }
 
     fn first_by_address(
@@ -169,38 +170,40 @@ impl RuleTable {
         syntax: AddressSyntax,
     ) -> Position {
         let mut first = Position::DEFAULT;
-        for rules in scopes.iter().filter_map(|id| self.addresses.get(id)) {
-            rules
-                .patterns
-                .find(address, syntax, |position| first = first.min(position));
+        for &scope in scopes {
+            self.patterns.find(scope, address, syntax, |position| {
+                first = first.min(position)
+            });
         }
         first
     }
 
     /// The most patterns that a search in one scope looks at.
     pub(crate) fn cost(&self) -> usize {
-        self.addresses
-            .values()
-            .map(|it| it.patterns.cost())
-            .max()
-            .unwrap_or(0)
+        self.patterns.cost()
     }
 
     /// The limit at a position.
     pub(crate) fn limit(&self, position: Position) -> &Limit {
         self.limits
-            .get(position.0 as usize)
+            .get(self.given(position))
             .unwrap_or(&self.default)
     }
 
     /// The index in the configured order of the rule at a position; `usize::MAX` for the default.
     pub(crate) fn given(&self, position: Position) -> usize {
-        *self.given.get(position.0 as usize).unwrap_or(&usize::MAX)
+        self.given
+            .get(position.0 as usize)
+            .map_or(usize::MAX, |&it| it as usize)
     }
 
     /// Whether there is no limit at all.
     pub(crate) fn is_unlimited(&self) -> bool {
-        let mut limits = self.limits.iter().chain([&self.default]);
+        let mut limits = self
+            .given
+            .iter()
+            .filter_map(|&it| self.limits.get(it as usize))
+            .chain([&self.default]);
         limits.all(|limit| limit.size.0 == 0)
     }
 }

@@ -3,11 +3,11 @@
 //! A small message needs no lookup of its address, so its rule is unknown. While some rules have not
 //! applied, each connection therefore looks up a few [`Samples`] of its small messages.
 
-use std::collections::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
+use super::pattern::with_key;
 use super::subject::Both;
 use super::{Direction, Limit, Mode, Policy, Rule};
 
@@ -40,22 +40,25 @@ impl Policy {
     #[doc(hidden)]
     pub fn usage(&self) -> impl Iterator<Item = RuleUsage<'_>> {
         Direction::ALL.into_iter().flat_map(move |direction| {
-            self.usage.get(direction).entries.iter().map(move |entry| {
-                let volume = |mode| {
-                    entry
-                        .excess
-                        .get()
-                        .map(|it| it.of(mode).read())
-                        .unwrap_or_default()
-                };
-                RuleUsage {
-                    direction,
-                    limit: &entry.limit,
-                    has_applied: entry.has_applied.load(Relaxed),
-                    refused: volume(Mode::Enforce),
-                    would_refuse: volume(Mode::DryRun),
-                }
-            })
+            self.usage
+                .get(direction)
+                .rules()
+                .map(move |(limit, entry)| {
+                    let volume = |mode| {
+                        entry
+                            .excess
+                            .get()
+                            .map(|it| it.of(mode).read())
+                            .unwrap_or_default()
+                    };
+                    RuleUsage {
+                        direction,
+                        limit,
+                        has_applied: entry.has_applied.load(Relaxed),
+                        refused: volume(Mode::Enforce),
+                        would_refuse: volume(Mode::DryRun),
+                    }
+                })
         })
     }
 
@@ -63,29 +66,30 @@ impl Policy {
     #[doc(hidden)]
     pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
         let usage = self.usage.get(direction);
-        if let Some(entry) = usage
-            .by_text
-            .get(rule)
-            .and_then(|&at| usage.entries.get(at))
-        {
+        if let Some(entry) = usage.entry(rule) {
             entry.excess().of(mode).add(size);
         }
+    }
+
+    /// The largest message within the limit of the rule with this text.
+    #[doc(hidden)]
+    pub fn largest_passed(&self, direction: Direction, rule: &str) -> u64 {
+        let entry = self.usage.get(direction).entry(rule);
+        entry.map_or(0, |it| it.largest.load(Relaxed))
     }
 
     /// Continues the usage of the rules that an earlier policy has too.
     pub(crate) fn inherit_usage(&self, earlier: &Self) {
         for direction in Direction::ALL {
-            let usage = self.usage.get(direction);
-            for old in &earlier.usage.get(direction).entries {
-                if let Some(&at) = usage.by_text.get(&old.limit.rule)
-                    && let Some(new) = usage.entries.get(at).filter(|new| new.limit == old.limit)
-                {
-                    new.excess.get_or_init(|| Arc::clone(old.excess()));
-                    if old.has_applied.load(Relaxed) {
-                        usage.mark_applied(at);
-                    }
-                }
-            }
+            self.usage
+                .get(direction)
+                .inherit(earlier.usage.get(direction));
+        }
+        let [own, earlier] =
+            [self, earlier].map(|it| it.quotas().map_or(&[][..], |it| it.searches()));
+        for (kind, _, search) in own {
+            let same = earlier.iter().filter(|(other, ..)| other == kind);
+            same.for_each(|(.., earlier)| search.inherit_usage(earlier));
         }
     }
 }
@@ -94,28 +98,74 @@ impl Policy {
 #[derive(Debug)]
 pub(super) struct Usage {
     /// The rules in the configured order, and then the default.
+    limits: Arc<[Limit]>,
+    /// One for each limit.
     entries: Vec<Entry>,
-    /// The first entry with each text.
-    by_text: HashMap<Arc<str>, usize>,
+    /// The indices of the limits, sorted by their text.
+    by_text: Vec<usize>,
     /// The number of entries that have not applied.
     unapplied: AtomicUsize,
 }
 
 impl Usage {
     pub(super) fn new(rules: &[Rule], default: &Limit) -> Self {
-        let limits = rules.iter().map(Rule::limit).chain([default]);
-        let entries = Vec::from_iter(limits.map(|limit| Entry {
-            limit: limit.clone(),
-            has_applied: AtomicBool::new(false),
-            excess: OnceLock::new(),
-        }));
-        let texts = entries.iter().enumerate().rev();
+        let limits: Arc<[_]> = rules
+            .iter()
+            .map(Rule::limit)
+            .chain([default])
+            .cloned()
+            .collect();
+        let mut by_text = Vec::from_iter(0..limits.len());
+        by_text.sort_by_key(|&at| limits.get(at).map(|it| &it.rule));
         Self {
-            by_text: texts
-                .map(|(at, it)| (Arc::clone(&it.limit.rule), at))
-                .collect(),
-            unapplied: entries.len().into(),
-            entries,
+            entries: limits.iter().map(|_| Entry::default()).collect(),
+            unapplied: limits.len().into(),
+            by_text,
+            limits,
+        }
+    }
+
+    pub(super) fn limits(&self) -> &Arc<[Limit]> {
+        &self.limits
+    }
+
+    fn rules(&self) -> impl Iterator<Item = (&Limit, &Entry)> {
+        self.limits.iter().zip(&self.entries)
+    }
+
+    /// The index of the first rule with this text.
+    fn find(&self, rule: &str) -> Option<usize> {
+        let text = |&at: &usize| self.limits.get(at).map(|it| &*it.rule);
+        with_key(&self.by_text, Some(rule), text).first().copied()
+    }
+
+    fn entry(&self, rule: &str) -> Option<&Entry> {
+        self.entries.get(self.find(rule)?)
+    }
+
+    fn inherit(&self, earlier: &Self) {
+        for (limit, old) in earlier
+            .rules()
+            .filter(|(_, it)| it.has_applied.load(Relaxed))
+        {
+            // Only the text of the default lacks its size.
+            if let Some(at) = self.find(&limit.rule)
+                && let Some(new) = self.entries.get(at)
+                && (at + 1 < self.limits.len() || self.limits.last() == Some(limit))
+            {
+                new.excess.get_or_init(|| Arc::clone(old.excess()));
+                self.mark_applied(at);
+                self.mark_passed(at, old.largest.load(Relaxed));
+            }
+        }
+    }
+
+    /// Records a message within the limit of the rule with this index.
+    pub(super) fn mark_passed(&self, given: usize, size: u64) {
+        if let Some(entry) = self.entries.get(given).or(self.entries.last())
+            && size > entry.largest.load(Relaxed)
+        {
+            entry.largest.fetch_max(size, Relaxed);
         }
     }
 
@@ -135,9 +185,10 @@ impl Usage {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Entry {
-    limit: Limit,
+    /// The size of the largest message within the limit.
+    largest: AtomicU64,
     has_applied: AtomicBool,
     /// Shared with earlier policies, which connections may still be counting in.
     excess: OnceLock<Arc<ExcessCounters>>,

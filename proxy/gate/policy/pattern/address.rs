@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::vhost::words_match;
-use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, Shape, destination};
+use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, destination};
 use crate::policy::AddressSyntax;
 use crate::policy::precedence::Fit;
 
@@ -128,6 +128,21 @@ impl AddressPattern {
             .to_owned()
     }
 
+    /// The MQTT topics that it stands for as a routing key of the MQTT exchange. `/topic/#` and `/topic/+/a` are
+    /// ordinary topic filters, although AMQP 1.0 writes `/topic/KEY` for that exchange.
+    pub(crate) fn routed_topics(&self) -> Option<String> {
+        let is_filter =
+            |key: &str| self.has_word_wildcards && (key.contains('/') || !key.contains('.'));
+        if self.text().strip_prefix("/topic/").is_some_and(is_filter) {
+            return None;
+        }
+        Some(
+            self.canonical()
+                .strip_prefix(MQTT_EXCHANGE)?
+                .replace('.', "/"),
+        )
+    }
+
     /// The position of the first wildcard of any kind.
     pub(crate) fn wildcard(&self) -> Option<usize> {
         self.with_hash().find(['*', '+', '#'])
@@ -148,50 +163,20 @@ fn with_hash(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// A topic filter: `+` matches one level, and `#` at the end matches any number of levels (MQTT 5.0
+/// Whether a topic matches a filter: `+` matches one level, and `#` at the end any number of levels (MQTT 5.0
 /// §4.7.1).
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct TopicFilter {
-    /// The filter. Only a complete level is a wildcard.
-    text: Arc<str>,
-}
-
-impl TopicFilter {
-    /// A filter in which `*` is one level too.
-    pub(crate) fn of_levels(text: &str) -> Self {
-        Self {
-            text: text.replace('*', "+").into(),
-        }
+pub(super) fn filter_matches(filter: &[u8], topic: &[u8]) -> bool {
+    // A wildcard at the beginning does not match such a topic (MQTT 5.0 §4.7.2).
+    if topic.starts_with(b"$") && matches!(filter, [b'+' | b'#', ..]) {
+        return false;
     }
-}
-
-impl Pattern for TopicFilter {
-    fn text(&self) -> &str {
-        &self.text
-    }
-
-    fn wildcard(&self) -> Option<usize> {
-        self.text.find(['+', '#'])
-    }
-
-    fn shape(&self) -> Shape {
-        Shape::words(&self.text, b'/', "+")
-    }
-
-    fn matches(&self, topic: &[u8]) -> bool {
-        // A wildcard at the beginning does not match such a topic (MQTT 5.0 §4.7.2).
-        if topic.starts_with(b"$") && self.text.starts_with(['+', '#']) {
-            return false;
-        }
-        let levels = |text| <[u8]>::split(text, |&byte| byte == b'/');
-        words_match(levels(self.text.as_bytes()), levels(topic), b"+")
-    }
+    let levels = |text| <[u8]>::split(text, |&byte| byte == b'/');
+    words_match(levels(filter), levels(topic), b"+")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::pattern::assert_matches;
 
     #[test]
     fn a_wildcard_of_a_filter_is_a_whole_level_and_a_hash_is_the_last() {
@@ -259,7 +244,11 @@ mod tests {
             // §4.7.3
             ("ACCOUNTS", "ACCOUNTS", "Accounts"),
         ] {
-            assert_matches(&TopicFilter::of_levels(filter), matching, others);
+            let matches = |topic: &str| filter_matches(filter.as_bytes(), topic.as_bytes());
+            assert!(
+                matching.split(' ').all(matches) && !matches(others),
+                "{filter}"
+            );
         }
     }
 }

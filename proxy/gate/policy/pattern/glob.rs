@@ -9,9 +9,6 @@ use super::{Pattern, PatternError, Shape};
 pub struct Glob {
     /// The pattern as written; not empty.
     text: Arc<str>,
-    /// The positions of the first and the last `*`, if there is one. They are stored because finding
-    /// them again for each name would be most of the work.
-    stars: Option<(usize, usize)>,
 }
 
 impl Glob {
@@ -21,18 +18,7 @@ impl Glob {
         if text.is_empty() {
             return Err(PatternError::Empty);
         }
-        Ok(Self {
-            stars: text.find('*').zip(text.rfind('*')),
-            text,
-        })
-    }
-
-    /// The text before the first and after the last `*`.
-    fn ends(&self) -> (&[u8], &[u8]) {
-        let text = self.text.as_bytes();
-        let (first, last) = self.stars.unwrap_or((text.len(), text.len()));
-        let (head, tail) = (text.get(..first), text.get(last + 1..));
-        (head.unwrap_or_default(), tail.unwrap_or_default())
+        Ok(Self { text })
     }
 }
 
@@ -42,34 +28,27 @@ impl Pattern for Glob {
     }
 
     fn wildcard(&self) -> Option<usize> {
-        self.stars.map(|(first, _)| first)
+        self.text.find('*')
     }
 
     fn shape(&self) -> Shape {
-        let (head, tail) = self.ends();
-        Shape::Ends(head.len(), tail.len())
+        Shape::ends(&self.text)
     }
 
     fn matches(&self, name: &[u8]) -> bool {
-        let Some((first, last)) = self.stars else {
-            return self.text.as_bytes() == name;
-        };
-        let (head, tail) = self.ends();
-        let inner = name.strip_prefix(head);
-        let Some(mut name) = inner.and_then(|name| name.strip_suffix(tail)) else {
-            return false;
-        };
-        // Take the first match of each piece, which leaves the longest rest for the following pieces.
-        let middle = self.text.as_bytes().get(first..last).unwrap_or_default();
-        let pieces = middle.split(|&octet| octet == b'*');
-        for piece in pieces.filter(|piece| !piece.is_empty()) {
-            match after(name, piece) {
-                Some(rest) => name = rest,
-                None => return false,
-            }
-        }
-        true
+        glob_matches(self.text.as_bytes(), name)
     }
+}
+
+pub(super) fn glob_matches(glob: &[u8], name: &[u8]) -> bool {
+    let mut pieces = glob.split(|&byte| byte == b'*');
+    let (Some(head), Some(tail)) = (pieces.next(), pieces.next_back()) else {
+        return glob == name;
+    };
+    let inner = name.strip_prefix(head).and_then(|it| it.strip_suffix(tail));
+    // Take the first match of each piece, which leaves the longest rest for the following pieces.
+    let mut pieces = pieces.filter(|piece| !piece.is_empty());
+    inner.and_then(|it| pieces.try_fold(it, after)).is_some()
 }
 
 /// The rest of `name` after the first `piece`, which is not empty.

@@ -32,6 +32,17 @@ pub(crate) enum Shape {
 }
 
 impl Shape {
+    /// The shape of a name.
+    pub(super) const WHOLE: Self = Self::Ends(usize::MAX, 0);
+
+    /// The shape of a pattern in which `*` matches any characters.
+    pub(super) fn ends(text: &str) -> Self {
+        let stars = text.find('*').zip(text.rfind('*'));
+        stars.map_or(Self::WHOLE, |(first, last)| {
+            Self::Ends(first, text.len() - last - 1)
+        })
+    }
+
     /// The shape of a pattern of words between separators. After a `#`, no word has a fixed position.
     pub(crate) fn words(text: &str, separator: u8, any_word: &str) -> Self {
         let words = text.split(char::from(separator)).zip(0..u64::BITS);
@@ -42,7 +53,7 @@ impl Shape {
     }
 
     /// A hash of the fixed parts of a text.
-    fn fingerprint(self, text: &[u8]) -> u64 {
+    pub(super) fn fingerprint(self, text: &[u8]) -> u64 {
         match self {
             Self::Ends(head, tail) => {
                 let behind = text.len().saturating_sub(tail);
@@ -94,7 +105,10 @@ impl<P: Pattern, V: Copy> PatternMap<P, V> {
         let shape = pattern.shape();
         let fingerprint = shape.fingerprint(text);
         let table = self.wild.entry(shape).or_default();
-        table.entry(fingerprint).or_default().push((pattern, value));
+        let alike = table
+            .entry(fingerprint)
+            .or_insert_with(|| Vec::with_capacity(1));
+        alike.push((pattern, value));
     }
 
     /// The most values that one search looks at.
@@ -139,7 +153,7 @@ impl<P, V> Default for PatternMap<P, V> {
 /// Counts a lookup in a table or a comparison with a pattern, so that tests can measure the cost of a
 /// verdict.
 #[inline]
-fn probe() {
+pub(super) fn probe() {
     #[cfg(test)]
     probes::COUNT.with(|count| count.set(count.get() + 1));
 }
@@ -168,7 +182,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::policy::pattern::{Glob, TopicFilter, VhostPattern};
+    use crate::policy::pattern::{Glob, VhostPattern};
 
     /// The indices of the patterns that match a name, found by the map and found by trying each
     /// pattern.
@@ -194,8 +208,7 @@ mod tests {
             let name = name.as_bytes();
             let globs: Vec<_> = texts.iter().flat_map(|text| Glob::new(&**text)).collect();
             let vhosts: Vec<_> = texts.iter().flat_map(|text| VhostPattern::new(&**text)).collect();
-            let filters: Vec<_> = texts.iter().map(|text| TopicFilter::of_levels(text)).collect();
-            for [found, matching] in [found(&globs, name), found(&vhosts, name), found(&filters, name)] {
+            for [found, matching] in [found(&globs, name), found(&vhosts, name)] {
                 prop_assert_eq!(found, matching);
             }
         }

@@ -14,8 +14,7 @@ mod user;
 mod vhost;
 
 pub use address::AddressPattern;
-pub(crate) use address::TopicFilter;
-pub(crate) use address_map::AddressMap;
+pub(crate) use address_map::{AddressMap, with_key};
 pub use glob::Glob;
 #[cfg(test)]
 pub(crate) use map::probes;

@@ -49,14 +49,19 @@ impl Pattern for VhostPattern {
     }
 
     fn matches(&self, name: &[u8]) -> bool {
-        let words = |text| <[u8]>::split(text, |&byte| byte == b'.');
-        // An empty name has no words.
-        let name = (!name.is_empty())
-            .then(|| words(name))
-            .into_iter()
-            .flatten();
-        words_match(words(self.text.as_bytes()), name, b"*")
+        key_matches(self.text.as_bytes(), name)
     }
+}
+
+/// Whether words between dots match a pattern.
+pub(super) fn key_matches(pattern: &[u8], name: &[u8]) -> bool {
+    let words = |text| <[u8]>::split(text, |&byte| byte == b'.');
+    // An empty name has no words.
+    words_match(
+        words(pattern),
+        words(name).filter(|_| !name.is_empty()),
+        b"*",
+    )
 }
 
 /// Whether words match a pattern, in which `any` matches exactly one word and `#` any number of words.

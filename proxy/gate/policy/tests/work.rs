@@ -34,7 +34,7 @@ fn user(number: usize) -> String {
 }
 
 #[test]
-fn a_name_needs_one_lookup_with_any_number_of_rules() {
+fn a_name_needs_one_lookup_and_one_comparison_with_any_number_of_rules() {
     let forms: [fn(usize) -> String; 3] = [
         |number| format!("address:a/{number}=16"),
         |number| format!("address:a/{number},user:{}=16", user(number)),
@@ -42,7 +42,7 @@ fn a_name_needs_one_lookup_with_any_number_of_rules() {
     ];
     for form in forms {
         for syntax in [AddressSyntax::Name, AddressSyntax::Topic] {
-            assert_eq!(cost(form, "a/0", syntax), [1, 1], "{}", form(1));
+            assert_eq!(cost(form, "a/0", syntax), [2, 2], "{}", form(1));
         }
     }
 }
