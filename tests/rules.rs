@@ -26,7 +26,8 @@ fn explain_prints_the_limit_and_why_the_other_rules_lost() {
 ";
     assert_eq!(explain(words), (Some(0), expected.to_owned()));
     for (words, start) in [
-        ("user:a", "no limit"),
+        ("user:a", "The limits are missing"),
+        ("--max-message-size=0 user:a", "no limit"),
         ("user:O=b,CN=a --limit user:CN=a=99", "99 bytes"),
         ("--receive-limit peer:::1=99 peer:::1", "99 bytes"),
         (
@@ -79,5 +80,32 @@ fn a_shadowed_rule_is_logged_at_the_start_and_at_each_reload() {
     for number in [1, 2] {
         let line = conversation.sidecar.nth_line("rule may not apply", number);
         assert_eq!(field(&line, "flag"), rule(number));
+    }
+}
+
+#[test]
+fn the_program_says_what_is_missing() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "user:a=1Mi\n--list user:a=1Mi\n").unwrap();
+    let check = format!("--check --limits-file {}", file.path().display());
+    for (words, wanted, unwanted) in [
+        (
+            "explain --limit user:a,address:b=99 user:a",
+            "missing address:",
+            "not match",
+        ),
+        (
+            "explain --limit user:a,address:b=99 user:c",
+            "user:a does not match",
+            "missing",
+        ),
+        ("--check --rate user:*=100", "100msg/s", "100/s"),
+        (&check, "such as --limit", "--listen"),
+        ("--help", "address:images/#", "missing"),
+        ("", "--help", "Usage"),
+    ] {
+        let output = program().args(words.split_whitespace()).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(text.contains(wanted) && !text.contains(unwanted), "{text}");
     }
 }

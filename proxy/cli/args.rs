@@ -68,8 +68,9 @@ define_flags! {
         /// the largest message that a client may receive, inclusive; 0 is no limit
         "--max-receive-size SIZE" => max_receive_size: ByteSize = Once(values::size, "0");
 
-        /// a limit for messages from certain clients or to certain addresses: SELECTOR[,SELECTOR...]=SIZE.
-        /// Repeatable
+        /// a limit for messages from certain clients or to certain addresses: SELECTOR[,SELECTOR...]=SIZE,
+        /// such as user:camera,address:images/#=2Mi. The selectors are peer:, address:, client:, user:, group: and
+        /// vhost:. Repeatable
         "--limit RULE" => limit: Vec<String> = Repeated(values::text);
 
         /// the same for messages that clients receive. Repeatable

@@ -21,6 +21,12 @@ pub struct TypedFlag {
     pub line: Option<usize>,
 }
 
+impl TypedFlag {
+    pub(crate) fn is_duration(&self) -> bool {
+        definition(self.flag).is_some_and(|it| it.flag.value == Some("DURATION"))
+    }
+}
+
 /// Splits the words of a command line, or of each line of a file.
 #[derive(Debug, Default)]
 pub(super) struct Splitter {
@@ -28,9 +34,27 @@ pub(super) struct Splitter {
     given: HashMap<&'static str, String>,
     /// The advice for each unknown name, because a generated file repeats its mistakes.
     advice: HashMap<String, String>,
+    is_for_file: bool,
 }
 
 impl Splitter {
+    /// A splitter that advises only the flags of a limits file.
+    pub(super) fn for_file() -> Self {
+        Self {
+            is_for_file: true,
+            ..Self::default()
+        }
+    }
+
+    /// The place of the flags that are advised.
+    fn place(&self) -> Place {
+        if self.is_for_file {
+            Place::LimitsFile
+        } else {
+            Place::CommandLine
+        }
+    }
+
     /// Returns the flags, and a description of every error.
     pub(super) fn split(
         &mut self,
@@ -40,7 +64,11 @@ impl Splitter {
         let (mut typed, mut faults) = (Vec::new(), Vec::new());
         while let Some(word) = words.next() {
             if word == "--" {
-                faults.extend(words.next().map(|word| no_flag(&word.to_string_lossy())));
+                faults.extend(
+                    words
+                        .next()
+                        .map(|word| no_flag(&word.to_string_lossy(), self.place())),
+                );
                 break;
             }
             let Some(flag) = find(&word) else {
@@ -103,16 +131,16 @@ impl Splitter {
         match word.to_str() {
             None => not_utf_8(word),
             Some(word) if word.starts_with('-') => {
-                let name = without_password(name(word));
+                let (name, place) = (without_password(name(word)), self.place());
                 if self.advice.len() < MAX_ADVICE {
                     self.advice
                         .entry(name.clone())
-                        .or_insert_with(|| advice(&name));
+                        .or_insert_with(|| advice(&name, place));
                 }
                 let advice = self.advice.get(&name).map_or(SEE_HELP, String::as_str);
                 format!("unknown flag {name:?}: {advice}")
             }
-            Some(word) => no_flag(word),
+            Some(word) => no_flag(word, self.place()),
         }
     }
 }
@@ -140,12 +168,14 @@ fn is_unit(word: &str) -> bool {
 }
 
 /// Names the flag that was probably meant.
-fn advice(name: &str) -> String {
+fn advice(name: &str, place: Place) -> String {
     let typed = name
         .trim_start_matches('-')
         .to_lowercase()
         .replace('_', "-");
-    let listed = DEFINITIONS.iter().filter(|it| it.place != Place::Hidden);
+    let listed = DEFINITIONS
+        .iter()
+        .filter(|it| [place, Place::LimitsFile].contains(&it.place));
     let similar = listed
         .filter(|_| (3..64).contains(&typed.len()))
         .filter_map(|it| {
@@ -160,10 +190,19 @@ fn advice(name: &str) -> String {
     }
 }
 
-fn no_flag(word: &str) -> String {
-    let advice = match definition(&format!("--{}", name(word))) {
+fn no_flag(word: &str, place: Place) -> String {
+    let (example, meant) = match (place, definition(&format!("--{}", name(word)))) {
+        (Place::LimitsFile, meant) => (
+            "--limit user:alice=1Mi",
+            meant.filter(|it| it.place == place),
+        ),
+        (_, meant) => ("--listen 127.0.0.1:1884", meant),
+    };
+    let advice = match meant {
         Some(meant) => format!("did you mean {}?", meant.flag.name),
-        None => "expected flags only, such as --listen 127.0.0.1:1884, and quotation marks around a value with spaces".to_owned(),
+        None => format!(
+            "expected flags only, such as {example}, and quotation marks around a value with spaces"
+        ),
     };
     format!("unexpected argument {:?}: {advice}", without_password(word))
 }

@@ -154,7 +154,8 @@ pub(super) const USAGE: &str =
 pub(super) const NOTES: &str = "\
 sizegate top shows who sends what through a running sizegate; see
 sizegate top --help.
-sizegate suggest prints a limits file for the traffic seen so far.
+sizegate suggest prints a limits file for the traffic seen so far, or merges
+several; see sizegate suggest --help.
 sizegate explain shows which rule applies to a message; see
 sizegate explain --help.
 

@@ -14,7 +14,7 @@ use super::table::Place;
 
 /// Adds the valid flags of a limits file to a command line. Describes every error, with its line.
 pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<String>) {
-    let (mut merged, mut splitter, mut all) = (line.clone(), Splitter::default(), Vec::new());
+    let (mut merged, mut splitter, mut all) = (line.clone(), Splitter::for_file(), Vec::new());
     for (number, text) in (1..).zip(clean(text).lines()) {
         let (flags, mut faults) = match shlex::split(&for_shell(text)) {
             Some(words) => splitter.split(words.into_iter().map(OsString::from)),

@@ -25,8 +25,8 @@ pub use argv::TypedFlag;
 pub use flags::{Flag, flags, in_effect, typed_flags};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
-pub(crate) use values::duration;
 pub use values::{Shell, server_name};
+pub(crate) use values::{ambiguous_month, duration};
 
 use self::addresses::without_password;
 
@@ -123,6 +123,9 @@ fn require(CommandLine { args, typed }: &CommandLine) -> Result<(), EarlyExit> {
         (true, false) => Err(EarlyExit::usage([listen])),
         (false, true) => Err(EarlyExit::usage([upstream])),
         (true, true) if args.check && typed.len() > 1 => Ok(()),
+        (true, true) if typed.is_empty() => {
+            Err(EarlyExit::usage([listen, upstream, "see sizegate --help"]))
+        }
         (true, true) => Err(EarlyExit::usage([listen, upstream])),
     }
 }

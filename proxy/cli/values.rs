@@ -242,19 +242,24 @@ pub(super) fn origin(value: &str) -> Result<String, String> {
         })
 }
 
-pub(crate) fn duration(value: &str) -> Result<Duration, String> {
-    if value
+/// What to write instead of a duration such as `1M`.
+pub(crate) fn ambiguous_month(value: &str) -> Option<String> {
+    value
         .split(|c: char| !c.is_alphabetic())
-        .any(|unit| unit == "M")
-    {
-        let [minutes, months] = ["m", "month"].map(|unit| value.replace('M', unit));
-        return Err(format!(
-            "expected {minutes} for minutes or {months} for months; M could mean either"
-        ));
-    }
+        .find(|&unit| unit == "M")?;
+    let [minutes, months] = ["m", "month"].map(|unit| value.replace('M', unit));
+    Some(format!(
+        "M means months; write {minutes} for minutes or {months} for months"
+    ))
+}
+
+pub(crate) fn duration(value: &str) -> Result<Duration, String> {
     match humantime::parse_duration(value) {
         Ok(duration) if duration <= LONGEST => Ok(duration),
-        Ok(_) => Err("expected at most 365days, such as 10s".to_owned()),
+        Ok(_) => Err(match ambiguous_month(value) {
+            Some(hint) => format!("expected at most 365days; {hint}"),
+            None => "expected at most 365days, such as 10s".to_owned(),
+        }),
         Err(_) => Err("expected a duration with a unit, such as 500ms, 10s or 2m".to_owned()),
     }
 }

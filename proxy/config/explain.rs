@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use gate::policy::{AddressSyntax, Direction, Explanation, Identity, Limit, Mode, Question};
 use gate::protocols::mqtt::VhostSource;
 
+use super::report::LIMITS;
 use super::{Config, ProtocolChoice};
 use crate::cli::{self, EarlyExit};
 
@@ -25,7 +26,15 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     }
     let (line, mut faults) = cli::read(flags.into_iter());
     match Message::parse(&selectors.join(",")) {
-        Ok(message) if faults.is_empty() => Ok(Config::new(&line)?.explain(&message)),
+        Ok(message) if faults.is_empty() => {
+            let config = Config::new(&line)?;
+            let has_limits = config.typed.iter().any(|it| LIMITS.contains(&it.flag));
+            Ok(if has_limits {
+                config.explain(&message)
+            } else {
+                MISSING_LIMITS.to_owned()
+            })
+        }
         message => {
             faults.extend(
                 message
@@ -206,6 +215,8 @@ fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) ->
 }
 
 const SELECTORS: [&str; 5] = ["peer", "address", "client", "user", "vhost"];
+const MISSING_LIMITS: &str = "The limits are missing: explain does not ask a running sizegate. Add its flags, \
+                              such as --max-message-size, --limit, or a --limits-file that contains them.";
 const EXAMPLE: &str =
     "use peer:, address:, client:, user: or vhost:, such as user:cam,address:events/yard";
 

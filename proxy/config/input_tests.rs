@@ -36,7 +36,7 @@ fn a_command_line_is_understood_or_corrected() {
         ("--max-mesage-size 1Mi", 64, "mean --max-message-size?"),
         ("-listen :1", 64, "mean --listen?"),
         ("--dryrun", 64, "mean --dry-run?"),
-        ("--linger 1M", 64, "1m for minutes or 1month for months"),
+        ("--linger 30M", 64, "30m for minutes or 30month for months"),
         ("--check --limit user:a=1,5Mi", 78, "1.5Mi or 15Mi"),
         ("--linger soon --limit a", 64, "\nsizegate: --limit a: "),
         ("--upstream amqps://a --upstream b:1", 64, "all brokers"),

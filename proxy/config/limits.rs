@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::iter::repeat;
+use std::sync::Arc;
 
 use gate::policy::{
     Limit, Mode, Policy, PolicySpec, Quotas, Selector, group_spec, limit_spec, unadvertised_spec,
@@ -9,7 +10,7 @@ use gate::policy::{
 use gate::protocols::mqtt::VhostSource;
 
 use super::{Problem, quotas};
-use crate::cli::CommandLine;
+use crate::cli::{CommandLine, typed_flags};
 
 /// Reads all limits and groups, and adds any problems to `problems`.
 pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
@@ -72,7 +73,7 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
 }
 
 /// Compiles the limits of a command line without problems.
-pub(super) fn policy(line: &CommandLine, spec: &PolicySpec) -> Policy {
+pub(super) fn policy(line: &CommandLine, spec: &PolicySpec, file: Option<Arc<str>>) -> Policy {
     let args = &line.args;
     let quotas = quotas::read(line, &spec.groups, &mut Vec::new());
     let rules = args
@@ -83,7 +84,13 @@ pub(super) fn policy(line: &CommandLine, spec: &PolicySpec) -> Policy {
         VhostSource::ServerName => Policy::compile(spec).with_server_names(),
         VhostSource::UserName | VhostSource::Nowhere => Policy::compile(spec),
     };
+    let typed = line.typed.iter().filter(|it| it.line.is_none());
+    let typed = typed.filter(|it| ["--max-message-size", "--limit", "--group"].contains(&it.flag));
     policy
+        .with_source(
+            typed_flags(&Vec::from_iter(typed.cloned())).join("\n"),
+            file,
+        )
         .with_unadvertised(rules.collect(), &spec.groups)
         .with_quotas(Quotas::new(quotas, &spec.groups))
 }

@@ -17,15 +17,15 @@ pub struct LimitsFile {
     /// The command line without the flags of the file.
     line: CommandLine,
     /// The last contents, usable or not.
-    seen: Result<String, String>,
+    seen: Result<Arc<str>, String>,
     /// The problems with the last contents; none if they are in force.
     problems: Option<Problems>,
-    /// The flags in force, to tell what has changed.
-    flags: Vec<String>,
+    /// The flags in force, to tell what has changed. Each ends with a NUL.
+    flags: String,
     /// The warnings about these flags.
     warnings: Vec<Warning>,
     /// New contents that may still be being written, and when they were first read.
-    changing: Option<(Result<String, String>, Instant)>,
+    changing: Option<(Result<Arc<str>, String>, Instant)>,
 }
 
 /// The result of a reload.
@@ -63,9 +63,13 @@ impl LimitsFile {
             problems: None,
             changing: None,
             warnings: Vec::new(),
-            flags: typed_flags(&merged.typed),
+            flags: joined(&merged),
         };
         (Some(file), merged, problems)
+    }
+
+    pub(super) fn text(&self) -> Option<Arc<str>> {
+        self.seen.clone().ok()
     }
 
     pub(super) fn with_warnings(self, warnings: Vec<Warning>) -> Self {
@@ -88,7 +92,7 @@ impl LimitsFile {
 
     /// Whether the file has no flags.
     pub fn is_empty(&self) -> bool {
-        self.flags.len() == typed_flags(&self.line.typed).len()
+        self.flags == joined(&self.line)
     }
 
     /// Replaces the limits if the file has changed. Call this where waiting for the disk is acceptable.
@@ -119,7 +123,11 @@ impl LimitsFile {
         self.changing.as_ref().map(|_| SETTLED)
     }
 
-    fn replace(&mut self, seen: Result<String, String>, in_force: &Arc<Settings>) -> LimitsReload {
+    fn replace(
+        &mut self,
+        seen: Result<Arc<str>, String>,
+        in_force: &Arc<Settings>,
+    ) -> LimitsReload {
         self.changing = None;
         if seen == self.seen {
             return match &self.problems {
@@ -128,7 +136,7 @@ impl LimitsFile {
             };
         }
         let (merged, problems) = merge(&self.line, &seen);
-        let made = make(&merged, problems);
+        let made = make(&merged, seen.clone().ok(), problems);
         self.seen = seen;
         self.problems = made.as_ref().err().cloned();
         match made {
@@ -141,7 +149,7 @@ impl LimitsFile {
                 ];
                 let labels = labels.map(|it| it.into_iter().map(str::to_owned).collect());
                 in_force.replace(settings);
-                let before = std::mem::replace(&mut self.flags, typed_flags(&merged.typed));
+                let before = std::mem::replace(&mut self.flags, joined(&merged));
                 LimitsReload::Reloaded {
                     added: without(&self.flags, &before),
                     removed: without(&before, &self.flags),
@@ -153,7 +161,7 @@ impl LimitsFile {
 }
 
 /// The command line with the valid flags of the file, and the problems with all others.
-fn merge(line: &CommandLine, seen: &Result<String, String>) -> (CommandLine, Vec<Problem>) {
+fn merge(line: &CommandLine, seen: &Result<Arc<str>, String>) -> (CommandLine, Vec<Problem>) {
     let (merged, faults) = match seen {
         Ok(text) => with_limits_file(line, text),
         Err(fault) => (line.clone(), vec![fault.clone()]),
@@ -170,12 +178,13 @@ fn merge(line: &CommandLine, seen: &Result<String, String>) -> (CommandLine, Vec
 /// The settings of gates and the warnings for a command line, unless there are problems.
 fn make(
     merged: &CommandLine,
+    text: Option<Arc<str>>,
     mut problems: Vec<Problem>,
 ) -> Result<(Settings, Vec<Warning>), Problems> {
     let spec = check_values(merged, &mut problems);
     if problems.is_empty() {
-        let policy = limits::policy(merged, &spec);
-        let warnings = warnings::find(&merged.args, &spec, &policy);
+        let policy = limits::policy(merged, &spec, text);
+        let warnings = warnings::find(merged, &spec, &policy);
         Ok((settings(&merged.args, policy), warnings))
     } else {
         Err(Problems(problems))
@@ -183,7 +192,7 @@ fn make(
 }
 
 /// Reads the file, but no more than its maximum size.
-fn contents(path: &Path) -> Result<String, String> {
+fn contents(path: &Path) -> Result<Arc<str>, String> {
     let read = || -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         // Reading a pipe could wait forever, and would return its contents only once.
@@ -199,17 +208,22 @@ fn contents(path: &Path) -> Result<String, String> {
     if bytes.len() as u64 > MOST_BYTES {
         return Err("larger than 8 MiB".to_owned());
     }
-    certs::text::decode(&bytes).map_err(|line| format!("line {line}: expected UTF-8"))
+    certs::text::decode(&bytes)
+        .map(Arc::from)
+        .map_err(|line| format!("line {line}: expected UTF-8"))
 }
 
 /// The flags of the first list that are not in the second one.
-fn without(flags: &[String], others: &[String]) -> Vec<String> {
-    let others: std::collections::HashSet<_> = others.iter().collect();
-    flags
-        .iter()
-        .filter(|flag| !others.contains(flag))
-        .cloned()
-        .collect()
+fn without(flags: &str, others: &str) -> Vec<String> {
+    let others: std::collections::HashSet<_> = others.split('\0').collect();
+    let flags = flags.split('\0').filter(|flag| !others.contains(flag));
+    flags.map(str::to_owned).collect()
+}
+
+/// All flags in one allocation, because there may be 100,000.
+fn joined(line: &CommandLine) -> String {
+    let flags = line.typed.chunks(1024).flat_map(typed_flags);
+    flags.map(|it| it + "\0").collect()
 }
 
 /// How long a file must stay the same.

@@ -90,7 +90,7 @@ impl Config {
     /// Checks a command line, and returns either a configuration or all problems.
     pub fn new(line: &CommandLine) -> Result<Self, Problems> {
         let (limits_file, merged, mut problems) = LimitsFile::read(line);
-        let CommandLine { args, typed } = &merged;
+        let args = &merged.args;
         problems.extend(rules::violations(args));
         let limits = check_values(&merged, &mut problems);
         let mut listeners = setting::listeners(args);
@@ -99,9 +99,13 @@ impl Config {
             Some(threads) if problems.is_empty() => threads,
             _ => return Err(Problems(problems)),
         };
-        let policy = limits::policy(&merged, &limits);
+        let policy = limits::policy(
+            &merged,
+            &limits,
+            limits_file.as_ref().and_then(LimitsFile::text),
+        );
         let mut warnings = tls::warnings(args, &listeners, upstream_tls.as_ref());
-        warnings.extend(warnings::find(args, &limits, &policy));
+        warnings.extend(warnings::find(&merged, &limits, &policy));
         Ok(Self {
             listeners,
             protocol: args.protocol,
@@ -115,7 +119,7 @@ impl Config {
             warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits,
-            typed: typed.clone(),
+            typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
             connect_timeout: args.connect_timeout,
             linger: args.linger,

@@ -6,7 +6,7 @@ use gate::policy::{ByteSize, Group, Quota, QuotaKind, Selector, limit_spec};
 
 use super::Problem;
 use super::limits::parse_each;
-use crate::cli::{CommandLine, duration};
+use crate::cli::{CommandLine, ambiguous_month, duration};
 
 /// All valid rules. Adds the problems with the others to `problems`.
 pub(super) fn read(
@@ -64,11 +64,13 @@ fn rate(value: &str) -> Result<Amount, String> {
         Some((amount, period)) => (amount.trim(), period.trim()),
         None if is_none(value) => (value, "s"),
         None => {
-            return Err(format!(
-                "`{value}` has no period; add one, such as {value}/s"
-            ));
+            let example = with_units(value, "s").unwrap_or_else(|| format!("{value}/s"));
+            return Err(format!("`{value}` has no period; write {example}"));
         }
     };
+    if let Some(fault) = ambiguous_month(period) {
+        return Err(format!("for the period, {fault}"));
+    }
     let one = if period.starts_with(char::is_alphabetic) {
         "1"
     } else {
@@ -93,6 +95,21 @@ fn rate(value: &str) -> Result<Amount, String> {
             period,
         ),
     })
+}
+
+/// The warning for a rule such as `user:*=100/s`.
+pub(super) fn missing_unit(rule: &str) -> Option<String> {
+    let (amount, period) = rule.rsplit_once('=')?.1.split_once('/')?;
+    let choice = with_units(amount.trim(), period.trim())?;
+    Some(format!(
+        "a number without a unit means bytes; write {choice}"
+    ))
+}
+
+/// Both meanings of a plain number.
+fn with_units(amount: &str, period: &str) -> Option<String> {
+    let is_plain = amount.ends_with(|c: char| c.is_ascii_digit()) && !is_none(amount);
+    is_plain.then(|| format!("{amount}B/{period} for bytes or {amount}msg/{period} for messages"))
 }
 
 fn connections(value: &str) -> Result<Amount, String> {

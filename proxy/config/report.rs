@@ -69,7 +69,7 @@ impl Config {
 }
 
 /// The flags that set limits.
-const LIMITS: [&str; 7] = [
+pub(super) const LIMITS: [&str; 7] = [
     "--max-message-size",
     "--max-receive-size",
     "--limit",

@@ -6,14 +6,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use gate::policy::{
-    AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
+    AddressSyntax, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector,
+    VhostPattern, unadvertised_spec,
 };
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::VhostSource;
 use tracing::warn;
 
-use super::{Config, ProtocolChoice};
-use crate::cli::Args;
+use super::{Config, ProtocolChoice, quotas};
+use crate::cli::{self, Args, CommandLine, TypedFlag};
 
 /// An effect of a setting.
 #[derive(Clone, Debug)]
@@ -78,9 +79,10 @@ impl Config {
 }
 
 /// Finds the warnings for valid flags, their limits, and the policy compiled from these.
-pub(super) fn find(args: &Args, limits: &PolicySpec, policy: &Policy) -> Vec<Warning> {
+pub(super) fn find(line: &CommandLine, limits: &PolicySpec, policy: &Policy) -> Vec<Warning> {
+    let args = &line.args;
     let review = Review { args, limits };
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
         warnings.extend(review.delivery_limit());
@@ -100,15 +102,7 @@ pub(super) fn find(args: &Args, limits: &PolicySpec, policy: &Policy) -> Vec<War
             .send_rules
             .iter()
             .chain(&limits.receive_rules)
-            .filter_map(|rule| {
-                let unmatched = || {
-                    rule.selectors()
-                        .iter()
-                        .find_map(|it| review.unmatched(it))
-                        .map(str::to_owned)
-                };
-                Some((rule, rule.mistake(&syntaxes).or_else(unmatched)?))
-            });
+            .filter_map(|rule| Some((rule, review.mistake(rule, &syntaxes)?)));
         let rules = mistaken.chain(policy.shadowed(limits, &syntaxes));
         warnings.extend(rules.map(|(rule, hint)| Warning::rule(&rule.limit().rule, hint)));
     }
@@ -119,7 +113,37 @@ pub(super) fn find(args: &Args, limits: &PolicySpec, policy: &Policy) -> Vec<War
                 .map(|hint| Warning::rule(&format!("--group {text}"), hint)),
         );
     }
+    for text in &args.no_advertise_to {
+        let has_size = text.rsplit_once('=').is_some_and(|(start, size)| {
+            // An attribute of a subject may be a number.
+            !start.ends_with(char::is_uppercase) && size.parse::<ByteSize>().is_ok()
+        });
+        let hint = unadvertised_spec(text)
+            .ok()
+            .and_then(|rule| review.mistake(&rule, &syntaxes));
+        let hint =
+            hint.or(has_size.then(|| "the size is read as part of the name; remove it".to_owned()));
+        warnings.extend(hint.map(|it| Warning::rule(&format!("--no-advertise-to {text}"), it)));
+    }
     warnings
+}
+
+/// A value that may not mean what it looks like.
+fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
+    let value = typed.value.as_deref()?;
+    let is_no_name = || {
+        value.contains([',', ';', '*', ' ', '"', '\'']) && !value.contains('=')
+            || value.starts_with("user:")
+    };
+    let hint = match typed.flag {
+        "--rate" => quotas::missing_unit(value)?,
+        "--local-user" if is_no_name() => {
+            "this is read as one exact name; repeat --local-user NAME for each user".to_owned()
+        }
+        _ if typed.is_duration() => cli::ambiguous_month(value)?,
+        _ => return None,
+    };
+    Some(Warning::effect(&format!("{} {value}", typed.flag), &hint))
 }
 
 /// The settings that are searched for warnings.
@@ -129,11 +153,23 @@ struct Review<'a> {
 }
 
 impl Review<'_> {
+    fn mistake(&self, rule: &Rule, syntaxes: &[AddressSyntax]) -> Option<String> {
+        let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
+        rule.mistake(syntaxes)
+            .or_else(|| unmatched().map(str::to_owned))
+    }
+
     /// Why a selector cannot match under the other flags. Without a listener, TLS is unknown.
     fn unmatched(&self, selector: &Selector) -> Option<&'static str> {
         let args = self.args;
         let knows_tls = !args.listen.is_empty() && args.proxy_protocol_from.is_empty();
+        let splits_users = args.mqtt_vhost == VhostSource::UserName && self.allows("mqtt");
         let vhost = match selector {
+            Selector::User(_) if splits_users && selector.to_string().matches(':').count() > 1 => {
+                return Some(
+                    "--mqtt-vhost username splits MQTT user names; write vhost:VHOST,user:USER",
+                );
+            }
             Selector::User(_) if knows_tls && args.tls_client_ca.is_empty() => {
                 return selector.to_string().starts_with("user:CN=").then_some("no listener asks for a client certificate; add --tls-client-ca, or write the login name");
             }

@@ -35,6 +35,17 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("address:^a\\..*", "write a.*"),
         ("address:d/%u/#", "write address:d/+/#"),
         ("address:$queue/a", "write address:a"),
+        ("address:orders.*", "write address:orders.+"),
+        ("address:/topic/#", "all AMQP messages to amq.topic"),
+        ("address:/topic/*", "also matches the MQTT topics *"),
+        ("--protocol=mqtt address:/topic/a", "the MQTT topics a"),
+        ("address:/exchanges/a*", "write address:a*/*"),
+        ("address:cam?/image", "write *"),
+        ("address:a.>.b", "write *"),
+        ("user:cam[0-9]", "write *"),
+        ("user:a?b", "write a*b"),
+        ("user:a|b", "a rule for each"),
+        ("--mqtt-vhost=username user:v:a", "vhost:VHOST,user:USER"),
         ("client:cam-#", "write cam-*"),
         ("user:\"bob\"", "write bob"),
         ("user:a;address:b", "comma"),
@@ -64,6 +75,9 @@ fn working_rules_cause_no_warning() {
     for words in [
         "address:backup/* address:b/# address:x/a.# address:amq.topic/a.# address:x address:#",
         "address:d/+/image address:d/+ address:d/# address:d/1/image",
+        "address:orders.+ address:/jobs.* address:*.eu address:/topic/a.# user:auth0|12",
+        "--protocol=mqtt address:/topic/# address:orders.*",
+        "--rate=user:a=100B/s --rate=user:b=1M/s --rate=user:c=0/s --linger=1m --local-user=guest",
         "address:d/+/# address:d/#",
         "address:/q address:q address:c++ address:queue://r",
         "address:# address:$SYS/#",
@@ -75,4 +89,27 @@ fn working_rules_cause_no_warning() {
     ] {
         assert_eq!(warnings(words), [""; 0], "{words}");
     }
+}
+
+#[test]
+fn an_ambiguous_value_is_accepted_with_a_warning() {
+    for (flag, remedy) in [
+        ("--rate=user:*=100/s", "100B/s for bytes or 100msg/s"),
+        ("--reload-interval=1M", "1m for minutes"),
+        ("--linger=2M", "2month for months"),
+        ("--local-user=guest,admin", "one exact name"),
+        ("--local-user=user:guest", "one exact name"),
+        ("--no-advertise-to=user:a#", "write a*"),
+        ("--no-advertise-to=user:a=1Mi", "remove it"),
+        ("--group=*/g=CN=a,O=b", "each attribute"),
+        ("--group=*/g=a;b", "comma"),
+    ] {
+        let found = warnings(flag);
+        assert!(
+            matches!(&found[..], [it] if it.contains(remedy)),
+            "{flag}: {found:?}"
+        );
+    }
+    let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
+    assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);
 }
