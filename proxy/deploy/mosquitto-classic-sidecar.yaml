@@ -17,6 +17,17 @@ data:
     persistence_location /mosquitto/data/
     log_dest stdout
 ---
+# The limits. A change needs no restart; see docs/kubernetes.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sizegate
+data:
+  limits: |
+    # To see first what a limit would do, add --dry-run.
+    --max-message-size=256Ki
+    --limit=address:firmware/#=16Mi
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -64,8 +75,8 @@ spec:
           args:
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
-            - --max-message-size=256Ki
-            - --limit=address:firmware/#=16Mi
+            - --limits-file=/limits/limits
+            - --reload-interval=10s
             - --drain-timeout=15s
             - --linger=5s
             - --admin=[::]:9090
@@ -92,10 +103,13 @@ spec:
             httpGet:
               path: /livez
               port: 9090
-            periodSeconds: 10
-            # A restart cuts all clients, so a busy moment must not cause one.
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 30
+            # A restart cuts all clients, so only ten minutes without an answer cause one.
+            timeoutSeconds: 30
+            failureThreshold: 20
+          volumeMounts:
+            - name: limits
+              mountPath: /limits
           resources:
             requests:
               cpu: 50m
@@ -147,6 +161,9 @@ spec:
             - name: data
               mountPath: /mosquitto/data
       volumes:
+        - name: limits
+          configMap:
+            name: sizegate
         - name: config
           configMap:
             name: mosquitto

@@ -31,6 +31,17 @@ data:
     -A OUTPUT -o lo -p tcp --dport 1883 -m owner ! --uid-owner 65532 -j REDIRECT --to-ports 11883
     COMMIT
 ---
+# The limits. A change needs no restart; see docs/kubernetes.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sizegate
+data:
+  limits: |
+    # To see first what a limit would do, add --dry-run.
+    --max-message-size=256Ki
+    --limit=address:firmware/#=16Mi
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -107,8 +118,8 @@ spec:
             # interface. Any free port works; Istio uses ports from 15000 to 15090.
             - --listen=[::]:11883
             - --original-destination
-            - --max-message-size=256Ki
-            - --limit=address:firmware/#=16Mi
+            - --limits-file=/limits/limits
+            - --reload-interval=10s
             - --admin=[::]:9090
             - --log-format=json
           ports:
@@ -131,10 +142,13 @@ spec:
             httpGet:
               path: /livez
               port: 9090
-            periodSeconds: 10
-            # A restart cuts all clients, so a busy moment must not cause one.
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 30
+            # A restart cuts all clients, so only ten minutes without an answer cause one.
+            timeoutSeconds: 30
+            failureThreshold: 20
+          volumeMounts:
+            - name: limits
+              mountPath: /limits
           resources:
             requests:
               cpu: 50m
@@ -188,6 +202,9 @@ spec:
             - name: data
               mountPath: /mosquitto/data
       volumes:
+        - name: limits
+          configMap:
+            name: sizegate
         - name: config
           configMap:
             name: mosquitto

@@ -119,10 +119,10 @@ spec:
             httpGet:
               path: /livez
               port: 9090
-            periodSeconds: 10
-            # A restart cuts all clients, so a busy moment must not cause one.
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 30
+            # A restart cuts all clients, so only ten minutes without an answer cause one.
+            timeoutSeconds: 30
+            failureThreshold: 20
           resources:
             requests:
               cpu: 50m

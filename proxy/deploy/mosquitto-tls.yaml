@@ -27,6 +27,17 @@ data:
     persistence_location /mosquitto/data/
     log_dest stdout
 ---
+# The limits. A change needs no restart; see docs/kubernetes.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sizegate
+data:
+  limits: |
+    # To see first what a limit would do, add --dry-run.
+    --max-message-size=256Ki
+    --limit=address:firmware/#=16Mi
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -79,8 +90,8 @@ spec:
             - --tls-key=/tls/tls.key
             # Without this line, clients need no certificates.
             - --tls-client-ca=/tls/ca.crt
-            - --max-message-size=256Ki
-            - --limit=address:firmware/#=16Mi
+            - --limits-file=/limits/limits
+            - --reload-interval=10s
             - --admin=[::]:9090
             - --log-format=json
           ports:
@@ -105,10 +116,10 @@ spec:
             httpGet:
               path: /livez
               port: 9090
-            periodSeconds: 10
-            # A restart cuts all clients, so a busy moment must not cause one.
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 30
+            # A restart cuts all clients, so only ten minutes without an answer cause one.
+            timeoutSeconds: 30
+            failureThreshold: 20
           resources:
             requests:
               cpu: 100m
@@ -128,6 +139,8 @@ spec:
               type: RuntimeDefault
           volumeMounts:
             # Mount the folder and not single files with subPath, which are not updated.
+            - name: limits
+              mountPath: /limits
             - name: tls
               mountPath: /tls
               readOnly: true
@@ -162,6 +175,9 @@ spec:
             - name: data
               mountPath: /mosquitto/data
       volumes:
+        - name: limits
+          configMap:
+            name: sizegate
         - name: tls
           secret:
             secretName: mosquitto-tls

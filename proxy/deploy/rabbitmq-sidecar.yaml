@@ -31,6 +31,17 @@ data:
     # The memory limit of the container, 1Gi, which RabbitMQ may not see.
     total_memory_available_override_value = 1073741824
 ---
+# The limits. A change needs no restart; see docs/kubernetes.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sizegate
+data:
+  limits: |
+    # To see first what a limit would do, add --dry-run.
+    --max-message-size=1Mi
+    --limit=user:loader=64Mi
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -88,8 +99,8 @@ spec:
             - --upstream=127.0.0.1:1884
             - --send-proxy-protocol=v2
             - --local-user=guest
-            - --max-message-size=1Mi
-            - --limit=user:loader=64Mi
+            - --limits-file=/limits/limits
+            - --reload-interval=10s
             - --admin=[::]:9090
             - --log-format=json
           ports:
@@ -116,10 +127,13 @@ spec:
             httpGet:
               path: /livez
               port: 9090
-            periodSeconds: 10
-            # A restart cuts all clients, so a busy moment must not cause one.
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 30
+            # A restart cuts all clients, so only ten minutes without an answer cause one.
+            timeoutSeconds: 30
+            failureThreshold: 20
+          volumeMounts:
+            - name: limits
+              mountPath: /limits
           resources:
             requests:
               cpu: 100m
@@ -187,6 +201,9 @@ spec:
             - name: data
               mountPath: /var/lib/rabbitmq/mnesia
       volumes:
+        - name: limits
+          configMap:
+            name: sizegate
         - name: config
           configMap:
             name: rabbitmq

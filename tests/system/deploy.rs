@@ -29,6 +29,7 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
         let arguments: Vec<String> = serde_json::from_value(read["arguments"].clone()).unwrap();
         if !arguments.is_empty() {
             sidecars += 1;
+            assert_ne!(read["limits"], "", "{file}");
             fs::write(
                 certificates.file("limits"),
                 read["limits"].as_str().unwrap(),
@@ -69,10 +70,12 @@ fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
 #[test]
 fn kubernetes_and_sizegate_accept_the_sidecar_for_every_chart() {
     let script = format!("{TESTS}/clients/snippets.py");
+    let limits = tempfile::NamedTempFile::new().unwrap();
     for file in fs::read_dir(format!("{FOLDER}/charts")).unwrap() {
         let read = run(Command::new(python())
             .arg(&script)
             .arg(file.unwrap().path()));
+        let read = read.replace("/limits/limits", limits.path().to_str().unwrap());
         let arguments: Vec<String> =
             serde_json::from_str(&read.replace("$(POD_IP)", "192.0.2.1")).unwrap();
         run(program().arg("--check").args(arguments));

@@ -10,11 +10,12 @@ initContainers:
       - --listen=$(POD_IP):1883
       - --upstream=127.0.0.1:1883
       - --admin=[::]:9090
-      - --max-message-size=1Mi
+      - --limits-file=/limits/limits
       - --send-proxy-protocol=v2
     env:
       - name: POD_IP
         valueFrom: {fieldRef: {fieldPath: status.podIP}}
+    volumeMounts: [{name: sizegate, mountPath: /limits}]
     terminationMessagePolicy: FallbackToLogsOnError
     startupProbe:
       httpGet: {path: /readyz, port: 9090}
@@ -30,3 +31,4 @@ initContainers:
       readOnlyRootFilesystem: true
       capabilities: {drop: [ALL]}
       seccompProfile: {type: RuntimeDefault}
+extraVolumes: [{name: sizegate, configMap: {name: sizegate}}]

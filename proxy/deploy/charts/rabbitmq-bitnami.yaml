@@ -14,8 +14,9 @@ initContainers:
       - --upstream=127.0.0.1:5673
       - --local-user=guest
       - --admin=[::]:9090
-      - --max-message-size=1Mi
+      - --limits-file=/limits/limits
       - --send-proxy-protocol=v2
+    volumeMounts: [{name: sizegate, mountPath: /limits}]
     terminationMessagePolicy: FallbackToLogsOnError
     startupProbe:
       httpGet: {path: /readyz, port: 9090}
@@ -31,3 +32,4 @@ initContainers:
       readOnlyRootFilesystem: true
       capabilities: {drop: [ALL]}
       seccompProfile: {type: RuntimeDefault}
+extraVolumes: [{name: sizegate, configMap: {name: sizegate}}]

@@ -25,8 +25,9 @@ spec:
                   - --upstream=127.0.0.1:5673
                   - --local-user=guest
                   - --admin=[::]:9090
-                  - --max-message-size=1Mi
+                  - --limits-file=/limits/limits
                   - --send-proxy-protocol=v2
+                volumeMounts: [{name: sizegate, mountPath: /limits}]
                 terminationMessagePolicy: FallbackToLogsOnError
                 startupProbe:
                   httpGet: {path: /readyz, port: 9090}
@@ -42,3 +43,4 @@ spec:
                   readOnlyRootFilesystem: true
                   capabilities: {drop: [ALL]}
                   seccompProfile: {type: RuntimeDefault}
+            volumes: [{name: sizegate, configMap: {name: sizegate}}]
