@@ -106,7 +106,7 @@ impl Meter {
         clippy::indexing_slicing,
         reason = "the enum has as many variants as the array"
     )]
-    fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
+    pub(crate) fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
         if direction == Direction::ToBroker
             && size > Self::MAX_UNNOTED
