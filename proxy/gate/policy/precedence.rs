@@ -19,9 +19,9 @@ pub(crate) struct Precedence {
     /// The rank of the highest selector; 0 without selectors.
     rank: Reverse<u8>,
     /// The number of selectors.
-    selectors: Reverse<usize>,
+    selectors: Reverse<u8>,
     /// How specific each selector is, from the highest rank to the lowest.
-    fits: Reverse<Vec<(Fit, Fit)>>,
+    fits: Reverse<[(Fit, Fit); 6]>,
     /// The number of rules before this one on the command line.
     given: usize,
 }
@@ -44,15 +44,17 @@ impl Precedence {
         };
         Self {
             rank: Reverse(selectors.first().map_or(0, Selector::rank)),
-            selectors: Reverse(selectors.len()),
-            fits: Reverse(selectors.iter().map(fit).collect()),
+            selectors: Reverse(selectors.len() as u8),
+            fits: Reverse(std::array::from_fn(|at| {
+                selectors.get(at).map_or((Fit::ANY, Fit::ANY), fit)
+            })),
             given,
         }
     }
 
     /// Whether only the configured order decides between two rules.
     pub(crate) fn ties_with(&self, other: &Self) -> bool {
-        self.rank == other.rank && self.fits == other.fits
+        (self.rank, self.selectors, self.fits) == (other.rank, other.selectors, other.fits)
     }
 
     /// Why this rule comes before a later one, as the predicate of a sentence.
@@ -72,18 +74,20 @@ impl Precedence {
 /// How specific a pattern is: the number of bytes before its first wildcard. A name is more specific
 /// than any pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Fit(usize);
+pub(crate) struct Fit(u16);
 
 impl Fit {
     /// The value for a name.
-    pub(crate) const NAME: Self = Self(usize::MAX);
+    pub(crate) const NAME: Self = Self(u16::MAX);
 
     /// The value for a pattern that matches everything.
     pub(crate) const ANY: Self = Self(0);
 
     /// The value for a pattern, from the position of its first wildcard.
     pub(crate) fn of(wildcard: Option<usize>) -> Self {
-        wildcard.map_or(Self::NAME, Self)
+        wildcard.map_or(Self::NAME, |it| {
+            Self(it.min(usize::from(u16::MAX - 1)) as u16)
+        })
     }
 
     /// The value for a selector. For a network, this is the prefix length.

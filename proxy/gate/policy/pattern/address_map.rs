@@ -144,12 +144,11 @@ impl Grammar {
     /// The same number for a pattern and for all names that it matches.
     fn fingerprint(self, shape: Shape, text: &[u8]) -> u32 {
         let (exchange, key) = split_key(text);
-        let hash = match self {
+        match self {
             Self::Glob | Self::TopicFilter => shape.fingerprint(text),
             Self::Binding => shape.fingerprint(key) ^ Shape::WHOLE.fingerprint(exchange),
             Self::Key => shape.fingerprint(key),
-        };
-        (hash ^ hash >> 32) as u32
+        }
     }
 
     fn matches(self, pattern: &[u8], name: &[u8]) -> bool {

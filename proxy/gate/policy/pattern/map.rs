@@ -1,11 +1,11 @@
 //! A map from patterns to values. It finds the patterns that match a name without trying every pattern.
 //!
-//! Names are in a hash table. In a pattern with a wildcard, some parts are fixed: every matching name
+//! In a pattern, some parts are fixed: every matching name
 //! has the same text there. The patterns with the same [`Shape`], which says where these parts are,
-//! share another hash table with the fixed text as the key. So a name needs one lookup for each shape
+//! share a table with the fixed text as the key. So a name needs one lookup for each shape
 //! in use, and even thousands of patterns have only a few shapes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A pattern for names.
 pub(crate) trait Pattern {
@@ -53,7 +53,7 @@ impl Shape {
     }
 
     /// A hash of the fixed parts of a text.
-    pub(super) fn fingerprint(self, text: &[u8]) -> u64 {
+    pub(super) fn fingerprint(self, text: &[u8]) -> u32 {
         match self {
             Self::Ends(head, tail) => {
                 let behind = text.len().saturating_sub(tail);
@@ -77,60 +77,46 @@ impl Shape {
 
 /// Adds a text to an FNV-1a hash. Only the beginning of a long text is hashed. Clients cannot cause
 /// collisions, because the tables contain only configured patterns.
-fn hash(before: u64, text: &[u8]) -> u64 {
-    let add = |hash: u64, &byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+fn hash(before: u32, text: &[u8]) -> u32 {
+    let add = |hash: u32, &byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
     text.iter().take(256).fold(before, add)
 }
 
 /// Values for many patterns.
 #[derive(Debug)]
 pub(crate) struct PatternMap<P, V> {
-    /// The values of patterns without a wildcard.
-    names: HashMap<Box<[u8]>, Vec<V>>,
-    /// The length of the longest of these names. Longer names are not even hashed.
-    longest: usize,
-    /// The other patterns, by shape and fingerprint.
-    wild: BTreeMap<Shape, HashMap<u64, Vec<(P, V)>>>,
+    patterns: Vec<(P, V)>,
+    /// For each shape, the fingerprints and indices of its patterns.
+    shapes: BTreeMap<Shape, BTreeSet<(u32, u32)>>,
 }
 
 impl<P: Pattern, V: Copy> PatternMap<P, V> {
     /// Adds a pattern.
     pub(crate) fn insert(&mut self, pattern: P, value: V) {
-        let text = pattern.text().as_bytes();
-        if pattern.wildcard().is_none() {
-            self.longest = self.longest.max(text.len());
-            self.names.entry(text.into()).or_default().push(value);
-            return;
-        }
-        let shape = pattern.shape();
-        let fingerprint = shape.fingerprint(text);
-        let table = self.wild.entry(shape).or_default();
-        let alike = table
-            .entry(fingerprint)
-            .or_insert_with(|| Vec::with_capacity(1));
-        alike.push((pattern, value));
+        let shape = pattern.wildcard().map_or(Shape::WHOLE, |_| pattern.shape());
+        let entry = (
+            shape.fingerprint(pattern.text().as_bytes()),
+            self.patterns.len() as u32,
+        );
+        self.shapes.entry(shape).or_default().insert(entry);
+        self.patterns.push((pattern, value));
     }
 
     /// The most values that one search looks at.
     pub(crate) fn cost(&self) -> usize {
-        let wild = self
-            .wild
-            .values()
-            .filter_map(|table| table.values().map(Vec::len).max());
-        wild.chain(self.names.values().map(Vec::len).max()).sum()
+        let tables = self.shapes.values().map(Vec::from_iter);
+        tables
+            .filter_map(|it| it.chunk_by(|a, b| a.0 == b.0).map(<[_]>::len).max())
+            .sum()
     }
 
     /// Calls `found` with the value of each pattern that matches a name, in any order.
     pub(crate) fn find(&self, name: &[u8], mut found: impl FnMut(V)) {
-        if name.len() <= self.longest {
+        for (shape, table) in &self.shapes {
             probe();
-            let values = self.names.get(name);
-            values.into_iter().flatten().copied().for_each(&mut found);
-        }
-        for (shape, table) in &self.wild {
-            probe();
-            let alike = table.get(&shape.fingerprint(name));
-            for (pattern, value) in alike.into_iter().flatten() {
+            let fingerprint = shape.fingerprint(name);
+            let alike = table.range((fingerprint, 0)..=(fingerprint, u32::MAX));
+            for (pattern, value) in alike.filter_map(|it| self.patterns.get(it.1 as usize)) {
                 probe();
                 if pattern.matches(name) {
                     found(*value);
@@ -143,9 +129,8 @@ impl<P: Pattern, V: Copy> PatternMap<P, V> {
 impl<P, V> Default for PatternMap<P, V> {
     fn default() -> Self {
         Self {
-            names: HashMap::new(),
-            longest: 0,
-            wild: BTreeMap::new(),
+            patterns: Vec::new(),
+            shapes: BTreeMap::new(),
         }
     }
 }
