@@ -30,7 +30,13 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
         [name, ref rest @ ..] if is_command(name) => (name, rest),
         _ => return configure(argv).map(Some),
     };
-    match Command::from_args(&["sizegate", name], words).map_err(EarlyExit::of_argh)? {
+    // argh does not know --flag=value.
+    let words = words
+        .iter()
+        .flat_map(|it| it.splitn(if it.starts_with("--merge=") { 2 } else { 1 }, '='));
+    match Command::from_args(&["sizegate", name], &Vec::from_iter(words))
+        .map_err(EarlyExit::of_argh)?
+    {
         Command::Top(top) => top.run()?,
         Command::Suggest(suggest) => suggest.run()?,
     }

@@ -86,7 +86,7 @@ impl Sidecar {
                 clients.push(tls);
             }
         }
-        let settings = Arc::new(config.settings);
+        let settings = crate::config::replaceable(config.settings);
         let shared = Arc::new(RelayContext {
             settings: Arc::clone(&settings),
             protocol: config.protocol,

@@ -129,7 +129,7 @@ fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
     ] {
         let conversation = Conversation::start(&[]);
         let (mut client, mut broker) = conversation.greeted(protocol);
-        let messages = [message(protocol, 0, 20_000), message(protocol, 1, 100)].concat();
+        let messages = [message(protocol, 0, 100_000), message(protocol, 1, 100)].concat();
         client.send(&messages);
         broker.expect(&messages, "the messages");
         for host in ["", "localhost", "tcp://127.0.0.1"] {
@@ -139,7 +139,7 @@ fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
             let flags: Vec<_> = file.lines().filter(|it| it.starts_with("--")).collect();
             assert_eq!(
                 flags,
-                ["--max-message-size 4Ki", &format!("--limit {rule}=32Ki")]
+                ["--max-message-size 128Ki", &format!("--limit {rule}=256Ki")]
             );
         }
     }
@@ -253,14 +253,144 @@ fn a_name_that_cannot_raise_a_limit_gets_a_rule_by_address() {
         ..Connect::new(Version::V5, "c")
     };
     let (mut client, mut broker) = conversation.client_with(&connect);
-    let messages = [100, 20_000]
+    let messages = [100, 100_000]
         .map(|size| sized_publish(Version::V5, 0, "t", size))
         .concat();
     client.send(&messages);
     broker.expect(&messages, "the messages");
     expect_quiet(&mut client, &mut broker);
     let report = top(&conversation.sidecar, "--json");
-    assert!(report.contains("--limit address:t=32Ki"), "{report}");
+    assert!(report.contains("--limit address:t=256Ki"), "{report}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn top_agrees_with_the_gate_and_lists_each_rule() {
+    let flags = "--max-message-size=4Ki --limit=address:big=1Mi --limit=vhost:/,client:meter=200 \
+                 --rate=client:meter=1msg/h --connections=user:x=3 --dry-run";
+    let conversation = Conversation::start(&Vec::from_iter(flags.split(' ')));
+    for (id, messages) in [
+        ("cam", [("big", 20_480), ("big", 20_000), ("t", 1024)]),
+        ("pump", [("t", 10_240), ("t", 100), ("t", 100)]),
+        ("meter", [("t", 100), ("t", 150), ("t", 100)]),
+    ] {
+        let (mut client, mut broker) = conversation.client(Version::V5, id);
+        let messages = messages
+            .map(|(to, size)| sized_publish(Version::V5, 0, to, size))
+            .concat();
+        client.send(&messages);
+        broker.expect(&messages, "the messages");
+        expect_quiet(&mut client, &mut broker);
+    }
+    let text = top(&conversation.sidecar, "--once");
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    for row in [
+        " 20Ki 1Mi 0 3 40.6Ki 0 cam",
+        " 150 200 0 3 350 0 meter",
+        " 20Ki yes 1Mi --limit address:big=1Mi 0",
+        " 1Ki yes 4Ki --max-message-size 1 in dry run",
+        " yes 1msg/h --rate client:meter=1msg/h ",
+        " would-delay ",
+        " never 3 --connections user:x=3 0",
+        "MOST FROM 8Ki 1 1 512 at most 2",
+    ] {
+        assert!(words.contains(row), "{row}: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_will_counts_for_its_rule_and_its_address() {
+    let conversation = Conversation::start(&["--limit=address:w=1Mi"]);
+    let payload = [0; 10_000];
+    let connect = Connect {
+        will: Some(("w", &payload)),
+        ..Connect::new(Version::V5, "c")
+    };
+    let (mut client, mut broker) = conversation.client_with(&connect);
+    expect_quiet(&mut client, &mut broker);
+    let report: Value = serde_json::from_str(&top(&conversation.sidecar, "--json")).unwrap();
+    for table in ["rules", "by_address"] {
+        assert!(
+            report[table][0]["largest"].as_u64() > Some(10_000),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn merged_files_permit_what_any_permits_and_a_conflict_names_both() {
+    let folder = tempfile::tempdir().unwrap();
+    let merge = |files: [&str; 2]| {
+        for (name, text) in ["one", "two"].into_iter().zip(files) {
+            std::fs::write(folder.path().join(name), text.replace(';', "\n")).unwrap();
+        }
+        let words = ["suggest", "--merge", "one", "--merge=two"];
+        let output = program().current_dir(&folder).args(words).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let lines = text
+            .lines()
+            .filter(|it| !it.is_empty() && !it.starts_with('#'));
+        (
+            output.status.code().unwrap(),
+            Vec::from_iter(lines).join(";"),
+        )
+    };
+    for (one, two, merged) in [
+        ("--max-message-size 1Mi", "# idle", "--max-message-size 1Mi"),
+        (
+            "--max-message-size 1Mi",
+            "--max-message-size=0",
+            "--max-message-size 0",
+        ),
+        (
+            "--limit user:a=1Mi",
+            "--limit user:a=2Mi",
+            "--limit user:a=2Mi",
+        ),
+        (
+            "--limit user:a=1Ki",
+            "--max-message-size 1Mi",
+            "--limit user:a=1Mi;--max-message-size 1Mi",
+        ),
+        (
+            "--limit address:b=1Mi",
+            "--limit user:a=8Mi",
+            "--limit address:b=1Mi;--limit user:a=8Mi;--limit user:a,address:b=8Mi",
+        ),
+        (
+            "--limit address:d/#=1Ki",
+            "--limit address:d/+/a=1Mi",
+            "--limit address:d/+/a=1Mi;--limit address:d/#=1Ki",
+        ),
+        (
+            "--limit address:d/+/a=1Ki",
+            "--limit address:d/+/b=1Mi",
+            "--limit address:d/+/a=1Ki;--limit address:d/+/b=1Mi",
+        ),
+        (
+            "--rate user:a=1Ki/s",
+            "--rate=user:a=1024B/1s;--rate user:a=9msg/s",
+            "--rate user:a=1Ki/s;--rate user:a=9msg/s",
+        ),
+    ] {
+        assert_eq!(merge([one, two]), (0, merged.to_owned()));
+        assert_eq!(merge([two, one]), (0, merged.to_owned()));
+    }
+    for files in [
+        ["--rate user:a=1Ki/s", "--rate user:a=2Ki/s"],
+        ["--receive-limit user:a=1Ki", "--receive-limit user:a=2Ki"],
+        ["--on-oversize close", "--on-oversize reject"],
+        ["--group */g=a", "--group */g=a,b"],
+        ["--dry-run", "--max-message-size 1Mi"],
+        ["--limit x", "nonsense"],
+    ] {
+        let (code, text) = merge(files);
+        assert!(
+            code == 78 && text.contains(" one") && text.contains(" two"),
+            "{text}"
+        );
+    }
 }
 
 /// The status, the head and the body of an answer.

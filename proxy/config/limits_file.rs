@@ -161,7 +161,10 @@ impl LimitsFile {
 }
 
 /// The command line with the valid flags of the file, and the problems with all others.
-fn merge(line: &CommandLine, seen: &Result<Arc<str>, String>) -> (CommandLine, Vec<Problem>) {
+pub(super) fn merge(
+    line: &CommandLine,
+    seen: &Result<Arc<str>, String>,
+) -> (CommandLine, Vec<Problem>) {
     let (merged, faults) = match seen {
         Ok(text) => with_limits_file(line, text),
         Err(fault) => (line.clone(), vec![fault.clone()]),
@@ -191,14 +194,18 @@ fn make(
     }
 }
 
-/// Reads the file, but no more than its maximum size.
 fn contents(path: &Path) -> Result<Arc<str>, String> {
+    // Reading a pipe could wait forever, and would return its contents only once.
+    if metadata(path).is_ok_and(|it| !it.is_file()) {
+        return Err("cannot be read: expected a regular file".to_owned());
+    }
+    read_text(path)
+}
+
+/// Reads the file, but no more than its maximum size.
+pub(super) fn read_text(path: &Path) -> Result<Arc<str>, String> {
     let read = || -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
-        // Reading a pipe could wait forever, and would return its contents only once.
-        if !metadata(path)?.is_file() {
-            return Err(io::Error::other("expected a regular file"));
-        }
         File::open(path)?
             .take(MOST_BYTES + 1)
             .read_to_end(&mut bytes)?;

@@ -4,9 +4,11 @@
 //! the rules between flags, and reports all violations at once. Whether a port is free or the broker
 //! answers becomes known only at run time.
 
+mod draft;
 mod explain;
 mod limits;
 mod limits_file;
+mod merge;
 mod problem;
 mod quotas;
 mod report;
@@ -17,15 +19,18 @@ mod warnings;
 
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::time::Duration;
 
-use gate::policy::{Policy, PolicySpec};
+use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{Advertise, Settings, amqp10, mqtt};
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
 use parsers::proxy_protocol::Version;
 
+pub(crate) use draft::{Draft, IDLE, REMARK, rule_line, size_text};
 pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub use limits_file::{LimitsFile, LimitsReload};
+pub(crate) use merge::merge;
 pub use problem::{Problem, Problems};
 pub use setting::{Destination, Listener};
 pub use tls::UpstreamTls;
@@ -150,6 +155,22 @@ pub(crate) fn value_problems(line: &CommandLine) -> Vec<Problem> {
 fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
     problems.extend(rules::out_of_range(line));
     limits::policy_spec(line, problems)
+}
+
+/// The settings that the program keeps until it ends. If a reload can replace them, they are a stand-in without
+/// rules that is replaced at once, so that the first rules are freed like all later ones.
+pub(crate) fn replaceable(settings: Settings) -> Arc<Settings> {
+    if !settings.may_change {
+        return Arc::new(settings);
+    }
+    let least = Limit::new(ByteSize::LEAST_LIMIT, "");
+    let policy = Policy::compile(&PolicySpec::new(least.clone(), least));
+    let stand_in = Settings::new(match settings.policy.has_issuer() {
+        true => policy.with_issuer(),
+        false => policy,
+    });
+    stand_in.replace(settings);
+    Arc::new(stand_in)
 }
 
 fn settings(args: &Args, policy: Policy) -> Settings {

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use super::full_report::FullReport;
+use super::report::FullReport;
 use super::socket;
 use crate::cli::{EarlyExit, listen_address};
 

@@ -1,12 +1,11 @@
 //! What an operator asks at three in the morning: what is wrong, who sends the most, which messages are the
 //! largest, and what another limit would do.
 //!
-//! [`report`] collects the facts. They are shown by `sizegate top` in a terminal ([`top`]), which asks for
+//! [`report`] defines the facts, and `collect` gathers them. They are shown by `sizegate top` in a terminal ([`top`]), which asks for
 //! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file.
 
 mod ask;
-mod full_report;
-mod groups;
+mod collect;
 pub mod page;
 pub mod report;
 #[cfg(all(target_os = "linux", not(portable)))]

@@ -1,17 +1,12 @@
 //! The facts of the live page and of `sizegate top`, as they are sent in JSON.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use gate::Histogram;
-use gate::policy::{AddressSyntax, Direction, Identity, Limit, Limits, Mode};
-use gate::protocols::Settings;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 
-use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums};
+pub use super::collect::LiveFacts;
+use crate::telemetry::traffic::{ProblemReport, RemoteGuestReport};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -158,7 +153,7 @@ pub struct OtherLimit {
     pub refused: Latest<OtherRefusals>,
 }
 
-/// The messages that another limit would refuse. A client with a limit of its own keeps that limit.
+/// The messages that another limit would refuse. A message with a rule keeps its limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherRefusals {
     /// Their number.
@@ -176,215 +171,87 @@ pub struct OtherRefusal {
     pub messages: u64,
 }
 
-/// Where the facts come from.
-#[derive(Clone, Debug)]
-pub struct LiveFacts {
-    /// The counters.
-    pub metrics: Arc<Metrics>,
-    /// The settings that were in force at the start.
-    pub settings: Arc<Settings>,
-    /// The addresses for clients.
-    pub listen: Vec<String>,
+/// A [`LiveReport`] with the facts that are not part of the library's interface.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FullReport {
+    #[serde(flatten)]
+    pub(super) report: LiveReport,
+    /// The remote clients that a loopback broker accepted as `guest`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) remote_guest: Option<RemoteGuestReport>,
+    pub(super) problems: Vec<ProblemReport>,
+    /// The messages over their limit in the last hour, the newest first.
+    pub(super) oversized: Vec<OversizedReport>,
+    pub(super) by_user: Vec<GroupReport>,
+    pub(super) by_address: Vec<AddressReport>,
+    pub(super) by_client: Vec<GroupReport>,
+    pub(super) rules: Vec<RuleReport>,
+    pub(super) unlisted_rules: usize,
+    /// For sent and received messages, the other limit below which the refusals are an upper bound.
+    pub(super) exact_from: [u64; 2],
+    /// A limits file.
+    pub(super) suggestion: String,
 }
 
-impl LiveFacts {
-    /// The facts as JSON. They are collected on another thread, because that takes several milliseconds.
-    pub async fn into_json(self) -> String {
-        let json = spawn_blocking(move || serde_json::to_string(&self.full_report()));
-        let json = json.await.expect("the runtime still runs");
-        json.expect("all keys are strings")
-    }
-
-    /// The facts of this moment.
-    pub fn report(&self) -> LiveReport {
-        let replacement = self.settings.replacement();
-        let policy = &replacement.as_ref().unwrap_or(&self.settings).policy;
-        let traffic = self.metrics.traffic();
-        let limits = |identity: &Identity<'_>| policy.identify(identity, AddressSyntax::Name);
-        let default_limits = limits(&Identity::default());
-        let mut clients: Vec<_> = traffic
-            .clients()
-            .into_iter()
-            .map(|client| (limits(&identity(&client)), client))
-            .collect();
-        clients.sort_by_key(|(_, client)| {
-            let [sent, received] = client.sums;
-            let bytes = |[_, day]: [Sums; 2]| day.bytes;
-            Reverse(bytes(sent).saturating_add(bytes(received)))
-        });
-        let [sent, received] = traffic.latest(self.metrics.sums());
-        let all =
-            |direction, sums| DirectionReport::new(direction, sums, &default_limits, &clients);
-        LiveReport {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            listen: self.listen.clone(),
-            uptime_seconds: traffic.uptime().as_secs(),
-            covered_seconds: Latest::of(traffic.covered(), |covered| covered.as_secs()),
-            broker_reachable: self.metrics.is_upstream_up(),
-            dry_run: policy.mode() == Mode::DryRun,
-            connections: self.metrics.active_connections(),
-            refused: traffic
-                .latest_refused()
-                .into_iter()
-                .map(MessageReport::new)
-                .collect(),
-            largest: traffic
-                .largest()
-                .into_iter()
-                .map(MessageReport::new)
-                .collect(),
-            sent: all(Direction::ToBroker, sent),
-            received: all(Direction::ToClient, received),
-            clients: clients.iter().map(ClientReport::new).collect(),
-        }
-    }
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OversizedReport {
+    #[serde(flatten)]
+    pub(super) message: MessageReport,
+    /// Whether the messages were forwarded.
+    pub(super) dry_run: bool,
 }
 
-pub(super) fn identity(client: &ClientSums) -> Identity<'_> {
-    let ClientKey {
-        vhost,
-        user,
-        client: id,
-        ..
-    } = &client.client;
-    Identity {
-        peer: Some(client.peer),
-        vhost: vhost.as_deref(),
-        user: user.as_deref(),
-        client: id.as_deref(),
-    }
+/// The messages of a user or of a client.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GroupReport {
+    pub(super) name: String,
+    /// The IP address of a client, or the number of listed clients of a user.
+    pub(super) from: String,
+    pub(super) sent: GroupDirection,
+    pub(super) received: GroupDirection,
 }
 
-impl ClientName {
-    fn new(client: ClientKey, peer: IpAddr) -> Self {
-        let names = [&client.user, &client.client].into_iter().flatten();
-        let names: Vec<_> = names.map(String::as_str).collect();
-        let name = if names.is_empty() {
-            peer.to_string()
-        } else {
-            names.join(" ")
-        };
-        Self {
-            name,
-            vhost: client.vhost,
-            user: client.user,
-            client: client.client,
-            peer,
-        }
-    }
+/// Its messages in one direction, with the limit of the largest one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GroupDirection {
+    pub(super) largest: u64,
+    #[serde(flatten)]
+    pub(super) traffic: ClientDirection,
 }
 
-impl MessageReport {
-    pub(super) fn new(message: NotedMessage) -> Self {
-        Self {
-            client: ClientName::new(message.client, message.peer),
-            direction: message.direction.as_str().to_owned(),
-            address: message.address,
-            size: message.size,
-            limit: message.limit,
-            rule: message.rule.as_ref().to_owned(),
-            messages: message.messages,
-            is_repeated: message.same_size >= REPEATED,
-            age_seconds: message.at.elapsed().as_secs(),
-        }
-    }
+/// The messages that clients have sent to an address since the start.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct AddressReport {
+    /// Ends with `…` if it stands for several addresses.
+    pub(super) address: String,
+    /// The sender of the largest message comes first.
+    pub(super) users: Vec<String>,
+    pub(super) largest: u64,
+    /// The limit of that message; 0 is no limit.
+    pub(super) limit: u64,
+    pub(super) over_limit: u64,
 }
 
-impl ClientReport {
-    pub(super) fn new((limits, client): &(Limits, ClientSums)) -> Self {
-        let [sent, received] = client.sums;
-        let traffic = |direction, sums| {
-            let limit = general_limit(limits, direction);
-            ClientDirection {
-                limit: limit.size.0,
-                rule: limit.rule.as_ref().to_owned(),
-                latest: Latest::of(sums, Count::new),
-            }
-        };
-        Self {
-            client: ClientName::new(client.client.clone(), client.peer),
-            sent: traffic(Direction::ToBroker, sent),
-            received: traffic(Direction::ToClient, received),
-        }
-    }
+/// What a rule or a default limit has done.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct RuleReport {
+    pub(super) rule: String,
+    /// `size`, or the name of a quota.
+    pub(super) kind: String,
+    pub(super) direction: String,
+    pub(super) limit: u64,
+    pub(super) has_applied: bool,
+    /// The largest message within its limit.
+    pub(super) largest: u64,
+    pub(super) refused: VolumeReport,
+    /// The messages over its limit in a dry run.
+    pub(super) would_refuse: VolumeReport,
+    /// The events of a quota, as in `sizegate_throttled_total`.
+    pub(super) throttled: BTreeMap<String, u64>,
 }
 
-impl Count {
-    fn new(sums: Sums) -> Self {
-        Self {
-            messages: sums.messages(),
-            bytes: sums.bytes,
-            refused: sums.refused,
-        }
-    }
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct VolumeReport {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
 }
-
-impl DirectionReport {
-    fn new(
-        direction: Direction,
-        sums: [Sums; 2],
-        default_limits: &Limits,
-        clients: &[(Limits, ClientSums)],
-    ) -> Self {
-        let default = general_limit(default_limits, direction);
-        // A client with a limit of its own does not notice another default.
-        let (affected, exempt): (Vec<_>, Vec<_>) = clients
-            .iter()
-            .partition(|(limits, _)| general_limit(limits, direction) == default);
-        let refusals = |above: u64, span: fn([Sums; 2]) -> Sums| {
-            let count = |(_, client): &&(Limits, ClientSums)| {
-                let sums = span(client.latest(direction));
-                sums.above(above)
-            };
-            let clients = affected.iter().map(|client| (count(client), &client.1));
-            let exempt: u64 = exempt.iter().map(count).sum();
-            OtherRefusals {
-                messages: span(sums).above(above).saturating_sub(exempt),
-                clients: most_refused(clients),
-            }
-        };
-        let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
-            limit,
-            sizes: Latest::of(sums, |sums| sums.up_to(limit)),
-            refused: Latest {
-                hour: refusals(limit, |[hour, _]| hour),
-                day: refusals(limit, |[_, day]| day),
-            },
-        });
-        Self {
-            limit: default.size.0,
-            rule: default.rule.as_ref().to_owned(),
-            latest: Latest::of(sums, Count::new),
-            other_limits: other_limits.into(),
-        }
-    }
-}
-
-/// The clients with the most messages. Several clients of a user appear together under the user's name.
-fn most_refused<'a>(clients: impl Iterator<Item = (u64, &'a ClientSums)>) -> Vec<OtherRefusal> {
-    let mut users = BTreeMap::new();
-    for (messages, sums) in clients.filter(|(messages, _)| *messages > 0) {
-        let ClientName { name, user, .. } = ClientName::new(sums.client.clone(), sums.peer);
-        let user = user.unwrap_or_else(|| name.clone());
-        users
-            .entry(user.clone())
-            .and_modify(|it: &mut OtherRefusal| {
-                (it.name, it.messages) = (user, it.messages + messages)
-            })
-            .or_insert(OtherRefusal { name, messages });
-    }
-    let mut users: Vec<_> = users.into_values().collect();
-    users.sort_by_key(|it| Reverse(it.messages));
-    users.truncate(MOST_NAMED);
-    users
-}
-
-/// The limit for messages without an address.
-fn general_limit(limits: &Limits, direction: Direction) -> &Limit {
-    limits.limit(direction, b"")
-}
-
-/// Messages in a row with the same size that may be one message.
-const REPEATED: u64 = 10;
-/// The most clients that are named for each other limit.
-const MOST_NAMED: usize = 5;

@@ -79,4 +79,4 @@ const PREFIX: &str = "sizegate/";
 /// The time for an answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most bytes of an answer.
-const LONGEST: u64 = 16 << 20;
+const LONGEST: u64 = 64 << 20;

@@ -4,10 +4,9 @@
 
 use std::cmp::Reverse;
 
-use super::full_report::FullReport;
-use super::groups::GroupReport;
-use super::report::LiveReport;
-use super::text::{Table, age, bytes, count, limit};
+use super::report::{FullReport, GroupReport, LiveReport};
+use super::text::{Table, age, bytes, count};
+use crate::config::size_text as limit;
 
 /// A time that sums cover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,17 +63,9 @@ pub(super) fn problems(full: &FullReport) -> Table {
             it.text.clone(),
         ]
     });
-    let kinds = if kinds.is_empty() {
-        "none".to_owned()
-    } else {
-        kinds.join(", ")
-    };
-    Table::new(
-        format!("PROBLEMS: {kinds}"),
-        ["AGO", "COUNT", "PROBLEM", "CLIENT", "DETAIL"],
-        2,
-        rows,
-    )
+    kinds.extend(kinds.is_empty().then_some("none"));
+    let title = format!("PROBLEMS: {}", kinds.join(", "));
+    Table::new(title, "AGO,COUNT|PROBLEM,CLIENT,DETAIL", rows)
 }
 
 pub(super) fn oversized(full: &FullReport) -> Table {
@@ -96,10 +87,8 @@ pub(super) fn oversized(full: &FullReport) -> Table {
             result.to_owned(),
         ]
     });
-    let headings = [
-        "AGO", "COUNT", "SIZE", "LIMIT", "CLIENT", "ADDRESS", "RULE", "RESULT",
-    ];
-    Table::new("OVER THE LIMIT, last hour", headings, 4, rows)
+    let headings = "AGO,COUNT,SIZE,LIMIT|CLIENT,ADDRESS,RULE,RESULT";
+    Table::new("OVER THE LIMIT, last hour", headings, rows)
 }
 
 /// Users or clients. Sizes and limits are those of sent messages, unless the order is by bytes received.
@@ -120,8 +109,14 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
             Sort::OverLimit => (over_limit, &group.sent),
             Sort::Largest => (group.sent.largest, &group.sent),
         };
+        // Such a message was refused before this span.
+        let is_older = over_limit == 0 && (1..shown.largest).contains(&shown.traffic.limit);
         let row = [
-            bytes(shown.largest),
+            if is_older {
+                "-".into()
+            } else {
+                bytes(shown.largest)
+            },
             limit(shown.traffic.limit),
             count(over_limit),
             count(messages),
@@ -141,15 +136,9 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
         Sort::Largest => "largest message",
     };
     let span = if span == Span::Hour { "hour" } else { "day" };
-    let headings = [
-        "LARGEST", "LIMIT", "OVER", "MESSAGES", "SENT", "RECEIVED", heading, "FROM",
-    ];
-    Table::new(
-        format!("{heading}S by {sort}, last {span}"),
-        headings,
-        6,
-        rows.into_iter().map(|(_, it)| it),
-    )
+    let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,SENT,RECEIVED|{heading},FROM");
+    let title = format!("{heading}S by {sort}, last {span}");
+    Table::new(title, &headings, rows.into_iter().map(|(_, it)| it))
 }
 
 pub(super) fn addresses(full: &FullReport) -> Table {
@@ -168,34 +157,42 @@ pub(super) fn addresses(full: &FullReport) -> Table {
             users,
         ]
     });
-    Table::new(
-        "ADDRESSES by largest message, since the start",
-        ["LARGEST", "LIMIT", "OVER", "ADDRESS", "USERS"],
-        3,
-        rows,
-    )
+    let title = "ADDRESSES by largest message, since the start";
+    Table::new(title, "LARGEST,LIMIT,OVER|ADDRESS,USERS", rows)
 }
 
 pub(super) fn rules(full: &FullReport) -> Table {
     let rows = full.rules.iter().map(|it| {
         let applied = if it.has_applied { "yes" } else { "never" };
-        let result = match [it.refused, it.would_refuse]
-            .map(|it| (it.messages, count(it.messages), bytes(it.bytes)))
-        {
-            [(0, ..), (0, ..)] => "0".to_owned(),
-            [(_, refused, bytes), (0, ..)] => format!("{refused} refused ({bytes})"),
-            [(0, ..), (_, passed, bytes)] => format!("{passed} in dry run ({bytes})"),
-            [(_, refused, bytes), (_, passed, _)] => {
-                format!("{refused} refused ({bytes}), {passed} in dry run")
-            }
+        let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
+        let volumes = volumes.filter(|(it, _)| it.messages > 0);
+        let volumes = volumes
+            .map(|(it, what)| format!("{} {what} ({})", count(it.messages), bytes(it.bytes)));
+        let events = it
+            .throttled
+            .iter()
+            .map(|(what, &it)| format!("{} {what}", count(it)));
+        let over = volumes.chain(events).reduce(|a, b| format!("{a}, {b}"));
+        let limit = match it.rule.rsplit_once('=') {
+            Some((_, amount)) if it.kind != "size" => amount.to_owned(),
+            _ => limit(it.limit),
         };
-        [applied.to_owned(), limit(it.limit), it.rule.clone(), result]
+        let largest = Some(it.largest)
+            .filter(|&it| it > 0)
+            .map_or("-".into(), bytes);
+        [
+            largest,
+            applied.to_owned(),
+            limit,
+            it.rule.clone(),
+            over.unwrap_or("0".into()),
+        ]
     });
     let title = match full.unlisted_rules {
         0 => "RULES".to_owned(),
         more => format!("RULES, {more} more are not listed"),
     };
-    Table::new(title, ["APPLIED", "LIMIT", "RULE", "OVER"], 2, rows)
+    Table::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows)
 }
 
 pub(super) fn largest(report: &LiveReport) -> Table {
@@ -210,22 +207,15 @@ pub(super) fn largest(report: &LiveReport) -> Table {
             message.address.clone(),
         ]
     });
-    let headings = [
-        "SIZE",
-        "LIMIT",
-        "AGO",
-        "CLIENT",
-        "FROM",
-        "DIRECTION",
-        "ADDRESS",
-    ];
-    Table::new("LARGEST MESSAGES, last day", headings, 3, rows)
+    let headings = "SIZE,LIMIT,AGO|CLIENT,FROM,DIRECTION,ADDRESS";
+    Table::new("LARGEST MESSAGES, last day", headings, rows)
 }
 
-pub(super) fn other_limits(report: &LiveReport, sort: Sort) -> Table {
-    let (traffic, flag) = match sort {
-        Sort::Received => (&report.received, "--max-receive-size"),
-        _ => (&report.sent, "--max-message-size"),
+pub(super) fn other_limits(full: &FullReport, sort: Sort) -> Table {
+    let [sent, received] = full.exact_from;
+    let (traffic, exact_from, flag) = match sort {
+        Sort::Received => (&full.report.received, received, "--max-receive-size"),
+        _ => (&full.report.sent, sent, "--max-message-size"),
     };
     // Limits that would refuse as many messages as the next larger one say nothing new.
     let mut before = 0;
@@ -238,13 +228,18 @@ pub(super) fn other_limits(report: &LiveReport, sort: Sort) -> Table {
         let clients: Vec<_> = clients
             .map(|client| format!("{} ({})", client.name, count(client.messages)))
             .collect();
+        let bound = if other.limit < exact_from {
+            "at most "
+        } else {
+            ""
+        };
         [
             bytes(other.limit),
-            count(other.refused.hour.messages),
-            count(other.refused.day.messages),
+            format!("{bound}{}", count(other.refused.hour.messages)),
+            format!("{bound}{}", count(other.refused.day.messages)),
             clients.join(", "),
         ]
     });
     let title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
-    Table::new(title, ["LIMIT", "HOUR", "DAY", "MOST FROM"], 3, rows)
+    Table::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
 }

@@ -3,10 +3,11 @@ use std::sync::Arc;
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
 use gate::protocols::{PROTOCOLS, Settings};
 
-use super::full_report::FullReport;
+use super::report::FullReport;
 use super::report::LiveFacts;
-use super::text::{bytes, limit};
+use super::text::bytes;
 use super::view::View;
+use crate::config::size_text as limit;
 use crate::telemetry::Metrics;
 use crate::telemetry::traffic::tests::{fields_of, message, watch};
 
@@ -48,7 +49,7 @@ fn crowded_report(text: &str) -> FullReport {
     let traffic = facts.metrics.traffic();
     for at in 0..40 {
         let name = format!("n{at:02} {text}");
-        watch(traffic, "mqtt", &[message(&name, &name, 90_000 - at)]);
+        watch(traffic, &[message(&name, &name, 90_000 - at)]);
         traffic
             .problems()
             .add("client rejected", &fields_of(&name), text);

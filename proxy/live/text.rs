@@ -11,16 +11,18 @@ pub(super) struct Table {
 }
 
 impl Table {
+    /// Commas separate the headings, and a bar follows the last one for numbers.
     pub(super) fn new<const N: usize>(
         title: impl Into<String>,
-        headings: [&str; N],
-        numbers: usize,
+        headings: &str,
         rows: impl Iterator<Item = [String; N]>,
     ) -> Self {
         Self {
             title: title.into(),
-            numbers,
-            headings: headings.map(str::to_owned).into(),
+            numbers: headings
+                .split_once('|')
+                .map_or(0, |it| it.0.split(',').count()),
+            headings: headings.split([',', '|']).map(str::to_owned).collect(),
             rows: rows.map(Vec::from).collect(),
         }
     }
@@ -80,16 +82,6 @@ pub(super) fn age(seconds: u64) -> String {
         60..3600 => format!("{}m", seconds / 60),
         3600..172_800 => format!("{}h", seconds / 3600),
         _ => format!("{}d", seconds / 86_400),
-    }
-}
-
-/// A limit as it would be typed, without rounding.
-pub(super) fn limit(size: u64) -> String {
-    let mut units = [(30, "Gi"), (20, "Mi"), (10, "Ki")].into_iter();
-    match units.find(|(bits, _)| size.trailing_zeros() >= *bits) {
-        _ if size == 0 => "none".to_owned(),
-        Some((bits, unit)) => format!("{}{unit}", size >> bits),
-        None => size.to_string(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which tables a terminal shows, and which part of them.
 
-use super::full_report::FullReport;
+use super::report::FullReport;
 use super::tables::{self, Sort, Span};
 use super::text::{Table, printable};
 
@@ -33,19 +33,10 @@ enum Page {
 pub(super) fn everything(full: &FullReport) -> Vec<String> {
     let mut lines = vec![tables::headline(&full.report)];
     for (page, ..) in PAGES.into_iter().skip(1) {
-        let most = if page == Page::Clients {
-            PRINTED_CLIENTS
-        } else {
-            usize::MAX
-        };
-        for table in (View {
-            page,
-            ..View::default()
-        })
-        .tables(full)
-        {
+        let most = (page == Page::Clients).then_some(PRINTED_CLIENTS);
+        for table in View::default().tables(page, full) {
             lines.push(String::new());
-            lines.extend(table.lines(0, most, usize::MAX));
+            lines.extend(table.lines(0, most.unwrap_or(usize::MAX), usize::MAX));
         }
     }
     lines.iter().map(|it| printable(it)).collect()
@@ -103,7 +94,7 @@ impl View {
 
     /// All lines of a terminal.
     pub(super) fn draw(&mut self, full: &FullReport, width: usize, height: usize) -> Vec<String> {
-        let tables = self.tables(full);
+        let tables = self.tables(self.page, full);
         // The headline, the pages and the keys.
         let room = height.saturating_sub(3);
         let needed = |most| -> usize {
@@ -140,9 +131,9 @@ impl View {
             .collect()
     }
 
-    fn tables(&self, full: &FullReport) -> Vec<Table> {
+    fn tables(&self, page: Page, full: &FullReport) -> Vec<Table> {
         let groups = |heading, groups| tables::groups(heading, groups, self.sort, self.span);
-        let mut shown = match self.page {
+        let mut shown = match page {
             Page::Overview => {
                 // Where nobody logs in, clients say more than users.
                 let has_users = full
@@ -156,9 +147,7 @@ impl View {
                     Page::Clients
                 };
                 let pages = [Page::Problems, who, Page::Addresses, Page::Rules].into_iter();
-                pages
-                    .flat_map(|page| Self { page, ..*self }.tables(full))
-                    .collect()
+                pages.flat_map(|page| self.tables(page, full)).collect()
             }
             Page::Problems => vec![tables::problems(full)],
             Page::Users => vec![groups("USER", &full.by_user)],
@@ -167,10 +156,10 @@ impl View {
             Page::Rules => vec![tables::rules(full)],
             Page::Sizes => vec![
                 tables::largest(&full.report),
-                tables::other_limits(&full.report, self.sort),
+                tables::other_limits(full, self.sort),
             ],
         };
-        if self.page == Page::Problems && !full.oversized.is_empty() {
+        if page == Page::Problems && !full.oversized.is_empty() {
             shown.push(tables::oversized(full));
         }
         shown

@@ -4,11 +4,13 @@
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use prometheus::IntGauge;
 use tokio::time::Instant;
+
+use super::traffic::lock;
 
 /// The state of all brokers, by their address as in the log.
 #[derive(Debug)]
@@ -36,19 +38,19 @@ impl BrokerStates {
 
     /// Adds a broker that is never forgotten.
     pub(crate) fn configure(&self, broker: String) {
-        self.lock().entry(broker).or_default().is_configured = true;
+        lock(&self.states).entry(broker).or_default().is_configured = true;
     }
 
     /// Records the result of a client's attempt.
     pub(crate) fn dialled<T, E>(&self, broker: &str, result: &Result<T, E>) {
-        let mut states = self.lock();
+        let mut states = lock(&self.states);
         states.entry(broker.into()).or_default().last_client = Some(Instant::now());
         self.update(&mut states, broker, result);
     }
 
     /// Records the result of a probe.
     pub(crate) fn probed<T, E>(&self, broker: &str, result: &Result<T, E>) {
-        self.update(&mut self.lock(), broker, result);
+        self.update(&mut lock(&self.states), broker, result);
     }
 
     /// The brokers on which the health of this sizegate depends.
@@ -56,7 +58,7 @@ impl BrokerStates {
     /// Any client can name an original destination where no broker has ever listened. Such a destination
     /// counts only while no real broker is known.
     pub(crate) fn required(&self) -> BTreeMap<String, BrokerState> {
-        let mut states = self.lock().clone();
+        let mut states = lock(&self.states).clone();
         let is_real = |state: &BrokerState| state.is_configured || state.was_ever_up;
         if states.values().any(is_real) {
             states.retain(|_, state| is_real(state));
@@ -66,7 +68,7 @@ impl BrokerStates {
 
     /// The brokers that the latest attempt did not reach.
     pub(crate) fn unreachable(&self) -> Vec<String> {
-        let states = self.lock();
+        let states = lock(&self.states);
         let down = states.iter().filter(|(_, it)| it.is_up == Some(false));
         down.map(|(broker, _)| broker.clone()).collect()
     }
@@ -92,10 +94,6 @@ impl BrokerStates {
         }
         let are_up = states.values().all(|state| state.is_up != Some(false));
         self.gauge.set(are_up.into());
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, BrokerState>> {
-        self.states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -147,7 +145,7 @@ mod tests {
         assert!(brokers.required().keys().eq(["first"]));
         brokers.dialled("real", UP);
         (0..2 * MAX_LEARNED).for_each(|it| brokers.dialled(&it.to_string(), DOWN));
-        assert_eq!(brokers.lock().len(), MAX_LEARNED);
+        assert_eq!(lock(&brokers.states).len(), MAX_LEARNED);
         assert!(brokers.required().keys().eq(["real"]));
     }
 }

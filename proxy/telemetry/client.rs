@@ -1,6 +1,5 @@
 //! Tells clients apart, for everything that is counted by client.
 
-use std::borrow::Cow;
 use std::net::IpAddr;
 
 use super::report::{ConnectionFields, names};
@@ -24,7 +23,7 @@ impl ClientKey {
     pub fn new(fields: &ConnectionFields<'_>) -> Self {
         let [vhost, user, _, client, _] = names(fields).map(|name| {
             let name = name.filter(|name| !name.is_empty());
-            name.map(Cow::into_owned)
+            name.as_deref().map(str::to_owned)
         });
         let has_name = user.is_some() || client.is_some();
         Self {

@@ -4,11 +4,13 @@
 //! the first event as an increase; only a large configuration leaves some out. For an allowed message,
 //! counting neither locks nor allocates.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use gate::policy::Direction;
 use gate::protocols::Protocol;
+use prometheus::core::Collector;
 use prometheus::{
     Error, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
@@ -227,6 +229,7 @@ impl Metrics {
         let [success, _] = &self.limits_reloads;
         success.inc();
         self.limits_read();
+        self.traffic.limits_reloaded();
     }
 
     /// Records that the limits in force were read now.
@@ -240,6 +243,26 @@ impl Metrics {
         self.limits_usable.set(0);
         let [_, failure] = &self.limits_reloads;
         failure.inc();
+    }
+
+    /// The counts of `sizegate_throttled_total`, by rule and event.
+    pub(crate) fn throttled_by_rule(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let mut rules = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for series in self
+            .throttled
+            .collect()
+            .iter()
+            .flat_map(|it| it.get_metric())
+        {
+            if let [event, rule] = series.get_label() {
+                let events = rules.entry(rule.value().to_owned()).or_default();
+                events.insert(
+                    event.value().to_owned(),
+                    series.get_counter().get_value() as u64,
+                );
+            }
+        }
+        rules
     }
 
     /// Records that the shutdown has begun.

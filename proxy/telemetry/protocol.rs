@@ -169,7 +169,8 @@ impl ProtocolMetrics {
 
     /// Counts a refused message or packet. Both labels are configured, or `other`.
     pub fn denied(&self, direction: Direction, action: Action, vhost: &str, group: &str) {
-        self.denied_series(direction, action, vhost, group).inc();
+        let labels = [self.name, direction.as_str(), action.as_str(), vhost, group];
+        self.denied.with_label_values(&labels).inc();
     }
 
     /// Counts malformed data from a side.
@@ -189,21 +190,11 @@ impl ProtocolMetrics {
         {
             for direction in Direction::ALL {
                 for action in Action::ALL {
-                    self.denied_series(direction, action, vhost, group);
+                    let labels = [self.name, direction.as_str(), action.as_str(), vhost, group];
+                    self.denied.with_label_values(&labels);
                 }
             }
         }
-    }
-
-    fn denied_series(
-        &self,
-        direction: Direction,
-        action: Action,
-        vhost: &str,
-        group: &str,
-    ) -> IntCounter {
-        let labels = [self.name, direction.as_str(), action.as_str(), vhost, group];
-        self.denied.with_label_values(&labels)
     }
 }
 

@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gate::policy::Action;
@@ -21,6 +21,7 @@ use tracing::warn;
 
 use super::client::ClientKey;
 use super::report::{ConnectionFields, bounded, names};
+use super::traffic::lock;
 
 /// The refusals of the last minute, by client and address.
 #[derive(Debug, Default)]
@@ -38,12 +39,10 @@ struct RefusalTable {
 struct RefusalKey {
     /// None for messages without an address, and for the shared entry of a client with many addresses.
     address: Option<String>,
-    /// The direction of a refused message, or the outcome of a pre-settled one.
-    kind: &'static str,
-    /// The rule that set the limit of a refused message.
-    rule: Option<Arc<str>>,
-    /// What sizegate did with a refused message. Both change with the limits file.
-    verdict: Option<(VerdictKind, Action)>,
+    /// The direction and the rule of a refused message, and what sizegate did with it.
+    refusal: Option<(Direction, Arc<str>, VerdictKind, Action)>,
+    /// The outcome of a pre-settled message.
+    outcome: Option<&'static str>,
 }
 
 /// The refusals since the last line.
@@ -95,13 +94,13 @@ impl RefusalLog {
 
     /// Logs the counted refusals that `due` selects.
     pub fn flush(&self, now: Instant, due: Flush) {
-        let lines = self.table().take(now, due);
+        let lines = lock(&self.0).take(now, due);
         lines.iter().for_each(RefusalLine::write);
     }
 
     fn count_or_log(&self, now: Instant, fields: &ConnectionFields<'_>, event: RefusalEvent) {
         let line = RefusalLine::new(fields, event);
-        let at_once = self.table().count_or_log(now, ClientKey::new(fields), line);
+        let at_once = lock(&self.0).count_or_log(now, ClientKey::new(fields), line);
         // The lock has been released, because standard error may be slow.
         if let Some(line) = at_once {
             line.write();
@@ -111,11 +110,7 @@ impl RefusalLog {
     /// The number of entries in the table.
     #[cfg(test)]
     pub(super) fn entries(&self) -> usize {
-        self.table().entries
-    }
-
-    fn table(&self) -> MutexGuard<'_, RefusalTable> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0).entries
     }
 }
 
@@ -214,37 +209,30 @@ impl RefusalLine {
     }
 
     fn key(&self) -> RefusalKey {
-        let address = self.address.clone();
-        match &self.event {
-            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => RefusalKey {
-                address,
-                kind: refusal.direction.as_str(),
-                rule: Some(Arc::clone(&refusal.rule)),
-                verdict: Some((refusal.verdict, refusal.action)),
-            },
-            RefusalEvent::NotAccepted(messages) => RefusalKey {
-                address,
-                kind: messages.outcome,
-                rule: None,
-                verdict: None,
-            },
+        let (refusal, outcome) = self.parts();
+        RefusalKey {
+            address: self.address.clone(),
+            refusal: refusal.map(|it| (it.direction, Arc::clone(&it.rule), it.verdict, it.action)),
+            outcome,
         }
     }
 
     fn size(&self) -> u64 {
+        self.parts().0.map_or(0, |it| it.size)
+    }
+
+    /// The refusal, or else the broker's outcome.
+    fn parts(&self) -> (Option<&Refusal>, Option<&'static str>) {
         match &self.event {
-            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => refusal.size,
-            RefusalEvent::NotAccepted(_) => 0,
+            RefusalEvent::Refused(it) | RefusalEvent::Unfinished(it) => (Some(it), None),
+            RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
         }
     }
 
     fn write(&self) {
         let [vhost, user, group, client, claimed_name] =
             self.names.each_ref().map(Option::as_deref);
-        let (refusal, outcome) = match &self.event {
-            RefusalEvent::Refused(it) | RefusalEvent::Unfinished(it) => (Some(it), None),
-            RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
-        };
+        let (refusal, outcome) = self.parts();
         let message = match refusal.map(|it| it.verdict) {
             Some(VerdictKind::WouldDeny) => "message would be refused",
             Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",

@@ -12,7 +12,7 @@ use crate::support::{
 
 #[test]
 fn on_mosquitto() {
-    follow("mqtt", Mosquitto::start("").address, "bridge/devices");
+    follow("mqtt", Mosquitto::start("").address);
 }
 
 #[test]
@@ -24,10 +24,10 @@ fn on_rabbitmq() {
         rabbit_auth_backend_internal:set_permissions(U, <<"/">>, <<".*">>, <<".*">>, <<".*">>, U)
     end || U <- [<<"sensor">>, <<"camera">>, <<"bridge">>, <<"backup">>, <<"shop">>]]."#;
     broker.control(&["eval", add_users]);
-    follow("amqp", broker.address, "plant/bridge.devices");
+    follow("amqp", broker.address);
 }
 
-fn follow(protocol: &str, broker: SocketAddr, devices: &str) {
+fn follow(protocol: &str, broker: SocketAddr) {
     let file = tempfile::NamedTempFile::new().unwrap();
     let sidecar = Sidecar::start(broker, &["--limits-file", file.path().to_str().unwrap()]);
     let [listen, broker] = [sidecar.listen(), broker].map(|it| it.to_string());
@@ -47,14 +47,13 @@ fn follow(protocol: &str, broker: SocketAddr, devices: &str) {
         .lines()
         .filter(|it| it.starts_with("--"))
         .collect();
-    let bridge = format!("--limit user:bridge,address:{devices}=256Ki");
     assert_eq!(
         flags,
         [
-            "--max-message-size 4Ki",
+            "--max-message-size 128Ki",
             "--limit user:backup=8Mi",
-            "--limit user:camera=1Mi",
-            &bridge
+            "--limit user:bridge=256Ki",
+            "--limit user:camera=1Mi"
         ]
     );
 
@@ -100,9 +99,10 @@ fn a_browser_shows_the_state_the_histogram_the_suggestion_and_names_as_text() {
     );
     for part in [
         "Problems: messages over their limit.",
-        "up to 128 KiB: 1 messages",
+        r#"<i title="up to 128 bytes: 1 messages"#,
+        r#"<i class="over" title="up to 128 KiB: 1 messages"#,
         ">16 MiB</span>",
-        "--limit address:image=128Ki",
+        "--max-message-size 128Ki",
         "64.1 KiB",
         "1 in dry run",
         "&lt;img src=x&gt;",

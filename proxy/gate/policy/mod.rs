@@ -29,6 +29,7 @@ mod subject;
 mod table;
 #[cfg(test)]
 mod tests;
+mod union;
 mod usage;
 
 use std::net::IpAddr;
@@ -47,6 +48,8 @@ pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
 pub use size::SizeError;
 pub use spec::{PolicySpec, UndeclaredGroup};
 pub use subject::{AddressSyntax, Direction, Identity};
+#[doc(hidden)]
+pub use union::unite;
 #[doc(hidden)]
 pub use usage::{RuleUsage, Volume};
 

@@ -121,7 +121,7 @@ impl Search<'_> {
                         && let (Ok(own), Ok(other)) = (place(rule, given), place(winner, first))
                     {
                         let remedy = match other.ties_with(&own) {
-                            true => "put this rule before it, or remove one of them",
+                            true => REORDER,
                             false => "add its selectors to this rule, or narrow it",
                         };
                         let (winner, advantage) =
@@ -184,6 +184,8 @@ fn name(pattern: &Glob) -> String {
     pattern.text().replace('*', UNNAMED)
 }
 
+/// The remedy for a rule that is shadowed by one of the same precedence.
+pub(super) const REORDER: &str = "put this rule before it, or remove one of them";
 /// A text that no rule contains.
 const UNNAMED: &str = "\0";
 /// The numbers of words that are tried for a wildcard.

@@ -1,25 +1,34 @@
-//! `sizegate suggest`: a limits file for the traffic seen so far.
+//! `sizegate suggest`: the limits file in force, fitted to the traffic seen so far.
 //!
-//! The running sizegate writes the file, so that its own parser and policy can check each rule.
+//! `fleets` finds the addresses that belong together and the senders that stand out. `plan` makes rules of them.
 
+mod fleets;
 mod plan;
-mod scope;
 #[cfg(test)]
 mod tests;
 
+use std::io::{Write, stderr};
+use std::path::PathBuf;
+use std::sync::Arc;
+
 use argh::FromArgs;
-use gate::policy::AddressSyntax;
+use gate::policy::Policy;
 
-use self::plan::{Plan, is_untracked, with_room};
+use self::plan::Plan;
 use super::ask::Instance;
-use super::text::{age, limit, printable};
 use crate::cli::EarlyExit;
-use crate::telemetry::traffic::{Flow, SeenFlows, Sender};
+use crate::config::{Draft, IDLE, REMARK, merge, rule_line};
+use crate::telemetry::Incident;
+use crate::telemetry::traffic::{Flow, ProblemReport};
 
-/// Print a limits file for the traffic that a running sizegate has seen.
+/// Print a replacement for the limits file of a running sizegate, fitted to the traffic that it has seen.
 #[derive(Debug, FromArgs)]
 #[argh(subcommand, name = "suggest", help_triggers("-h", "--help", "help"))]
 pub(crate) struct SuggestArgs {
+    /// instead, print one file that permits what any of these files permits; needs no running sizegate. Repeatable
+    #[argh(option, arg_name = "FILE")]
+    merge: Vec<PathBuf>,
+
     /// the address of the first listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     listen: Option<String>,
@@ -27,103 +36,72 @@ pub(crate) struct SuggestArgs {
 
 impl SuggestArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
-        let report = Instance::find("suggest", self.listen.as_deref())?.report()?;
-        let lines: Vec<_> = report.suggestion.lines().map(printable).collect();
-        Err(EarlyExit::done(lines.join("\n")))
+        let file = match (self.listen.as_deref(), &self.merge[..]) {
+            (listen, []) => Instance::find("suggest", listen)?.report()?.suggestion,
+            (None, files) => merge(files)?,
+            (Some(word), _) => {
+                return Err(EarlyExit::usage([format!(
+                    "{word:?}: write --merge before each file"
+                )]));
+            }
+        };
+        if file.contains(IDLE) {
+            // The output is usually redirected.
+            _ = writeln!(stderr(), "{IDLE}");
+        }
+        let is_control = |c: char| c.is_control() && !"\n\t".contains(c);
+        Err(EarlyExit::done(
+            file.trim_end().replace(is_control, "\u{FFFD}"),
+        ))
     }
 }
 
-/// The limits file for this many messages, which were sent in this many seconds.
-pub(super) fn limits_file(seen: &SeenFlows, messages: u64, seconds: u64) -> String {
-    if seen.flows.is_empty() {
-        return "# No messages seen yet, so there is no limit to suggest.\n".to_owned();
+/// The replacement for the limits file of a policy. Without a file, it replaces the limits on the command line.
+pub(super) fn limits_file(
+    flows: &[Flow],
+    policy: &Arc<Policy>,
+    problems: &[ProblemReport],
+) -> String {
+    let (typed, file) = policy.source();
+    let [mut draft, fixed] = file.map_or([typed, ""], |it| [it, typed]).map(Draft::read);
+    draft.remove_comments(if flows.is_empty() { IDLE } else { REMARK });
+    if flows.is_empty() {
+        return format!("{draft}\n{IDLE}\n").trim_start().to_owned();
     }
-    let plan = Plan::new(seen);
-    let ordinary: Vec<_> = seen
-        .flows
-        .iter()
-        .filter(|it| with_room(it.largest) <= plan.default)
-        .collect();
-    let largest = ordinary
-        .iter()
-        .map(|it| it.largest)
-        .fold(seen.largest_small, u64::max);
-    let mut lines = vec![
-        format!(
-            "# Suggested by sizegate after {}. Messages seen: {messages}.",
-            age(seconds)
+    let plan = Plan::new(flows, policy, &fixed, &draft);
+    let mut remarks = plan.undecided;
+    for (selectors, size, largest) in plan.limits {
+        let is_typed = match &*selectors {
+            "" => fixed.values("--max-message-size").next().is_some(),
+            own => fixed.values("--limit").any(|it| plan::selectors(it) == own),
+        };
+        match is_typed {
+            true => remarks.push(format!(
+                "# {}  {REMARK} set this on the command line.",
+                rule_line(&selectors, size)
+            )),
+            false => draft.set(&selectors, size, largest),
+        }
+    }
+    let has = |kind| problems.iter().any(|it| it.kind == kind);
+    for (applies, text) in [
+        (
+            file.is_none() && !typed.is_empty(),
+            "Remove --max-message-size, --limit and --group from the command line.",
         ),
-        "# This replaces the limits for sending. Keep your other flags.".to_owned(),
-        String::new(),
-        format!("# Largest message without an exception: {largest} bytes."),
-    ];
-    lines.extend(ordinary.iter().find(|it| is_untracked(it)).map(|it| {
-        format!("# sizegate could not keep track of all users and addresses. The default allows their {} bytes.", it.largest)
-    }));
-    lines.push(format!("--max-message-size {}", limit(plan.default)));
-    for exception in &plan.exceptions {
-        lines.push(String::new());
-        lines.extend(evidence(&exception.flows));
-        lines.push(exception.scope.line(exception.size()));
+        (
+            has(Incident::MALFORMED),
+            "sizegate could not keep track of connections with malformed data: see sizegate top.",
+        ),
+        (
+            has(Incident::CONTROL_OVERSIZE),
+            "Any limit also enforces --max-control-size, which clients exceed: see the log.",
+        ),
+    ] {
+        remarks.extend(applies.then(|| format!("{REMARK} {text}")));
     }
-    let by_address = plan
-        .exceptions
-        .iter()
-        .filter(|it| it.scope.address.is_some());
-    if by_address
-        .flat_map(|it| &it.flows)
-        .any(|it| it.syntax == AddressSyntax::Name)
-    {
-        lines.push(
-            "\n# If publishers set the headers CC or BCC, add rules for those routing keys."
-                .to_owned(),
-        );
-    }
-    if !plan.uncovered.is_empty() {
-        lines.push("\n# WARNING: this file may refuse the following messages. sizegate could not keep track of".to_owned());
-        lines.push("# them by a name that is safe in a rule. Add a rule by client or peer if they are wanted.".to_owned());
-        lines.extend(
-            plan.uncovered
-                .iter()
-                .map(|it| format!("#   {}", describe(it))),
-        );
-    }
-    lines.join("\n") + "\n"
-}
-
-/// The comment above a rule.
-fn evidence(flows: &[&Flow]) -> Vec<String> {
-    let largest = flows.iter().rev().max_by_key(|it| it.largest);
-    let mut lines = Vec::from_iter(largest.map(|it| format!("# Largest: {}.", describe(it))));
-    let addresses: std::collections::HashSet<_> = flows.iter().map(|it| &it.address).collect();
-    if flows.iter().any(|it| it.is_prefix) {
-        lines.push(
-            "# sizegate could not keep track of each address; this rule allows them all."
-                .to_owned(),
-        );
-    } else if addresses.len() > 1 {
-        lines.push(format!("# {} addresses need this rule.", addresses.len()));
-    }
-    let over_limit: u64 = flows.iter().map(|it| it.over_limit).sum();
-    if over_limit > 0 {
-        lines.push(format!(
-            "# Messages over their limit so far: {over_limit}. Check that they are wanted."
-        ));
-    }
-    lines
-}
-
-/// The largest message of a flow, with escaped names.
-fn describe(flow: &Flow) -> String {
-    let sender = match &flow.sender {
-        Sender::User(name) => format!(" from {name:?}"),
-        Sender::Unverified => " from an unverified user".to_owned(),
-        Sender::Anonymous | Sender::Many => String::new(),
-    };
-    let address = match &*flow.address {
-        "" => String::new(),
-        prefix if flow.is_prefix => format!(" to an address under {prefix:?}"),
-        address => format!(" to {address:?}"),
-    };
-    format!("{} bytes{sender}{address}", flow.largest)
+    format!("{draft}\n\n{}", remarks.join("\n"))
+        .trim()
+        .to_owned()
+        + "\n"
 }

@@ -1,194 +1,265 @@
-//! Chooses a default limit and its exceptions.
+//! Chooses the limits: a rule in force keeps its messages, a user gets one rule, and a fleet one pattern.
 //!
-//! The default allows all small messages. A user with only large messages gets one rule. A user that also has
-//! addresses with small messages gets rules for the other addresses, unless that takes too many.
+//! The real parser and policy check the result. A message that it does not permit becomes a rule in a comment.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::scope::{CompiledRules, Scope, lacks_address, patterns, user};
-use crate::telemetry::traffic::{Flow, SeenFlows, Sender};
+use gate::VerdictKind;
+use gate::policy::{
+    AddressSyntax, ByteSize, Limit, Mode, Policy, PolicySpec, group_spec, limit_spec,
+};
 
-/// The contents of a limits file.
-pub(super) struct Plan<'a> {
-    pub(super) default: u64,
-    pub(super) exceptions: Vec<Exception<'a>>,
-    /// The flows that no rule can name.
-    pub(super) uncovered: Vec<&'a Flow>,
+use super::fleets::{MIN_OUTLIER, is_large, outliers, patterns};
+use crate::config::{Draft, REMARK, rule_line};
+use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
+use crate::telemetry::traffic::{Flow, Note, with_room};
+
+/// The changes to a limits file.
+pub(super) struct Plan {
+    /// Selectors, which are empty for the default, a size, and the largest message.
+    pub(super) limits: Vec<(String, u64, Option<u64>)>,
+    /// Comments with rules for the operator to decide on.
+    pub(super) undecided: Vec<String>,
 }
 
-/// A rule with its evidence.
-pub(super) struct Exception<'a> {
-    pub(super) scope: Scope<'a>,
-    pub(super) flows: Vec<&'a Flow>,
-}
-
-impl Exception<'_> {
-    pub(super) fn size(&self) -> u64 {
-        with_room(self.flows.iter().map(|it| it.largest).max().unwrap_or(0))
-    }
-}
-
-impl<'a> Plan<'a> {
-    pub(super) fn new(seen: &'a SeenFlows) -> Self {
-        let flows: Vec<_> = seen.flows.iter().collect();
-        let default = choose_default(seen, &flows);
-        let mut uncovered = Vec::new();
-        let mut scopes: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (chosen, flow) in choose_scopes(&flows, default) {
-            let exact = patterns(flow).into_iter().next();
-            let others = [
-                (user(flow), exact.clone()),
-                (user(flow), None),
-                (None, exact),
-            ];
-            let others = others.map(|(user, address)| Scope { user, address });
-            match [chosen]
-                .into_iter()
-                .chain(others)
-                .find(|it| it.matches(flow))
-            {
-                Some(scope) => scopes.entry(scope).or_default().push(flow),
-                None => uncovered.push(flow),
+impl Plan {
+    pub(super) fn new(flows: &[Flow], policy: &Arc<Policy>, typed: &Draft, file: &Draft) -> Self {
+        let (patterns, mut in_force) = (patterns(flows), BTreeMap::new());
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for (flow, pattern) in flows.iter().zip(&patterns) {
+            let limit = flow.largest.limit_under(policy);
+            let rule = selectors(&limit.rule).to_owned();
+            let was_refused = flow.largest.verdict == VerdictKind::Denied;
+            let counts = match limit.allows(flow.largest.size) {
+                true => !was_refused || !rule.is_empty(),
+                false => !was_refused && policy.mode() == Mode::DryRun,
+            };
+            let user = user(flow)
+                .filter(|_| pattern.is_empty())
+                .map(|it| stem(it).unwrap_or(it));
+            let group = groups.entry((rule.clone(), pattern, user)).or_default();
+            group.extend(counts.then_some(flow));
+            in_force.insert(rule, limit.size.0);
+        }
+        // The largest message for each rule.
+        let (mut needs, mut wanted) = (BTreeMap::<String, u64>::new(), Vec::new());
+        for ((rule, pattern, _), flows) in &groups {
+            let (_, flows) = flows.split_at(outliers(flows));
+            let fleet = fleet(flows, pattern);
+            for &flow in flows.iter().filter(|it| is_large(it)) {
+                let own = || user(flow).and_then(|it| checked(format!("user:{it}")));
+                let chosen = Some(rule.clone())
+                    .filter(|it| !it.is_empty())
+                    .or(fleet.clone());
+                if let Some(chosen) = chosen.or_else(own).or_else(|| address(pattern, flow))
+// One nameless sender must not raise the default far.
+&& (!chosen.is_empty() || flow.largest.size <= MIN_OUTLIER || flows.len() > 2)
+                {
+                    raise(needs.entry(chosen).or_default(), flow);
+                    wanted.push(flow);
+                }
+            }
+            if !flows.is_empty() {
+                needs.entry(String::new()).or_default();
             }
         }
-        let exceptions = scopes
-            .into_iter()
-            .map(|(scope, flows)| Exception { scope, flows })
-            .collect();
-        let mut plan = Self {
-            default,
-            exceptions,
-            uncovered,
+        // Only the rules with traffic can take a message from a new rule.
+        let values = |flag| typed.values(flag).chain(file.values(flag));
+        let old = values("--limit")
+            .map(selectors)
+            .filter(|&it| in_force.contains_key(it));
+        let new = needs
+            .keys()
+            .filter(|&it| !in_force.contains_key(it))
+            .cloned();
+        let order = Vec::from_iter(old.map(str::to_owned).chain(new));
+        let none = Limit::new(ByteSize(0), "");
+        let spec = PolicySpec {
+            send_rules: order
+                .iter()
+                .flat_map(|it| limit_spec("--limit", &format!("{it}=0")))
+                .collect(),
+            groups: values("--group").flat_map(group_spec).collect(),
+            ..PolicySpec::new(none.clone(), none)
         };
-        while plan.raise_overlapping() {}
-        plan.exceptions.sort_by_key(|it| Reverse(it.size()));
-        plan
-    }
-
-    /// Raises each rule that takes precedence over the rule of a larger flow. Returns whether there was one.
-    fn raise_overlapping(&mut self) -> bool {
-        let rules = CompiledRules::new(self.exceptions.iter().map(|it| it.scope.line(it.size())));
-        let rules = rules.expect("each line was read before");
-        let flows: Vec<_> = self
-            .exceptions
-            .iter()
-            .flat_map(|it| it.flows.clone())
-            .collect();
-        let mut has_raised = false;
-        for flow in flows {
-            let applied = rules.applied_to(flow);
-            for (at, exception) in self.exceptions.iter_mut().enumerate() {
-                if exception.size() < with_room(flow.largest)
-                    && (applied == Some(at) || exception.scope.may_overlap(flow))
-                {
-                    exception.flows.push(flow);
-                    has_raised = true;
+        let trial = Arc::new(Policy::compile(&spec).with_server_names());
+        let winner = |flow: &Flow| selectors(&flow.largest.limit_under(&trial).rule).to_owned();
+        for flow in &wanted {
+            let winner = winner(flow);
+            for (rule, need) in needs.iter_mut().filter(|it| !it.0.is_empty()) {
+                if *rule == winner || !in_force.contains_key(rule) && may_capture(rule, flow) {
+                    raise(need, flow);
                 }
             }
         }
-        has_raised
-    }
-}
-
-/// Whether neither the user nor the address of a flow is known.
-pub(super) fn is_untracked(flow: &Flow) -> bool {
-    lacks_address(flow) && !matches!(flow.sender, Sender::User(_))
-}
-
-/// The smallest default that leaves few exceptions.
-fn choose_default(seen: &SeenFlows, flows: &[&Flow]) -> u64 {
-    let smallest = flows.last().filter(|_| seen.largest_small == 0);
-    let allowed = flows.iter().filter(|it| is_untracked(it)).chain(smallest);
-    let least = with_room(
-        allowed
-            .map(|it| it.largest)
-            .fold(seen.largest_small, u64::max),
-    );
-    let defaults =
-        std::iter::successors(Some(least), |&it| (it < MAX_RAISED_DEFAULT).then(|| it * 2));
-    defaults
-        .min_by_key(|&it| count_rules(&choose_scopes(flows, it)).max(FEW))
-        .unwrap_or(least)
-}
-
-/// A scope for each flow that needs more than the default.
-fn choose_scopes<'a>(flows: &[&'a Flow], default: u64) -> Vec<(Scope<'a>, &'a Flow)> {
-    let (large, small): (Vec<&Flow>, Vec<_>) =
-        flows.iter().partition(|it| with_room(it.largest) > default);
-    let mut users: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for &flow in &large {
-        users.entry(user(flow)).or_default().push(flow);
-    }
-    let mut scopes = Vec::new();
-    for (name, large) in users {
-        let small: Vec<_> = small
+        let syntaxes = SYNTAXES
+            .into_iter()
+            .filter(|&it| wanted.iter().any(|flow| flow.largest.syntax == it));
+        for (rule, _) in trial.shadowed(&spec, &Vec::from_iter(syntaxes)) {
+            needs.remove(selectors(&rule.limit().rule));
+        }
+        // A shared flow hides which rules its messages had, so none is lowered.
+        let is_vague = wanted
             .iter()
-            .copied()
-            .filter(|it| name.is_none() || user(it) == name)
-            .collect();
-        let mut own = by_address(name, &large, &small);
-        let needs_user = own.iter().any(|(it, _)| it.address.is_none());
-        if name.is_some() && (small.is_empty() || needs_user || count_rules(&own) > FEW) {
-            own.iter_mut().for_each(|(it, _)| it.address = None);
+            .any(|it| it.prefix.is_some() || it.has_several_users);
+        let default = with_room(needs.get("").copied().unwrap_or(0));
+        let size = |rule: &str| match (needs.get(rule), in_force.get(rule).copied()) {
+            (Some(_), _) if rule.is_empty() => default,
+            (None, old) | (_, old @ Some(0)) => old.unwrap_or(default),
+            (Some(&need), Some(old)) => with_room(need).max(if is_vague { old } else { 0 }),
+            (Some(&need), None) => with_room(need).max(default),
+        };
+        let mut undecided = BTreeMap::new();
+        for (flow, pattern) in flows.iter().zip(&patterns) {
+            if (1..flow.largest.size).contains(&size(&winner(flow)))
+                && undecided.len() < MAX_UNDECIDED
+            {
+                undecided
+                    .entry(exception(flow, pattern))
+                    .or_insert(&*flow.largest);
+            }
         }
-        scopes.extend(own);
-    }
-    // In a fleet, each device may be a user.
-    if count_rules(&scopes) > FEW {
-        let shared = by_address(None, &large, &small);
-        if 2 * count_rules(&shared) <= count_rules(&scopes) {
-            return shared;
+        let mut undecided = Vec::from_iter(undecided);
+        undecided.sort_by_key(|(_, it)| Reverse(it.size));
+        Self {
+            limits: Vec::from_iter(
+                needs
+                    .iter()
+                    .map(|(it, &need)| (it.clone(), size(it), (need > 0).then_some(need))),
+            ),
+            undecided: undecided
+                .iter()
+                .map(|(rule, it)| comment(rule, it))
+                .collect(),
         }
     }
-    scopes
 }
 
-/// For each large flow, the pattern that it shares with the most others and with hardly any small flow.
-fn by_address<'a>(
-    user: Option<&'a str>,
-    large: &[&'a Flow],
-    small: &[&Flow],
-) -> Vec<(Scope<'a>, &'a Flow)> {
-    let [in_large, in_small] = [large, small].map(|flows| {
-        let mut counts: HashMap<String, usize> = HashMap::new();
-        for pattern in flows.iter().flat_map(|it| patterns(it)) {
-            *counts.entry(pattern).or_default() += 1;
-        }
-        counts
-    });
-    let merit = |pattern: &String| {
-        let [large, small] = [&in_large, &in_small].map(|it| it.get(pattern).copied().unwrap_or(0));
-        Reverse(if large >= MIN_SHARED && large > small * LARGE_PER_SMALL {
-            large
-        } else {
-            0
-        })
+/// The selectors in the text of a rule; empty for the default.
+pub(super) fn selectors(rule: &str) -> &str {
+    rule.trim_start_matches("--limit ")
+        .rsplit_once('=')
+        .unwrap_or_default()
+        .0
+}
+
+fn raise(need: &mut u64, flow: &Flow) {
+    *need = flow.largest.size.max(*need);
+}
+
+/// The selector for all senders of a pattern, if each device is a user of its own.
+fn fleet(flows: &[&Flow], pattern: &str) -> Option<String> {
+    let large = Vec::from_iter(flows.iter().copied().filter(|it| is_large(it)));
+    let (first, median) = (large.first()?, large.get(large.len() / 2)?);
+    let users = BTreeSet::from_iter(large.iter().map(|it| user(it)));
+    let Some(name) = user(first) else {
+        return address(pattern, first).filter(|it| !it.is_empty());
     };
-    let scoped = large.iter().map(|&flow| {
-        let address = patterns(flow).into_iter().min_by_key(merit);
-        (Scope { user, address }, flow)
-    });
-    scoped.collect()
+    let is_sibling = |it: Option<&str>| stem(name).is_some() && it.and_then(stem) == stem(name);
+    let has_siblings = flows
+        .iter()
+        .map(|it| user(it))
+        .any(|it| it != Some(name) && is_sibling(it));
+    let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
+    let are_alike = first.largest.size / 4 <= median.largest.size;
+    match stem(name) {
+        Some(stem)
+            if has_siblings
+                && stem.len() > 2
+                && !pattern.contains('*')
+                && users.iter().all(|&it| is_sibling(it)) =>
+        {
+            checked(format!("user:{stem}*"))
+        }
+        Some(_) if !pattern.is_empty() && (has_siblings || is_in_address) => {
+            address(pattern, first)
+        }
+        _ if are_alike && users.len() >= if is_in_address { 3 } else { 5 } => {
+            address(pattern, first)
+        }
+        _ => None,
+    }
 }
 
-fn count_rules(scopes: &[(Scope<'_>, &Flow)]) -> usize {
-    let scopes: std::collections::BTreeSet<_> = scopes.iter().map(|(it, _)| it).collect();
-    scopes.len()
+/// The user of a flow, if a rule can name it. Of a certificate's subject, that is the common name.
+fn user(flow: &Flow) -> Option<&str> {
+    let name = flow.largest.user().filter(|_| !flow.has_several_users)?;
+    let is_subject = name
+        .split(',')
+        .all(|it| it.contains('=') && !it.contains(['\\', '+']));
+    let name = name
+        .split(',')
+        .find(|it| is_subject && it.starts_with("CN="))
+        .unwrap_or(name);
+    (!name.contains(is_unsafe)).then_some(name)
 }
 
-/// The power of two that lets a message grow by at least half.
-pub(super) fn with_room(size: u64) -> u64 {
-    let grown = size.saturating_add(size / 2).max(MIN_DEFAULT);
-    grown.checked_next_power_of_two().unwrap_or(size)
+/// The selector for a pattern. Without a pattern, only the default is left.
+fn address(pattern: &str, flow: &Flow) -> Option<String> {
+    let mut forms = [pattern.replace('#', "*"), pattern.replace('*', "+")];
+    if flow.largest.syntax == AddressSyntax::Topic {
+        forms.reverse();
+    }
+    let mut forms = forms.iter().filter(|it| !it.contains(UNSAFE));
+    forms
+        .find_map(|it| checked(format!("address:{it}")))
+        .or(pattern.is_empty().then(String::new))
 }
 
-const MIN_DEFAULT: u64 = 4 << 10;
-/// The largest default that is chosen to save rules.
-const MAX_RAISED_DEFAULT: u64 = 128 << 10;
-/// A number of rules that is easy to review.
-const FEW: usize = 8;
-/// The flows that justify a wildcard.
-const MIN_SHARED: usize = 3;
-/// The large flows that justify a wildcard that also matches one small flow.
-const LARGE_PER_SMALL: usize = 16;
+/// A selector, if the parser reads it unchanged and has no warning.
+fn checked(selector: String) -> Option<String> {
+    let rule = limit_spec("--limit", &format!("{selector}=0")).ok()?;
+    (rule.mistake(&SYNTAXES).is_none() && rule.selectors().first()?.to_string() == selector)
+        .then_some(selector)
+}
+
+/// Whether a rule may match one of the unknown addresses of a flow.
+fn may_capture(rule: &str, flow: &Flow) -> bool {
+    let start = rule
+        .strip_prefix("address:")
+        .and_then(|it| it.split(['*', '+', '#']).next());
+    let prefix = flow.prefix.as_ref().filter(|_| flow.has_several_shapes);
+    start
+        .zip(prefix)
+        .is_some_and(|(a, b)| a.starts_with(b) || b.starts_with(a))
+}
+
+/// The narrowest lasting selectors for a flow; empty if it has none.
+fn exception(flow: &Flow, pattern: &str) -> String {
+    let (exact, id) = (&flow.largest.address, flow.largest.client.client.as_deref());
+    let lasts = words(exact)
+        .all(|(it, _)| stem(it).is_none_or(|stem| it.len() - stem.len() < 7) || Some(it) == id);
+    let is_exact =
+        lasts && flow.prefix.is_none() && !exact.contains(|c| is_unsafe(c) || "+#>%".contains(c));
+    let address = address(if is_exact { exact } else { pattern }, flow).filter(|it| !it.is_empty());
+    let user = user(flow).and_then(|it| checked(format!("user:{it}")));
+    Vec::from_iter(user.into_iter().chain(address)).join(",")
+}
+
+/// A rule in a comment, with its evidence.
+fn comment(selectors: &str, note: &Note) -> String {
+    let (size, address) = (note.size, &note.address);
+    let why = match note.verdict {
+        VerdictKind::Denied => "were refused",
+        VerdictKind::WouldDeny => "were over their limit",
+        VerdictKind::Allowed => "are far above similar messages",
+    };
+    match selectors {
+        "" => format!(
+            "{REMARK} WARNING: no rule can name the sender of {size} bytes to {address:?}. Use client: or peer:."
+        ),
+        _ => format!(
+            "# {}  {REMARK} {size} bytes {why}.",
+            rule_line(selectors, with_room(size))
+        ),
+    }
+}
+
+const SYNTAXES: [AddressSyntax; 3] = [
+    AddressSyntax::Topic,
+    AddressSyntax::Name,
+    AddressSyntax::Node,
+];
+const MAX_UNDECIDED: usize = 32;

@@ -1,183 +1,192 @@
-use std::sync::Arc;
-
-use gate::policy::{Direction, Identity, Limit, Policy, PolicySpec, limit_spec};
+use gate::policy::AddressSyntax::{self, Name, Node, Topic};
+use gate::policy::{Action, Direction::ToBroker, Mode};
+use gate::{LargeMessage, Refusal, VerdictKind};
 
 use super::*;
-use crate::cli;
-use crate::telemetry::traffic::tests::{Message, message, watch};
+use crate::config::Config;
+use crate::telemetry::Traffic;
+use crate::telemetry::traffic::tests::{Message, fields_of, message};
 
-/// The file for some traffic, and its flags.
-fn suggest(protocol: &'static str, messages: &[Message]) -> (String, Vec<String>) {
-    let traffic = crate::telemetry::Traffic::new(tokio::time::Instant::now());
-    watch(&traffic, protocol, messages);
-    let file = limits_file(&traffic.flows(), 0, 0);
-    let flags = file
-        .lines()
-        .filter(|it| !it.is_empty() && !it.starts_with('#'));
-    let flags = flags.map(str::to_owned).collect();
-    (file, flags)
-}
-
-/// The messages that a file refuses.
-fn refused(file: &str, syntax: AddressSyntax, messages: &[Message]) -> Vec<Message> {
-    let (line, faults) = cli::with_limits_file(&cli::read(std::iter::empty()).0, file);
-    assert!(faults.is_empty() && !line.args.dry_run, "{faults:?} {file}");
-    let default = Limit::new(line.args.max_message_size, "");
-    let mut spec = PolicySpec::new(default.clone(), default);
-    spec.send_rules.extend(
-        line.args
-            .limit
-            .iter()
-            .map(|it| limit_spec("--limit", it).unwrap()),
+/// Sends messages from `USER@CLIENT` under a file without warnings. Returns the suggestion and the oversized ones.
+fn run(file: &str, syntax: AddressSyntax, messages: &[Message]) -> (String, Vec<Message>) {
+    let path = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&path, file).unwrap();
+    let (line, _) = crate::cli::read(["--limits-file".into(), path.path().into()].into_iter());
+    let config = Config::new(&line).expect(file);
+    assert!(config.warnings().is_empty(), "{}", config.report());
+    let (traffic, policy) = (
+        Traffic::new(tokio::time::Instant::now()),
+        &config.settings.policy,
     );
-    let policy = Arc::new(Policy::compile(&spec));
-    let refused = messages.iter().filter(|(user, address, size)| {
-        let user = Some(&**user).filter(|it| !it.is_empty());
-        let limits = policy.identify(
-            &Identity {
-                user,
-                ..Identity::default()
-            },
-            syntax,
-        );
-        !limits
-            .limit(Direction::ToBroker, address.as_bytes())
-            .allows(*size)
+    let oversized = messages.iter().filter(|(sender, address, size)| {
+        let (user, client) = sender.split_once('@').unwrap_or((sender, "c"));
+        let (mut fields, connection) = (fields_of(user), &mut Default::default());
+        fields.identity.client = Some(client);
+        let limits = policy.identify(&fields.identity, syntax);
+        let (limit, direction, size) =
+            (limits.limit(ToBroker, address.as_bytes()), ToBroker, *size);
+        if limit.allows(size) {
+            let large = LargeMessage {
+                direction,
+                size,
+                address: address.clone(),
+            };
+            traffic.note(connection, &fields, &large, Some(&limits));
+            return false;
+        }
+        let verdict = if policy.mode() == Mode::DryRun {
+            VerdictKind::WouldDeny
+        } else {
+            VerdictKind::Denied
+        };
+        let refusal = Refusal {
+            direction,
+            verdict,
+            action: Action::Reject,
+            address: Some(address.clone()),
+            size,
+            limit: limit.size.0,
+            rule: limit.rule.clone(),
+        };
+        traffic.note_oversized(connection, &fields, &refusal, Some(&limits));
+        true
     });
-    refused.cloned().collect()
+    let oversized = oversized.cloned().collect();
+    (limits_file(&traffic.flows(), policy, &[]), oversized)
 }
 
-#[test]
-fn exceptions_name_a_user_or_the_addresses_that_need_them() {
-    let mut messages = vec![
-        message("backup", "b", 9_000_000),
-        message("hub", "z/all", 90_000),
-        message("hub", "z/1", 3_000),
-    ];
-    for at in 0..5 {
-        messages.extend([
-            message("", format!("d/{at}/image"), 500_000),
-            message("", format!("d/{at}/state"), 99),
+fn rules(file: &str) -> Vec<&str> {
+    Vec::from_iter(file.lines().filter_map(|it| it.strip_prefix("--limit ")))
+}
+
+fn random(seed: impl std::hash::Hash) -> u64 {
+    use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(seed)
+}
+
+/// A day of a site. The last message is from a device that sends far too much.
+fn day(site: u64, day: u64, syntax: AddressSyntax) -> Vec<Message> {
+    let pick = |what: &str, below: u64| (random((site, what)) % below) as usize;
+    let id = |at| match (pick("ids", 3), random((site, day, at))) {
+        (0, _) => format!("cam{}", day * 1000 + at),
+        (1, bits) => format!("{bits:016x}"),
+        (_, bits) => String::from_iter(bits.to_le_bytes().map(|it| char::from(b'g' + it % 20))),
+    };
+    let routed = |topic: &str| match syntax {
+        Topic => topic.to_owned(),
+        Name => format!("plant/{}", topic.replace('/', ".")),
+        Node => format!("/exchanges/plant/{}", topic.replace('/', ".")),
+    };
+    let device = |at, topic: &str, size: u64| {
+        let sender = ["ID@ID", "fleet@ID", "@ID"][pick("logins", 3)].replace("ID", &id(at));
+        let topic = topic
+            .replace("ID", &id(at))
+            .replace("DAY", &format!("2026-01-0{day}"));
+        message(
+            sender,
+            routed(&topic),
+            size + random((day, at)) % (size / 3),
+        )
+    };
+    let topic = ["site/ID/image", "images/ID", "site/ID/DAY/image"][pick("topics", 3)];
+    let mut all = vec![message(
+        "backup",
+        routed(&format!("backup/2026-01-0{day}")),
+        5_000_000,
+    )];
+    for at in 0..[5, 9, 40, 400][pick("devices", 4)] + day {
+        all.extend([
+            device(at, topic, 100_000 << pick("sizes", 4)),
+            device(at, "site/ID/state", 200),
         ]);
     }
-    let expected = [
-        "--max-message-size 8Ki",
-        "--limit user:backup=16Mi",
-        "--limit 'address:d/+/image=1Mi'",
-        "--limit user:hub,address:z/all=256Ki",
+    for at in 0..=pick("callers", 9) {
+        let queue = ["/", "/reply_", "/amq.gen-", "/amq.rabbitmq.reply-to.g1."][pick("queues", 4)];
+        let queue = format!("{queue}{:016x}", random((day, at)));
+        all.push(message(format!("app@{day}"), queue, 2_000_000 >> at));
+    }
+    all.push(device(3, topic, 50_000_000));
+    all
+}
+
+#[test]
+fn the_file_of_one_day_refuses_only_the_abuser_on_the_next() {
+    for (site, syntax) in (0..60).zip([Topic, Name, Node].into_iter().cycle()) {
+        let [mut first, mut second] = [0, 1].map(|it| day(site, it, syntax));
+        let (file, _) = run("", syntax, &first);
+        assert_eq!(rules(&file).len(), 3, "{site}: {file}");
+        assert_eq!(file.matches("\n# --limit ").count(), 1, "{site}: {file}");
+        second.push(message("stranger", "other/x", 200_000));
+        let (next, refused) = run(&file, syntax, &second);
+        assert_eq!(refused, second[second.len() - 2..], "{site}: {file}");
+        assert_eq!(run(&next, syntax, &second), (next, refused), "{site}");
+        first.reverse();
+        assert_eq!(run("", syntax, &first).0, file, "{site}");
+    }
+}
+
+#[test]
+fn irregular_traffic_passes_its_own_suggestion() {
+    for (site, syntax) in (0..24).zip([Topic, Name, Node].into_iter().cycle()) {
+        let messages = Vec::from_iter((0..[9, 30, 90, 600][site % 4]).map(|at| {
+            let word =
+                |what| ["", "a", "b", "x1", "x2", "y", "z"][random((site, at, what)) as usize % 7];
+            let address = format!("k{}/l{}.m{}", word(1), word(2), word(3));
+            message(word(0), address, 1000 << (random((site, at)) % 11))
+        }));
+        let (file, _) = run("", syntax, &messages);
+        assert_eq!(run(&file, syntax, &messages).1, [], "{file}");
+    }
+}
+
+#[test]
+fn a_second_round_changes_only_the_limits_with_permitted_traffic() {
+    let file = "# mine\n--rate=user:*=1Mi/s\n--max-message-size=1Mi\n--limit\tuser:idle=9M\n--limit user:free=0\n\
+                --limit user:meter=64\n--limit 'address:a/#=64Mi'  # why\n";
+    assert_eq!(run(file, Topic, &[]).0, format!("{file}{IDLE}\n"));
+    let messages = [
+        ("u", "a/b", 600_000),
+        ("free", "f", 900_000),
+        ("meter", "m", 60),
+        ("x", "x", 2_000_000),
     ];
-    assert_eq!(suggest("mqtt", &messages).1, expected);
-}
-
-#[test]
-fn more_addresses_or_users_than_the_table_holds_become_one_rule() {
-    for (users, rule) in [
-        (1, "--limit user:u0=1Mi"),
-        (2000, "--limit 'address:cam/#=1Mi'"),
-    ] {
-        let images = (0..2000).map(|at| {
-            message(
-                format!("u{}", at % users),
-                format!("cam/{at}"),
-                500_000 + at,
-            )
-        });
-        let messages: Vec<_> = images.chain([message("sensor", "s", 99)]).collect();
-        let (file, flags) = suggest("mqtt", &messages);
-        assert_eq!(flags, ["--max-message-size 4Ki", rule]);
-        assert!(file.contains("could not keep track"), "{file}");
-    }
-}
-
-#[test]
-fn random_traffic_passes_its_own_suggestion() {
-    let mut state = 1_u64;
-    let mut random = |below: u64| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        (state >> 33) % below
-    };
-    for (protocol, syntax) in [
-        ("mqtt", AddressSyntax::Topic),
-        ("amqp091", AddressSyntax::Name),
-        ("amqp10", AddressSyntax::Node),
-    ] {
-        for (count, users, words) in [
-            (9, 2, 2),
-            (30, 3, 2),
-            (60, 1, 3),
-            (90, 30, 4),
-            (800, 3, 12),
-            (800, 900, 5),
-            (800, 1, 900),
-        ] {
-            let messages = Vec::from_iter((0..count).map(|_| {
-                let user = Some(random(users))
-                    .filter(|&it| it > 0)
-                    .map(|it| format!("u{it}"));
-                let address = format!(
-                    "a{}/b{}{}{}",
-                    random(words),
-                    random(words),
-                    ["/", "."][random(2) as usize],
-                    random(words)
-                );
-                message(
-                    user.unwrap_or_default(),
-                    address,
-                    (100 + random(100)) << (5 + random(13)),
-                )
-            }));
-            let (file, _) = suggest(protocol, &messages);
-            assert_eq!(refused(&file, syntax, &messages), [], "{protocol}: {file}");
-        }
-    }
+    let messages = messages.map(|(user, address, size)| message(user, address, size));
+    let expected = file
+        .replace("size=1Mi", "size 128Ki")
+        .replace(
+            "--limit user:free",
+            "# Largest: 900000 bytes.\n--limit user:free",
+        )
+        .replace(
+            "--limit 'address:a/#=64Mi",
+            "# Largest: 600000 bytes.\n--limit 'address:a/#=1Mi",
+        )
+        + "\n# --limit user:x,address:x=4Mi  # suggest: 2000000 bytes were refused.\n";
+    assert_eq!(run(file, Topic, &messages).0, expected);
+    assert_eq!(run(&expected.replace("# --", "--"), Topic, &messages).1, []);
+    let (tried, _) = run(&format!("{file}--dry-run"), Topic, &messages);
+    assert!(rules(&tried).contains(&"user:x=4Mi"), "{tried}");
 }
 
 #[test]
 fn names_add_no_flag_and_no_wildcard() {
-    let long = "x".repeat(300);
-    let names = [
-        "*",
-        "#",
-        "+",
-        ">",
-        "s/>",
-        "s/#",
-        "s*",
-        "a,user:sensor",
-        "x\n--dry-run",
-        "x\r--dry-run",
-        "x\u{2028}--dry-run",
-        "x' --dry-run '",
-        "a=0 #",
-        r"CORP\bob",
-        "\"",
-        "“a”",
-        " sensor",
-        "/queues/%2A",
-        &long,
-    ];
-    for name in names {
+    let names = "*|#|+|>|s/>|s/#|s*|a,user:sensor|x\n--dry-run|x\r--dry-run|x\u{2028}--dry-run|x' --dry-run '|\
+                 CORP\\bob|\"|“a”| sensor|/queues/%2A|sen\u{AD}sor|".to_owned() + &"x".repeat(300);
+    for name in names.split('|') {
         for (user, address) in [(name, "big"), ("cam", name), (name, name), ("", name)] {
-            let messages = [message(user, address, 500_000), message(user, "s/1", 99)];
-            let (file, flags) = suggest("mqtt", &messages);
-            let is_covered = refused(&file, AddressSyntax::Topic, &messages).is_empty();
-            assert_eq!(flags.len(), 1 + usize::from(is_covered), "{file}");
+            let messages = [message(user, address, u64::MAX)];
+            let (file, _) = run("", Topic, &messages);
+            let is_covered = run(&file, Topic, &messages).1.is_empty();
+            assert_eq!(
+                file.matches("\n--").count(),
+                usize::from(is_covered),
+                "{file}"
+            );
             assert_eq!(file.contains("WARNING"), !is_covered, "{file}");
-            assert!(is_covered || address == name && user != "cam", "{file}");
             let others = ["s", "s/1", "/s"].map(|it| message("sensor", it, 400_000));
-            for syntax in [AddressSyntax::Topic, AddressSyntax::Name] {
-                assert_eq!(refused(&file, syntax, &others), others, "{file}");
+            for syntax in [Topic, Name] {
+                assert_eq!(run(&file, syntax, &others).1, others, "{file}");
             }
         }
     }
-}
-
-#[test]
-fn an_announced_size_may_be_the_largest_number() {
-    let messages = [message("a", "x/y", u64::MAX), message("b", "x/z", 99)];
-    let (file, _) = suggest("amqp091", &messages);
-    assert_eq!(refused(&file, AddressSyntax::Name, &messages), []);
 }

@@ -12,11 +12,12 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use gate::{Direction, Meter};
 
 use super::history::{CompactSums, History, Period, Sums};
+use super::{ConnectionTraffic, Note, Peaks, lock};
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::ConnectionFields;
 use crate::telemetry::sizes::{SizeHistogram, plausible};
@@ -28,6 +29,7 @@ struct ClientCounters {
     counters: [MessageCounters; 2],
     /// How many clients have had these counters.
     owner: AtomicU64,
+    peaks: Mutex<Peaks>,
 }
 
 #[derive(Debug, Default)]
@@ -35,18 +37,16 @@ struct MessageCounters {
     sizes: SizeHistogram,
     /// Messages over their limit.
     refused: AtomicU64,
-    /// The size of the largest message.
-    largest: AtomicU64,
 }
 
 impl ClientCounters {
     /// Begins to count the messages of another client.
     fn begin(&self) {
         self.owner.fetch_add(1, Relaxed);
+        *lock(&self.peaks) = Peaks::default();
         for counters in &self.counters {
             counters.sizes.clear();
             counters.refused.store(0, Relaxed);
-            counters.largest.store(0, Relaxed);
         }
     }
 
@@ -61,16 +61,6 @@ impl ClientCounters {
                 counters.refused.fetch_add(refused, Relaxed);
             }
         }
-    }
-
-    fn raise(&self, largest: &[u64; 2]) {
-        for (counters, &size) in self.counters.iter().zip(largest) {
-            counters.largest.fetch_max(size, Relaxed);
-        }
-    }
-
-    fn largest(&self) -> [u64; 2] {
-        self.counters.each_ref().map(|it| it.largest.load(Relaxed))
     }
 
     fn sums(&self) -> [Sums; 2] {
@@ -163,31 +153,25 @@ impl ListedClients {
     #[inline]
     pub(super) fn add<'a>(
         &self,
-        known: &mut KnownCounters,
+        connection: &mut ConnectionTraffic,
         meter: &Meter,
-        largest: &[u64; 2],
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
-        match self.own(*known) {
+        match self.own(connection.counters) {
             Some(counters) => counters.add(meter),
-            None => self.add_unlisted(known, meter, largest, &fields()),
+            None => self.add_unlisted(connection, meter, &fields()),
         }
     }
 
-    /// Records the largest messages of a connection, by direction.
-    pub(super) fn note(
-        &self,
-        mut known: KnownCounters,
-        fields: &ConnectionFields<'_>,
-        largest: &[u64; 2],
-    ) {
+    /// Records a message that may be the largest of its client.
+    pub(super) fn note(&self, mut known: KnownCounters, note: &Arc<Note>) {
         if matches!(known, KnownCounters::Unknown)
-            && let Some(listed) = self.lock().get(&ClientKey::new(fields))
+            && let Some(listed) = lock(&self.list).get(&note.client)
         {
             known = self.known(listed.place);
         }
         if let Some(counters) = self.own(known) {
-            counters.raise(largest);
+            lock(&counters.peaks).add(note);
         }
     }
 
@@ -205,9 +189,8 @@ impl ListedClients {
     #[cold]
     fn add_unlisted(
         &self,
-        known: &mut KnownCounters,
+        connection: &mut ConnectionTraffic,
         meter: &Meter,
-        largest: &[u64; 2],
         fields: &ConnectionFields<'_>,
     ) {
         let [sent, received] = meter.sizes.map(|sizes| plausible(sizes.sum));
@@ -215,25 +198,27 @@ impl ListedClients {
         let after = before.wrapping_add(sent + received);
         let is_due = |share: u64| share == 0 || before / share != after / share;
         // A new connection may belong to a listed client.
-        if !is_due(self.share.load(Relaxed)) && !matches!(known, KnownCounters::Unknown) {
+        if !is_due(self.share.load(Relaxed))
+            && !matches!(connection.counters, KnownCounters::Unknown)
+        {
             return;
         }
         let found = self.find(fields, is_due);
         if let Some(counters) = self.own(found) {
             counters.add(meter);
-            counters.raise(largest);
+            connection.note_anew();
         }
         // The names of a client are not final before the broker has accepted it.
         if fields.is_accepted {
-            *known = found;
+            connection.counters = found;
         }
     }
 
     /// The counters of a client. It gets new ones if the list has room, or if it `is_due` for this share.
     fn find(&self, fields: &ConnectionFields<'_>, is_due: impl Fn(u64) -> bool) -> KnownCounters {
-        let mut client = ClientKey::new(fields);
+        let client = ClientKey::new(fields);
         let peer = fields.peer.ip();
-        let mut list = self.lock();
+        let mut list = lock(&self.list);
         if let Some(listed) = list.get_mut(&client) {
             listed.peer = peer;
             return self.known(listed.place);
@@ -265,8 +250,6 @@ impl ListedClients {
             handicap,
             history: Box::default(),
         };
-        let names = [&mut client.vhost, &mut client.user, &mut client.client];
-        names.into_iter().flatten().for_each(String::shrink_to_fit);
         list.insert(client, listed);
         self.known(place)
     }
@@ -282,7 +265,7 @@ impl ListedClients {
 
     /// Keeps the sums at the beginning of a period.
     pub(super) fn begin(&self, period: Period) {
-        for listed in self.lock().values_mut() {
+        for listed in lock(&self.list).values_mut() {
             let sums = self.sums(listed);
             for (history, sums) in listed.history.iter_mut().zip(sums) {
                 history.begin(period, CompactSums::new(sums));
@@ -294,8 +277,8 @@ impl ListedClients {
     }
 
     /// The messages of all listed clients, and their largest sizes by direction.
-    pub(super) fn latest(&self) -> Vec<(ClientSums, [u64; 2])> {
-        let list = self.lock();
+    pub(super) fn latest(&self) -> Vec<(ClientSums, Peaks)> {
+        let list = lock(&self.list);
         let clients = list.iter().map(|(client, listed)| {
             let [sent, received] = self.sums(listed);
             let [sent_before, received_before] = &*listed.history;
@@ -305,7 +288,10 @@ impl ListedClients {
                 sums: [(sent_before, sent), (received_before, received)]
                     .map(|(before, now)| before.earliest().map(|it| it.until(now))),
             };
-            let largest = self.counters.get(listed.place).map(ClientCounters::largest);
+            let largest = self
+                .counters
+                .get(listed.place)
+                .map(|it| lock(&it.peaks).clone());
             (sums, largest.unwrap_or_default())
         });
         clients.collect()
@@ -323,13 +309,9 @@ impl ListedClients {
         let bytes = i64::try_from(bytes.unwrap_or_default()).unwrap_or(i64::MAX);
         bytes.saturating_add(listed.handicap)
     }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<ClientKey, ListedClient>> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// The most clients with counters. With the longest names, they take 2.7 MiB.
-pub(super) const MOST_CLIENTS: usize = 512;
+pub(crate) const MOST_CLIENTS: usize = 512;
 /// The part of its weight that a client loses in each period: half of it in seven hours.
 const FORGOTTEN: i64 = 32;

@@ -1,218 +1,149 @@
-//! The largest message that each user has sent to each address since the start.
+//! The largest messages that each user has sent to each address since the start.
 //!
-//! A full table loses detail, but never a size. Flows of small messages leave first, because one number covers
-//! them all. Then flows with something in common are merged: `cam/1/image` to `cam/900/image` become `cam/`.
+//! A full table loses names, but never a size: further messages share a flow with others of the same shape, user
+//! or first word. Only messages that need the same limit share a flow, so an outlier always stands alone.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
-use gate::Meter;
-use gate::policy::AddressSyntax;
+use gate::{Meter, VerdictKind};
 
-/// The messages of a sender to an address.
+use super::Note;
+use super::shape::{has_name, shape, words};
+
+/// Messages of similar size.
 #[derive(Clone, Debug)]
 pub(crate) struct Flow {
-    pub(crate) sender: Sender,
-    pub(crate) address: Box<str>,
-    /// Whether only the beginning of the address is known.
-    pub(crate) is_prefix: bool,
-    pub(crate) syntax: AddressSyntax,
-    /// The size of the largest message.
-    pub(crate) largest: u64,
-    /// The limit of the latest noted message; 0 is no limit.
-    pub(crate) limit: u64,
+    pub(crate) largest: Arc<Note>,
+    /// The beginning of all addresses, if there are several.
+    pub(crate) prefix: Option<String>,
+    pub(crate) has_several_shapes: bool,
+    pub(crate) has_several_users: bool,
+    /// Hashes of the first [`MAX_SENDERS`] clients.
+    pub(crate) senders: Vec<u64>,
     /// The number of messages over their limit.
     pub(crate) over_limit: u64,
 }
 
-/// The user of a flow.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Sender {
-    User(Box<str>),
-    /// Clients without a user name.
-    Anonymous,
-    /// Clients whose user name cannot raise a limit.
-    Unverified,
-    /// Too many users to keep track of.
-    Many,
-}
-
 impl Flow {
-    /// The first levels of the address, each with its separator, and the rest.
-    pub(crate) fn levels(&self) -> Vec<&str> {
-        let is_separator = |c| c == '/' || c == '.' && self.syntax != AddressSyntax::Topic;
-        let mut rest = &*self.address;
-        let mut levels = Vec::new();
-        while let Some(at) = rest
-            .find(is_separator)
-            .filter(|_| levels.len() < MAX_LEVELS)
-        {
-            let level;
-            (level, rest) = rest.split_at(at + 1);
-            levels.push(level);
+    /// Returns whether the message is the largest so far.
+    fn add(&mut self, note: &Arc<Note>, sender: u64) -> bool {
+        let (known, address) = (&self.largest.address, &note.address);
+        if known != address {
+            let pairs = words(self.prefix.as_ref().unwrap_or(known)).zip(words(address));
+            let common = pairs.take_while(|(a, b)| a == b);
+            self.prefix = Some(common.flat_map(|(it, _)| [it.0, it.1]).collect());
+            self.has_several_shapes = self.has_several_shapes || shape(known) != shape(address);
         }
-        levels.push(rest);
-        levels
+        self.has_several_users |= self.largest.user() != note.user();
+        self.over_limit += u64::from(note.verdict != VerdictKind::Allowed);
+        if self.senders.len() < MAX_SENDERS && !self.senders.contains(&sender) {
+            self.senders.push(sender);
+        }
+        let has_grown = note.size > self.largest.size;
+        if order(note) <= order(&self.largest) {
+            self.largest = Arc::clone(note);
+        }
+        has_grown
     }
-
-    /// The beginnings of the address that end with a separator, after the empty one.
-    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &str> {
-        self.levels().into_iter().scan(0, |end, level| {
-            self.address
-                .get(..std::mem::replace(end, *end + level.len()))
-        })
-    }
-
-    /// Whether this merged flow stands for another one.
-    fn covers(&self, other: &Self) -> bool {
-        (self.sender == Sender::Many || self.sender == other.sender)
-            && (self.syntax == other.syntax || self.address.is_empty())
-            && other.address.starts_with(&*self.address)
-    }
-
-    /// Counts the messages of another flow with this one.
-    pub(crate) fn absorb(&mut self, other: &Self) {
-        self.largest = self.largest.max(other.largest);
-        self.limit = other.limit;
-        self.over_limit += other.over_limit;
-    }
-}
-
-/// What a message has changed in the table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FlowChange {
-    Added,
-    Grown,
-    None,
 }
 
 /// All flows.
 #[derive(Debug, Default)]
 pub(super) struct FlowTable {
-    /// By a keyed hash of sender, address and syntax.
-    exact: HashMap<u64, Flow>,
-    merged: Vec<Flow>,
-    /// The largest of all messages up to [`Meter::MAX_UNNOTED`].
-    largest_small: u64,
+    /// By size band and detail, so that a flood of one kind displaces no other, and then by a keyed hash.
+    flows: HashMap<(u8, Detail), HashMap<u64, Flow>>,
+    hasher: RandomState,
 }
 
-/// A copy of the table.
-#[derive(Debug)]
-pub(crate) struct SeenFlows {
-    /// The largest first.
-    pub(crate) flows: Vec<Flow>,
-    /// No message outside the flows was larger.
-    pub(crate) largest_small: u64,
+/// What the messages of a flow have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Detail {
+    Exact,
+    Shape,
+    User,
+    FirstWord,
+    Size,
 }
 
 impl FlowTable {
-    /// Adds a flow of one message.
-    pub(super) fn add(&mut self, key: u64, flow: Flow) -> FlowChange {
-        let is_small = flow.largest <= Meter::MAX_UNNOTED;
-        if is_small {
-            self.largest_small = self.largest_small.max(flow.largest);
-        }
-        if let Some(known) = self.exact.get_mut(&key) {
-            let has_grown = flow.largest > known.largest;
-            known.absorb(&flow);
-            return if has_grown {
-                FlowChange::Grown
-            } else {
-                FlowChange::None
+    /// Adds a message. Returns whether it has a new address or size.
+    pub(super) fn add(&mut self, note: &Arc<Note>, connection: u64) -> bool {
+        use Detail::{Exact, FirstWord, Shape, Size, User};
+        let class = with_room(note.size).min(1 << 32);
+        let band = u8::from(note.size > Meter::MAX_UNNOTED) + u8::from(class > MIN_SUGGESTED);
+        let (id, user) = (&note.client.client, note.user());
+        let sender = self.hasher.hash_one((user, id.as_ref().ok_or(connection)));
+        for detail in [Exact, Shape, User, FirstWord, Size] {
+            let hash = |name: &str| self.hasher.hash_one((name, &note.rule));
+            let (name, most) = match detail {
+                Exact => (
+                    Some(self.hasher.hash_one((user, &note.address, &note.rule))),
+                    MAX_EXACT,
+                ),
+                Shape => (
+                    Some(&*shape(&note.address))
+                        .filter(|it| has_name(it))
+                        .map(hash),
+                    MAX_SHARED,
+                ),
+                User => (user.map(hash), MAX_SHARED),
+                FirstWord => (
+                    words(&note.address)
+                        .find(|it| has_name(it.0))
+                        .map(|it| hash(it.0)),
+                    MAX_SHARED,
+                ),
+                Size => (Some(u64::from(note.has_rule())), usize::MAX),
             };
-        }
-        let covers = |it: &&mut Flow| !is_small && flow.largest <= it.largest && it.covers(&flow);
-        if let Some(merged) = self.merged.iter_mut().find(covers) {
-            merged.absorb(&flow);
-            return FlowChange::None;
-        }
-        if self.exact.len() >= MAX_FLOWS {
-            if is_small {
-                return FlowChange::None;
+            let key = self
+                .hasher
+                .hash_one((name, class, note.verdict, note.syntax));
+            let flows = self.flows.entry((band, detail)).or_default();
+            let is_new = !flows.contains_key(&key);
+            if name.is_some() && (!is_new || flows.len() < most) {
+                let flow = flows.entry(key).or_insert_with(|| Flow {
+                    largest: Arc::clone(note),
+                    prefix: None,
+                    has_several_shapes: false,
+                    has_several_users: false,
+                    senders: Vec::new(),
+                    over_limit: 0,
+                });
+                return flow.add(note, sender) || is_new;
             }
-            self.make_room();
         }
-        self.exact.insert(key, flow);
-        FlowChange::Added
+        unreachable!("the last table has room for each size")
     }
 
-    pub(super) fn seen(&self) -> SeenFlows {
-        let mut flows: Vec<_> = self.exact.values().chain(&self.merged).cloned().collect();
-        flows.sort_by(|a, b| {
-            (b.largest, &a.address, &a.sender).cmp(&(a.largest, &b.address, &b.sender))
-        });
-        SeenFlows {
-            flows,
-            largest_small: self.largest_small,
-        }
-    }
-
-    fn make_room(&mut self) {
-        let mut flows: Vec<_> = self.exact.drain().collect();
-        flows.sort_by_key(|(_, flow)| flow.largest);
-        let small = flows.partition_point(|(_, it)| it.largest <= Meter::MAX_UNNOTED);
-        if small > MIN_MERGED {
-            // Some stay, to show which addresses need no exception.
-            flows.drain(..MIN_MERGED);
-        } else {
-            self.exact.extend(flows.drain(..small));
-            // An outlier would raise the limit of all flows that it is merged with.
-            self.exact.extend(flows.drain(flows.len() - MIN_MERGED..));
-            self.merge(&mut flows);
-        }
-        self.exact.extend(flows);
-    }
-
-    /// Merges at least [`MIN_MERGED`] of these flows, which are sorted by size.
-    fn merge(&mut self, flows: &mut Vec<(u64, Flow)>) {
-        let common = most_common(flows).filter(|_| self.merged.len() < MAX_MERGED);
-        let end = common.as_ref().map_or(MIN_MERGED, |_| flows.len());
-        let (sender, address, syntax) =
-            common.unwrap_or((Sender::Many, "".into(), AddressSyntax::Topic));
-        let pattern = Flow {
-            sender,
-            address,
-            is_prefix: true,
-            syntax,
-            largest: 0,
-            limit: 0,
-            over_limit: 0,
-        };
-        let mut merged = pattern.clone();
-        let earlier = self
-            .merged
-            .extract_if(.., |it| pattern.covers(it) && it.covers(&pattern));
-        let covered = flows.extract_if(..end, |(_, it)| pattern.covers(it));
-        earlier
-            .chain(covered.map(|(_, it)| it))
-            .for_each(|it| merged.absorb(&it));
-        self.merged.push(merged);
+    /// The largest first.
+    pub(super) fn seen(&self) -> Vec<Flow> {
+        let mut flows = Vec::from_iter(self.flows.values().flat_map(HashMap::values).cloned());
+        flows.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
+        flows
     }
 }
 
-/// The most specific sender and prefix that enough flows share.
-fn most_common(flows: &[(u64, Flow)]) -> Option<(Sender, Box<str>, AddressSyntax)> {
-    let mut shared = BTreeMap::new();
-    for (_, flow) in flows {
-        for prefix in flow.prefixes() {
-            for sender in [&flow.sender, &Sender::Many] {
-                if !prefix.is_empty() || matches!(sender, Sender::User(_)) {
-                    let rank = (sender, Reverse(prefix.len()), prefix, flow.syntax as u8);
-                    shared.entry(rank).or_insert((0, flow.syntax)).0 += 1;
-                }
-            }
-        }
-    }
-    let found = shared
-        .into_iter()
-        .find(|(_, (count, _))| *count >= MIN_MERGED);
-    found.map(|((sender, _, prefix, _), (_, syntax))| (sender.clone(), prefix.into(), syntax))
+fn order(note: &Note) -> impl Ord {
+    (
+        Reverse(note.size),
+        &note.address,
+        note.user(),
+        Reverse(note.reloads),
+    )
 }
 
-/// The most flows with a whole address. With the longest names, all flows take 400 KiB.
-pub(super) const MAX_FLOWS: usize = 512;
-/// The most merged flows, besides the one for all senders and addresses.
-pub(super) const MAX_MERGED: usize = 64;
-/// The flows that leave a full table together.
-const MIN_MERGED: usize = 32;
-const MAX_LEVELS: usize = 8;
+/// The limit for a size: the power of two that lets a message grow by at least half.
+pub(crate) fn with_room(size: u64) -> u64 {
+    let grown = size.saturating_add(size / 2).max(MIN_SUGGESTED);
+    grown.checked_next_power_of_two().unwrap_or(size)
+}
+
+/// An advertised limit also applies to SUBSCRIBE, so it must not be below the default of `--max-control-size`.
+pub(crate) const MIN_SUGGESTED: u64 = 128 << 10;
+/// The most flows of one band with a whole address, and with each lesser detail.
+pub(super) const MAX_EXACT: usize = 192;
+pub(super) const MAX_SHARED: usize = 32;
+const MAX_SENDERS: usize = 8;

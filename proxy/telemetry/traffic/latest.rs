@@ -4,7 +4,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gate::{Direction, LargeMessage, Limits, Refusal, VerdictKind};
+use gate::policy::{ByteSize, Limit};
+use gate::{Direction, Refusal, VerdictKind};
 use tokio::time::Instant;
 
 use crate::telemetry::client::ClientKey;
@@ -36,42 +37,31 @@ pub struct NotedMessage {
 }
 
 impl NotedMessage {
-    /// A message within its limit.
-    pub(super) fn allowed(
+    pub(super) fn new(
         fields: &ConnectionFields<'_>,
-        large: &LargeMessage,
-        limits: &Limits,
+        direction: Direction,
+        address: &str,
+        size: u64,
+        limit: Limit,
     ) -> Self {
-        let limit = limits.limit(large.direction, large.address.as_bytes());
         Self {
             client: ClientKey::new(fields),
             peer: fields.peer.ip(),
-            direction: large.direction,
-            address: bounded(&large.address).into_owned(),
-            size: large.size,
+            direction,
+            address: (*bounded(address)).to_owned(),
+            size,
             limit: limit.size.0,
-            rule: Arc::clone(&limit.rule),
+            rule: limit.rule,
             messages: 1,
             same_size: 1,
             at: Instant::now(),
         }
     }
 
-    /// A refused message.
     pub(super) fn refused(fields: &ConnectionFields<'_>, refusal: &Refusal) -> Self {
         let address = refusal.address.as_deref().unwrap_or_default();
-        Self {
-            client: ClientKey::new(fields),
-            peer: fields.peer.ip(),
-            direction: refusal.direction,
-            address: bounded(address).into_owned(),
-            size: refusal.size,
-            limit: refusal.limit,
-            rule: Arc::clone(&refusal.rule),
-            messages: 1,
-            same_size: 1,
-            at: Instant::now(),
-        }
+        let limit = Limit::new(ByteSize(refusal.limit), Arc::clone(&refusal.rule));
+        Self::new(fields, refusal.direction, address, refusal.size, limit)
     }
 
     fn is_like(&self, other: &Self) -> bool {

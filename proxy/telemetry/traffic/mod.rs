@@ -10,25 +10,30 @@ mod flows;
 mod guests;
 mod history;
 mod latest;
+mod note;
 mod notes;
 mod problems;
+pub(crate) mod shape;
 #[cfg(test)]
 pub(crate) mod tests;
 mod users;
 
+use std::cell::LazyCell;
 use std::hash::RandomState;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use gate::{Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
 pub use clients::ClientSums;
-pub(crate) use flows::{Flow, SeenFlows, Sender};
+pub(crate) use clients::MOST_CLIENTS;
+pub(crate) use flows::{Flow, MIN_SUGGESTED, with_room};
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
+pub(crate) use note::{Note, Peaks};
 pub(crate) use problems::ProblemReport;
 
 use clients::{KnownCounters, ListedClients};
@@ -61,6 +66,9 @@ pub struct Traffic {
     second: AtomicU64,
     /// The sums of all clients, by direction.
     history: Mutex<[History; 2]>,
+    /// The sizes of the messages over the default limit since the last reload, by direction.
+    over_default: Mutex<[(Sums, History); 2]>,
+    reloads: AtomicU32,
 }
 
 /// What a connection keeps from one turn to the next.
@@ -73,11 +81,13 @@ pub struct ConnectionTraffic {
     /// The same for allowed messages to the broker up to [`Meter::MAX_UNNOTED`].
     largest_small: u64,
     /// Its messages until the broker accepts it.
-    early: Vec<Flow>,
+    early: Vec<Arc<Note>>,
     /// Its latest note in this second.
     latest: Option<LatestNote>,
     /// The latest second in which it had a turn; 0 before the first turn.
     second: u32,
+    /// The reloads of the limits before that turn.
+    reloads: u32,
     /// A number for this connection and this second alone.
     pub(crate) scope: u64,
     /// The messages that it has noted in this second.
@@ -102,12 +112,18 @@ impl Traffic {
             started: now,
             second: AtomicU64::new(1),
             history: Mutex::default(),
+            over_default: Mutex::default(),
+            reloads: AtomicU32::new(0),
         }
     }
 
     /// The meter for the next turn of a connection.
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
+        if connection.reloads != self.reloads() {
+            (connection.reloads, connection.second) = (self.reloads(), 0);
+            connection.note_anew();
+        }
         let second = self.second.load(Relaxed) as u32;
         if second != connection.second {
             connection.second = second;
@@ -130,26 +146,13 @@ impl Traffic {
         meter: &Meter,
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
-        if connection.early.is_empty() {
-            self.count(connection, meter, fields);
-        } else {
-            let fields = fields();
-            self.count(connection, meter, || fields);
-            self.add_early(connection, &fields);
-        }
-    }
-
-    #[inline]
-    fn count<'a>(
-        &self,
-        connection: &mut ConnectionTraffic,
-        meter: &Meter,
-        fields: impl FnOnce() -> ConnectionFields<'a>,
-    ) {
+        let fields = LazyCell::new(fields);
         if meter.messages != [[0; 3]; 2] {
-            self.clients
-                .add(&mut connection.counters, meter, &connection.largest, fields);
+            self.clients.add(connection, meter, || *fields);
             connection.user.add(meter);
+        }
+        if !connection.early.is_empty() && fields.is_accepted {
+            self.add_early(connection, &fields);
         }
     }
 
@@ -157,11 +160,11 @@ impl Traffic {
     pub fn refused(&self, fields: &ConnectionFields<'_>, refusal: &Refusal) {
         let refused = NotedMessage::refused(fields, refusal);
         self.add_large(refused.clone());
-        self.noted().refuse(refused, refusal.verdict);
+        lock(&self.noted).refuse(refused, refusal.verdict);
     }
 
     fn add_large(&self, large: NotedMessage) {
-        let smallest = self.noted().add_large(large);
+        let smallest = lock(&self.noted).add_large(large);
         self.large.store(smallest, Relaxed);
     }
 
@@ -178,12 +181,33 @@ impl Traffic {
             }
             self.clients.begin(period);
             lock(&self.users).begin(period);
-            for (history, sums) in self.history().iter_mut().zip(sums()) {
+            for (history, sums) in lock(&self.history).iter_mut().zip(sums()) {
                 history.begin(period, sums);
             }
-            let smallest = self.noted().forget(now);
+            for (sums, history) in lock(&self.over_default).iter_mut() {
+                history.begin(period, *sums);
+            }
+            let smallest = lock(&self.noted).forget(now);
             self.large.store(smallest, Relaxed);
         }
+    }
+
+    /// Records that earlier verdicts were made under other limits.
+    pub(crate) fn limits_reloaded(&self) {
+        self.reloads.fetch_add(1, Relaxed);
+        *lock(&self.over_default) = Default::default();
+    }
+
+    #[inline]
+    pub(crate) fn reloads(&self) -> u32 {
+        self.reloads.load(Relaxed)
+    }
+
+    /// The messages over the default limit in the last hour and the last day, by direction.
+    pub(crate) fn over_default(&self) -> [[Sums; 2]; 2] {
+        lock(&self.over_default)
+            .each_ref()
+            .map(|(now, before)| before.latest(*now))
     }
 
     /// The remote clients that a loopback broker accepted as `guest`.
@@ -210,22 +234,18 @@ impl Traffic {
     /// The messages of all clients in the last hour and the last day, by direction, from those since the
     /// start.
     pub fn latest(&self, now: [Sums; 2]) -> [[Sums; 2]; 2] {
-        let [sent_before, received_before] = &*self.history();
+        let [sent_before, received_before] = &*lock(&self.history);
         let [sent, received] = now;
         [sent_before.latest(sent), received_before.latest(received)]
     }
 
     /// The clients that send and receive the most, in no order.
     pub fn clients(&self) -> Vec<ClientSums> {
-        self.clients
-            .latest()
-            .into_iter()
-            .map(|(it, _)| it)
-            .collect()
+        Vec::from_iter(self.clients.latest().into_iter().map(|it| it.0))
     }
 
     /// The same with their largest sizes, by direction.
-    pub(crate) fn clients_with_largest(&self) -> Vec<(ClientSums, [u64; 2])> {
+    pub(crate) fn clients_with_largest(&self) -> Vec<(ClientSums, Peaks)> {
         self.clients.latest()
     }
 
@@ -235,41 +255,30 @@ impl Traffic {
     }
 
     /// The largest sizes by user and address.
-    pub(crate) fn flows(&self) -> SeenFlows {
+    pub(crate) fn flows(&self) -> Vec<Flow> {
         lock(&self.flows).seen()
     }
 
     /// The messages that were refused in the last hour, the newest first.
     pub fn latest_refused(&self) -> Vec<NotedMessage> {
-        self.latest_oversized()
-            .into_iter()
-            .map(|(it, _)| it)
-            .collect()
+        Vec::from_iter(self.latest_oversized().into_iter().map(|it| it.0))
     }
 
     /// The same with their verdicts.
     pub(crate) fn latest_oversized(&self) -> Vec<(NotedMessage, VerdictKind)> {
-        self.noted().refused.iter().rev().cloned().collect()
+        lock(&self.noted).refused.iter().rev().cloned().collect()
     }
 
     /// The largest messages of the last day, the largest first.
     pub fn largest(&self) -> Vec<NotedMessage> {
-        let mut largest = self.noted().largest.clone();
+        let mut largest = lock(&self.noted).largest.clone();
         largest.sort_by_key(|large| std::cmp::Reverse(large.size));
         largest
-    }
-
-    fn noted(&self) -> MutexGuard<'_, NotedMessages> {
-        lock(&self.noted)
-    }
-
-    fn history(&self) -> MutexGuard<'_, [History; 2]> {
-        lock(&self.history)
     }
 }
 
 static NEXT_SCOPE: AtomicU64 = AtomicU64::new(1);
 
-fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,14 +9,14 @@
 
 use std::hash::BuildHasher;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use gate::policy::AddressSyntax;
-use gate::{Direction, LargeMessage, Limits, Meter, Refusal};
+use gate::policy::{AddressSyntax, ByteSize, Limit};
+use gate::{Direction, Histogram, LargeMessage, Limits, Meter, Refusal, VerdictKind};
 
-use super::flows::{Flow, FlowChange, Sender};
-use super::{ConnectionTraffic, NotedMessage, Traffic, lock};
-use crate::telemetry::report::{ConnectionFields, bounded};
+use super::{ConnectionTraffic, Note, NotedMessage, Traffic, lock};
+use crate::telemetry::{ClientKey, ConnectionFields};
 
 impl Traffic {
     /// Notes a message that may be one of the largest.
@@ -29,26 +29,34 @@ impl Traffic {
     ) {
         let (direction, size) = (large.direction, large.size);
         let address = NonZeroU64::MIN | self.hasher.hash_one((direction, &large.address));
-        let mut change = FlowChange::None;
+        let mut is_news = false;
         let is_small = direction == Direction::ToBroker && size <= Meter::MAX_UNNOTED;
         let is_repeated = connection
             .latest
             .is_some_and(|it| it.address == address && size <= it.size);
         if !is_repeated || is_small && size > connection.largest_small {
             connection.latest = Some(LatestNote { address, size });
-            let limit = limits.map_or(0, |it| it.limit(direction, large.address.as_bytes()).size.0);
-            let message = flow(fields, limits, &large.address, size, limit);
+            let limit = limits.map(|it| {
+                it.measure(direction, large.address.as_bytes(), size)
+                    .clone()
+            });
+            // The gate may have known more of the address, such as the queue of a delivery.
+            let limit = limit
+                .filter(|it| it.allows(size))
+                .or_else(|| Some(limits?.largest(direction).clone()));
+            let limit = limit.unwrap_or_else(|| Limit::new(ByteSize(0), ""));
+            let message = NotedMessage::new(fields, direction, &large.address, size, limit);
+            let note = connection.note(message, VerdictKind::Allowed, limits);
             let before = connection.largest;
-            change = self.add_message(connection, fields, direction, message);
+            is_news = self.add_note(connection, fields, &note);
             let is_due = connection.notes < MOST_NOTES || connection.largest != before;
-            let is_news = change != FlowChange::None || is_due && size > self.large.load(Relaxed);
-            if let Some(limits) = limits.filter(|_| is_news) {
-                self.add_large(NotedMessage::allowed(fields, large, limits));
+            if is_news || is_due && size > self.large.load(Relaxed) {
+                self.add_large(note.message.clone());
             }
         }
         if is_small {
             connection.largest_small = size.max(connection.largest_small);
-            if change != FlowChange::Added {
+            if !is_news {
                 self.samples
                     .store(self.samples.load(Relaxed).saturating_sub(1), Relaxed);
             }
@@ -65,12 +73,18 @@ impl Traffic {
         refusal: &Refusal,
         limits: Option<&Limits>,
     ) {
-        let address = refusal.address.as_deref().unwrap_or_default();
-        let message = Flow {
-            over_limit: 1,
-            ..flow(fields, limits, address, refusal.size, refusal.limit)
-        };
-        self.add_message(connection, fields, refusal.direction, message);
+        let note = connection.note(
+            NotedMessage::refused(fields, refusal),
+            refusal.verdict,
+            limits,
+        );
+        self.add_note(connection, fields, &note);
+        if !note.has_rule()
+            && let Some((sums, _)) = lock(&self.over_default).get_mut(note.direction as usize)
+            && let Some(count) = sums.counts.get_mut(Histogram::bucket(note.size))
+        {
+            *count += 1;
+        }
         self.refused(fields, refusal);
     }
 
@@ -89,26 +103,32 @@ impl Traffic {
         connection.noted_from = [sent, received].map(|own| own.min(large).saturating_add(1));
     }
 
-    fn add_message(
+    /// Returns whether a sent message has a new address or size.
+    fn add_note(
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
-        direction: Direction,
-        message: Flow,
-    ) -> FlowChange {
+        note: &Arc<Note>,
+    ) -> bool {
         // The first note of a second also finds a user that has been listed since.
-        if let Some(largest) = connection.largest.get_mut(direction as usize)
-            && (message.largest > *largest || connection.notes == 0)
+        if let Some(largest) = connection.largest.get_mut(note.direction as usize)
+            && (note.size > *largest || connection.notes == 0)
         {
-            *largest = message.largest.max(*largest);
-            self.add_largest(connection, fields);
+            *largest = note.size.max(*largest);
+            self.clients.note(connection.counters, note);
+            if fields.is_accepted {
+                lock(&self.users).note(note, &mut connection.user);
+            }
         }
-        match direction {
-            Direction::ToBroker if fields.is_accepted => return self.add_flow(fields, message),
-            Direction::ToBroker => keep_early(&mut connection.early, message),
-            Direction::ToClient => {}
+        if !fields.is_accepted {
+            connection.early.push(Arc::clone(note));
+            connection
+                .early
+                .sort_by_key(|it| std::cmp::Reverse(it.size));
+            connection.early.truncate(MAX_EARLY);
+            return false;
         }
-        FlowChange::None
+        note.direction == Direction::ToBroker && lock(&self.flows).add(note, fields.connection)
     }
 
     /// Adds the messages that a client sent before its login was answered, once the broker has accepted it.
@@ -118,32 +138,34 @@ impl Traffic {
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
     ) {
-        if fields.is_accepted {
-            self.add_largest(connection, fields);
-            for message in std::mem::take(&mut connection.early) {
-                self.add_flow(fields, message);
-            }
+        connection.largest = [0; 2];
+        for mut note in std::mem::take(&mut connection.early) {
+            Arc::make_mut(&mut note).message.client = ClientKey::new(fields);
+            self.add_note(connection, fields, &note);
         }
     }
+}
 
-    fn add_largest(&self, connection: &mut ConnectionTraffic, fields: &ConnectionFields<'_>) {
-        self.clients
-            .note(connection.counters, fields, &connection.largest);
-        if fields.is_accepted {
-            let name = bounded(fields.identity.user.unwrap_or_default());
-            lock(&self.users).note(&name, connection.largest, &mut connection.user);
-        }
+impl ConnectionTraffic {
+    fn note(
+        &self,
+        message: NotedMessage,
+        verdict: VerdictKind,
+        limits: Option<&Limits>,
+    ) -> Arc<Note> {
+        Arc::new(Note {
+            message,
+            verdict,
+            syntax: limits.map_or(AddressSyntax::Name, Limits::syntax),
+            is_verified: !limits.is_some_and(Limits::has_unverified_user),
+            reloads: self.reloads,
+        })
     }
 
-    fn add_flow(&self, fields: &ConnectionFields<'_>, mut flow: Flow) -> FlowChange {
-        let user = fields.identity.user.filter(|it| !it.is_empty());
-        if let (Some(user), Sender::Anonymous) = (user, &flow.sender) {
-            flow.sender = Sender::User((*bounded(user)).into());
-        }
-        let key = self
-            .hasher
-            .hash_one((&flow.sender, &flow.address, flow.syntax));
-        lock(&self.flows).add(key, flow)
+    /// Makes the next message in each direction a note.
+    pub(super) fn note_anew(&mut self) {
+        (self.largest, self.largest_small) = ([0; 2], 0);
+        (self.noted_from, self.latest) = ([1; 2], None);
     }
 }
 
@@ -155,57 +177,10 @@ pub(super) struct LatestNote {
     size: u64,
 }
 
-/// A flow of one message, without the name of its user.
-fn flow(
-    fields: &ConnectionFields<'_>,
-    limits: Option<&Limits>,
-    address: &str,
-    largest: u64,
-    limit: u64,
-) -> Flow {
-    Flow {
-        sender: match limits.is_some_and(Limits::has_unverified_user) {
-            true => Sender::Unverified,
-            false => Sender::Anonymous,
-        },
-        address: (*bounded(address)).into(),
-        is_prefix: address.is_empty(),
-        syntax: match fields.protocol {
-            Some("mqtt") => AddressSyntax::Topic,
-            Some("amqp10") => AddressSyntax::Node,
-            _ => AddressSyntax::Name,
-        },
-        largest,
-        limit,
-        over_limit: 0,
-    }
-}
-
-/// Keeps a message of a client that is not accepted yet. In a full list, the smallest lose their addresses.
-fn keep_early(early: &mut Vec<Flow>, message: Flow) {
-    let is_small = |it: &Flow| it.largest <= Meter::MAX_UNNOTED;
-    let is_like =
-        |it: &&mut Flow| it.address == message.address && is_small(it) == is_small(&message);
-    if let Some(known) = early.iter_mut().find(is_like) {
-        return known.absorb(&message);
-    }
-    early.push(message);
-    if early.len() > MAX_EARLY {
-        early.sort_by_key(|it| it.largest);
-        // The largest small message must stay: it stands for those that were not noted.
-        let at = usize::from(early.partition_point(is_small) == 1);
-        let smallest = early.remove(at);
-        if let Some(next) = early.get_mut(at).filter(|it| !is_small(it)) {
-            (next.address, next.is_prefix) = ("".into(), true);
-            next.absorb(&smallest);
-        }
-    }
-}
-
 /// The messages that a connection may note in one second because they may be among the largest of all.
 pub(super) const MOST_NOTES: u32 = 16;
 /// The budget for samples that find no new address, and its growth in each second.
 pub(super) const MAX_SAMPLES: u64 = 256;
 pub(super) const SAMPLES_A_SECOND: u64 = 8;
-/// The most addresses that are kept for a client that is not accepted yet.
+/// The most messages that are kept for a client that is not accepted yet.
 const MAX_EARLY: usize = 16;

@@ -49,12 +49,8 @@ impl Scene {
             ..Identity::default()
         };
         let fields = ConnectionFields {
-            connection: 1,
-            peer: SocketAddr::from(([10, 0, 0, 1], 1)),
-            protocol: Some("mqtt"),
             identity,
-            is_accepted: true,
-            group: None,
+            ..fields_of("")
         };
         self.traffic.add(connection, &meter, || fields);
         for report in meter.reports {
@@ -189,14 +185,7 @@ fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
 fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     let traffic = Traffic::new(Instant::now());
     let refuse = |address: &str, size| {
-        let fields = ConnectionFields {
-            connection: 1,
-            peer: SocketAddr::from(([10, 0, 0, 1], 1)),
-            protocol: None,
-            identity: Identity::default(),
-            is_accepted: true,
-            group: None,
-        };
+        let fields = fields_of("");
         let refusal = Refusal {
             direction: Direction::ToBroker,
             verdict: VerdictKind::Denied,
@@ -246,23 +235,14 @@ pub(crate) fn fields_of(user: &str) -> ConnectionFields<'_> {
     }
 }
 
-/// Sends messages on one connection for each user. Up to 50 messages in a row are one turn.
-pub(crate) fn watch(traffic: &Traffic, protocol: &'static str, messages: &[Message]) {
-    let mut connections = HashMap::new();
-    for messages in messages
-        .chunk_by(|a, b| a.0 == b.0)
-        .flat_map(|it| it.chunks(50))
-    {
-        let user = &messages[0].0;
-        let fields = ConnectionFields {
-            protocol: Some(protocol),
-            ..fields_of(user)
-        };
+/// Sends each message on a connection of its own.
+pub(crate) fn watch(traffic: &Traffic, messages: &[Message]) {
+    for message in messages.chunks(1) {
         turn(
             traffic,
-            connections.entry(user).or_default(),
-            fields,
-            messages,
+            &mut Default::default(),
+            fields_of(&message[0].0),
+            message,
         );
     }
 }
@@ -295,20 +275,14 @@ fn a_stream_of_small_messages_is_hardly_noted_and_hides_no_larger_one() {
     let notes: usize = (0..5000).map(|_| send(&[message("u", "a", 100)])).sum();
     assert_eq!(notes as u64, MAX_SAMPLES + 1);
     send(&[("b", 900_000), ("c", 9_000), ("c", 101)].map(|(to, size)| message("u", to, size)));
-    let seen = traffic.flows();
-    assert!(
-        seen.flows
-            .iter()
-            .map(|it| it.largest)
-            .eq([900_000, 9_000, 100])
-    );
-    assert_eq!(seen.largest_small, 101);
+    let sizes = Vec::from_iter(traffic.flows().iter().map(|it| it.largest.size));
+    assert_eq!(sizes, [900_000, 9_000, 101, 100]);
 }
 
 #[test]
 fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
     let traffic = Scene::new().traffic;
-    watch(&traffic, "mqtt", &[message("before", "a", 20_000)]);
+    watch(&traffic, &[message("before", "a", 20_000)]);
     for id in (0..600).map(|it| it.to_string()) {
         let mut fields = fields_of("cam");
         fields.identity.client = Some(&id);
@@ -319,12 +293,12 @@ fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
             &[message("cam", &id, 50_000)],
         );
     }
-    watch(&traffic, "mqtt", &[message("after", "a", 10_000)]);
+    watch(&traffic, &[message("after", "a", 10_000)]);
     let mut users = Vec::from_iter(
         traffic
             .users()
             .iter()
-            .map(|it| (it.largest[0], it.counts[0][0][0])),
+            .map(|it| (it.peaks.sizes[0], it.counts[0][0][0])),
     );
     users.sort_unstable();
     assert_eq!(users, [(10_000, 1), (20_000, 1), (50_000, 600)]);
@@ -348,31 +322,30 @@ fn messages_before_a_login_count_only_when_it_is_accepted() {
     };
     let messages = Vec::from_iter((0..30).map(|it| message("u", it.to_string(), 8_000 + it * 200)));
     turn(&traffic, &mut connection, waiting, &messages);
-    assert!(traffic.flows().flows.is_empty() && traffic.users().is_empty());
+    assert!(traffic.flows().is_empty() && traffic.users().is_empty());
     turn(&traffic, &mut connection, fields_of("u"), &[]);
     let seen = traffic.flows();
-    assert_eq!(
-        (seen.largest_small, seen.flows.len(), seen.flows[0].largest),
-        (8_000, 16, 13_800)
-    );
-    assert_eq!(seen.flows[0].sender, Sender::User("u".into()));
+    assert_eq!((seen.len(), seen[0].largest.size), (16, 13_800));
+    assert_eq!(seen[0].largest.user(), Some("u"));
     assert_eq!(traffic.users()[0].counts[0][0][0], 30);
 }
 
 #[test]
 fn users_and_flows_have_a_ceiling_and_keep_the_largest() {
     let traffic = Scene::new().traffic;
-    let messages =
-        (0..4000).map(|it| message(it.to_string(), format!("{}/x", it / 40), 10_000 + it));
-    watch(&traffic, "mqtt", &Vec::from_iter(messages));
-    let (users, flows) = (traffic.users(), traffic.flows().flows);
+    let messages = (0..4000).map(|it| {
+        message(
+            it.to_string(),
+            "x".repeat(1 + it as usize / 20),
+            10_000 + it,
+        )
+    });
+    watch(&traffic, &Vec::from_iter(messages));
+    let (users, flows) = (traffic.users(), traffic.flows());
     assert_eq!(users.len(), users::MAX_USERS);
     assert!(users.iter().any(|it| it.name == "3999"));
-    assert_eq!(
-        flows.iter().filter(|it| it.is_prefix).count(),
-        flows::MAX_MERGED + 1
-    );
-    assert!(flows.iter().filter(|it| !it.is_prefix).count() <= flows::MAX_FLOWS);
+    assert_eq!(flows.len(), flows::MAX_EXACT + 3 * flows::MAX_SHARED + 1);
+    assert_eq!(flows[0].largest.size, 13_999);
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,9 +4,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use gate::Meter;
+use gate::{Direction, Meter};
 
 use super::history::{History, Period};
+use super::{Note, Peaks};
 use crate::telemetry::sizes::plausible;
 
 /// Messages, their bytes, and the messages over their limit, by direction.
@@ -54,15 +55,14 @@ impl UserCounters {
 #[derive(Debug, Default)]
 pub(super) struct ListedUsers {
     list: HashMap<Box<str>, Box<ListedUser>>,
-    /// No listed user of a full list has a smaller [`ListedUser::largest`].
+    /// No listed user of a full list has smaller messages.
     smallest: [u64; 2],
 }
 
 #[derive(Debug, Default)]
 struct ListedUser {
     counters: Arc<Counts<AtomicU64>>,
-    /// By direction.
-    largest: [u64; 2],
+    peaks: Peaks,
     history: History<Counts>,
 }
 
@@ -70,8 +70,7 @@ struct ListedUser {
 #[derive(Debug)]
 pub(crate) struct UserSums {
     pub(crate) name: String,
-    /// By direction.
-    pub(crate) largest: [u64; 2],
+    pub(crate) peaks: Peaks,
     /// For the last hour and the last day.
     pub(crate) counts: [Counts; 2],
 }
@@ -95,17 +94,17 @@ impl ListedUser {
 }
 
 impl ListedUsers {
-    /// Records the largest messages of a connection, and lets it share the counters of its user.
-    pub(super) fn note(&mut self, name: &str, largest: [u64; 2], counters: &mut UserCounters) {
+    /// Records a message of a connection, and lets it share the counters of its user.
+    pub(super) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) {
+        let name = note.client.user.as_deref().unwrap_or_default();
+        let largest = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
         if !self.list.contains_key(name) && self.make_room(largest) {
             self.list.insert(name.into(), Box::default());
         }
         let Some(user) = self.list.get_mut(name) else {
             return;
         };
-        for (known, size) in user.largest.iter_mut().zip(largest) {
-            *known = size.max(*known);
-        }
+        user.peaks.add(note);
         let shared = UserCounters::Shared(Arc::clone(&user.counters));
         if let UserCounters::Own(Some(own)) = std::mem::replace(counters, shared) {
             for (sum, own) in user.counters.iter().flatten().zip(own.iter().flatten()) {
@@ -118,10 +117,10 @@ impl ListedUsers {
     fn make_room(&mut self, largest: [u64; 2]) -> bool {
         if self.list.len() >= MAX_USERS
             && largest > self.smallest
-            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.largest)
+            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.peaks.sizes)
         {
-            self.smallest = user.largest;
-            if largest > user.largest {
+            self.smallest = user.peaks.sizes;
+            if largest > user.peaks.sizes {
                 self.list.remove(&name.clone());
             }
         }
@@ -140,12 +139,12 @@ impl ListedUsers {
     pub(super) fn latest(&self) -> Vec<UserSums> {
         let users = self.list.iter().map(|(name, user)| UserSums {
             name: name.to_string(),
-            largest: user.largest,
+            peaks: user.peaks.clone(),
             counts: user.latest(),
         });
         users.collect()
     }
 }
 
-/// The most listed users. With the longest names, they take 250 KiB.
+/// The most listed users.
 pub(super) const MAX_USERS: usize = 256;

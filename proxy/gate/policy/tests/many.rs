@@ -95,3 +95,26 @@ proptest! {
         }
     }
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::with_cases(500) })]
+
+    #[test]
+    fn a_union_permits_what_any_list_permits(lists in vec((vec(rules(), 0..5), 16..24_u64), 2..4)) {
+        let specs = lists.iter().map(|(rules, size)| spec(*size, &Vec::from_iter(rules.iter().map(String::as_str)), &GROUPS));
+        let specs = Vec::from_iter(specs);
+        let mut union = spec(lists.iter().map(|it| it.1).max().unwrap(), &[], &GROUPS);
+        union.send_rules = unite(&Vec::from_iter(specs.iter().map(|it| (&it.send_rules[..], Some(it.send.size.0)))));
+        let policies = Vec::from_iter([&union].into_iter().chain(&specs).map(|it| Arc::new(Policy::compile(it))));
+        for at in 0..24 {
+            let [vhost, user, client] = [["a", "a.b"][at % 2], ["a", "ab"][at / 2 % 2], ["a", "ab"][at / 4 % 2]].map(Some);
+            let syntax = [AddressSyntax::Name, AddressSyntax::Node, AddressSyntax::Topic][at / 8];
+            let who = Identity { vhost, user, client, ..alice() };
+            let limits = Vec::from_iter(policies.iter().map(|it| it.identify(&who, syntax)));
+            for address in ["a", "/a", "a/b", "a.b", "a/b/b", "x/b", "$a/b"] {
+                let mut sizes = limits.iter().map(|it| it.limit(Direction::ToBroker, address.as_bytes()).ceiling());
+                prop_assert!(sizes.next() >= sizes.max(), "{who:?} {syntax:?} {address}");
+            }
+        }
+    }
+}

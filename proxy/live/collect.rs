@@ -1,0 +1,407 @@
+//! Builds the report from one reading of the counters and the limits in force.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use gate::policy::{Direction, Limit, Mode, Policy, Volume};
+use gate::protocols::Settings;
+use gate::{Histogram, VerdictKind};
+use tokio::task::spawn_blocking;
+
+use super::report::{
+    AddressReport, ClientDirection, ClientName, ClientReport, Count, DirectionReport, FullReport,
+    GroupDirection, GroupReport, Latest, LiveReport, MessageReport, OtherLimit, OtherRefusal,
+    OtherRefusals, OversizedReport, RuleReport, VolumeReport,
+};
+use super::suggest;
+use crate::telemetry::traffic::{Flow, MOST_CLIENTS, Note, Peaks, ProblemReport};
+use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
+
+/// Where the facts come from.
+#[derive(Clone, Debug)]
+pub struct LiveFacts {
+    /// The counters.
+    pub metrics: Arc<Metrics>,
+    /// The settings that were in force at the start.
+    pub settings: Arc<Settings>,
+    /// The addresses for clients.
+    pub listen: Vec<String>,
+}
+
+impl LiveFacts {
+    /// The facts as JSON. They are collected on another thread, because that takes several milliseconds.
+    pub async fn into_json(self) -> String {
+        let json = spawn_blocking(move || serde_json::to_string(&self.full_report()));
+        let json = json.await.expect("the runtime still runs");
+        json.expect("all keys are strings")
+    }
+
+    /// The facts of this moment.
+    pub fn report(&self) -> LiveReport {
+        self.full_report().report
+    }
+
+    pub(super) fn full_report(&self) -> FullReport {
+        let replacement = self.settings.replacement();
+        let policy = &replacement.as_ref().unwrap_or(&self.settings).policy;
+        let traffic = self.metrics.traffic();
+        let mut clients = traffic.clients_with_largest();
+        clients.sort_by_key(|(it, _)| {
+            Reverse(
+                it.sums
+                    .iter()
+                    .map(|[_, day]| u128::from(day.bytes))
+                    .sum::<u128>(),
+            )
+        });
+        let now = Snapshot {
+            policy,
+            traffic,
+            clients,
+        };
+        let (flows, problems) = (traffic.flows(), self.problems());
+        let oversized = traffic.latest_oversized().into_iter();
+        let oversized = Vec::from_iter(oversized.map(|(it, verdict)| OversizedReport {
+            message: message(it),
+            dry_run: verdict == VerdictKind::WouldDeny,
+        }));
+        let all = traffic.latest(self.metrics.sums());
+        let [sent, received] = Direction::ALL.map(|it| now.direction(it, pick(it, all)));
+        let (clients, by_client) = now.clients.iter().filter_map(|it| now.client(it)).unzip();
+        let mut rules = self.rules(policy);
+        FullReport {
+            report: LiveReport {
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                listen: self.listen.clone(),
+                uptime_seconds: traffic.uptime().as_secs(),
+                covered_seconds: Latest::of(traffic.covered(), |covered| covered.as_secs()),
+                broker_reachable: self.metrics.is_upstream_up(),
+                dry_run: policy.mode() == Mode::DryRun,
+                connections: self.metrics.active_connections(),
+                refused: oversized.iter().map(|it| it.message.clone()).collect(),
+                largest: traffic.largest().into_iter().map(message).collect(),
+                sent: sent.0,
+                received: received.0,
+                clients,
+            },
+            remote_guest: traffic.remote_guests().report(),
+            by_user: sorted(now.users()),
+            by_address: now.addresses(&flows),
+            by_client: sorted(by_client),
+            rules: rules.by_ref().take(MAX_RULES).collect(),
+            unlisted_rules: rules.count(),
+            exact_from: [sent.1, received.1],
+            suggestion: suggest::limits_file(&flows, policy, &problems),
+            problems,
+            oversized,
+        }
+    }
+
+    fn problems(&self) -> Vec<ProblemReport> {
+        let traffic = self.metrics.traffic();
+        let brokers = self.metrics.brokers().unreachable().into_iter();
+        let brokers = brokers.map(|it| ProblemReport::new("broker unreachable", &it));
+        let guest = traffic.remote_guests().report().map(|it| ProblemReport {
+            peer: Some(it.peer),
+            count: it.logins,
+            age_seconds: it.age_seconds,
+            ..ProblemReport::new("remote guest accepted", "add --local-user guest")
+        });
+        Vec::from_iter(brokers.chain(guest).chain(traffic.problems().report()))
+    }
+
+    /// The rules that were exceeded, and then the others, each in their configured order.
+    fn rules(&self, policy: &Policy) -> impl Iterator<Item = RuleReport> {
+        [true, false].into_iter().flat_map(move |is_exceeded| {
+            let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
+            let sizes = policy.usage().map(move |it| RuleReport {
+                rule: it.limit.rule.to_string(),
+                kind: "size".to_owned(),
+                direction: it.direction.as_str().to_owned(),
+                limit: it.limit.size.0,
+                has_applied: it.has_applied,
+                largest: policy.largest_passed(it.direction, &it.limit.rule),
+                refused: volume(it.refused),
+                would_refuse: volume(it.would_refuse),
+                throttled: BTreeMap::new(),
+            });
+            let mut events = self.metrics.throttled_by_rule();
+            let quotas = policy.quotas().into_iter().flat_map(|it| it.usage());
+            let quotas = quotas.map(move |(it, has_applied)| RuleReport {
+                rule: it.rule.to_string(),
+                kind: it.kind.name().to_owned(),
+                direction: Direction::ToBroker.as_str().to_owned(),
+                limit: it.amount,
+                has_applied,
+                throttled: events.remove(&*it.rule).unwrap_or_default(),
+                ..RuleReport::default()
+            });
+            sizes.chain(quotas).filter(move |it| {
+                is_exceeded
+                    == (it.refused.messages + it.would_refuse.messages > 0
+                        || !it.throttled.is_empty())
+            })
+        })
+    }
+}
+
+struct Snapshot<'a> {
+    policy: &'a Arc<Policy>,
+    traffic: &'a Traffic,
+    /// The one with the most bytes first.
+    clients: Vec<(ClientSums, Peaks)>,
+}
+
+impl Snapshot<'_> {
+    /// The limit that the gate applied. After a reload it is the new limit, if that gives the same verdict.
+    fn limit(&self, note: &Note) -> Limit {
+        let new = (note.reloads != self.traffic.reloads()).then(|| note.limit_under(self.policy));
+        let new = new.filter(|it| it.allows(note.size) || note.verdict != VerdictKind::Allowed);
+        new.unwrap_or_else(|| note.applied())
+    }
+
+    /// The limit for messages without an address, and whether it applies to all others too.
+    fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
+        let limits = peaks.notes.iter().flatten().next()?.limits(self.policy);
+        Some(match pick(direction, peaks.notes.each_ref()) {
+            Some(it)
+                if it.reloads == self.traffic.reloads() && !limits.heeds_addresses(direction) =>
+            {
+                (it.applied(), true)
+            }
+            _ => (
+                limits.limit(direction, b"").clone(),
+                !limits.heeds_addresses(direction),
+            ),
+        })
+    }
+
+    fn group(
+        &self,
+        name: &str,
+        from: String,
+        peaks: &Peaks,
+        counts: [Latest<Count>; 2],
+    ) -> Option<GroupReport> {
+        let way = |direction| {
+            let (ever, latest) = (pick(direction, peaks.sizes), pick(direction, counts));
+            let (size, limit) = match pick(direction, peaks.notes.each_ref()) {
+                Some(note) => (note.size, self.limit(note)),
+                None => (0, self.general(peaks, direction)?.0),
+            };
+            let largest = if limit.allows(ever) { ever } else { size };
+            let traffic = with_limit(&limit, latest);
+            Some(GroupDirection { largest, traffic })
+        };
+        Some(GroupReport {
+            name: name.to_owned(),
+            from,
+            sent: way(Direction::ToBroker)?,
+            received: way(Direction::ToClient)?,
+        })
+    }
+
+    /// None until a message of the client has been noted.
+    fn client(&self, (sums, peaks): &(ClientSums, Peaks)) -> Option<(ClientReport, GroupReport)> {
+        let client = name(sums.client.clone(), sums.peer);
+        let counts = sums.sums.map(|it| Latest::of(it, count));
+        let group = self.group(&client.name, sums.peer.to_string(), peaks, counts)?;
+        let way = |it| Some(with_limit(&self.general(peaks, it)?.0, pick(it, counts)));
+        let report = ClientReport {
+            client,
+            sent: way(Direction::ToBroker)?,
+            received: way(Direction::ToClient)?,
+        };
+        Some((report, group))
+    }
+
+    fn users(&self) -> Vec<GroupReport> {
+        Vec::from_iter(self.traffic.users().iter().filter_map(|sums| {
+            let user = Some(&*sums.name).filter(|it| !it.is_empty());
+            let clients = self.clients.iter().map(|(it, _)| it);
+            let from =
+                match &Vec::from_iter(clients.filter(|it| it.client.user.as_deref() == user))[..] {
+                    [] => String::new(),
+                    [one] => one.peer.to_string(),
+                    all => format!("{} clients", all.len()),
+                };
+            let count = |[messages, bytes, refused]: [u64; 3]| Count {
+                messages,
+                bytes,
+                refused,
+            };
+            let counts =
+                Direction::ALL.map(|way| Latest::of(sums.counts, |it| count(pick(way, it))));
+            self.group(user.unwrap_or(NO_USER), from, &sums.peaks, counts)
+        }))
+    }
+
+    /// The addresses of flows that are sorted by size.
+    fn addresses(&self, flows: &[Flow]) -> Vec<AddressReport> {
+        let mut rows = BTreeMap::new();
+        for flow @ Flow { largest, .. } in flows {
+            let address = match flow.prefix.as_deref() {
+                None if !largest.address.is_empty() => largest.address.clone(),
+                prefix => format!("{}…", prefix.unwrap_or_default()),
+            };
+            let row = rows
+                .entry(address.clone())
+                .or_insert_with(|| AddressReport {
+                    address,
+                    users: Vec::new(),
+                    largest: largest.size,
+                    limit: self.limit(largest).size.0,
+                    over_limit: 0,
+                });
+            let user = String::from(match largest.client.user {
+                _ if flow.has_several_users => "(many users)",
+                Some(_) => largest.user().unwrap_or("(unverified user)"),
+                None => NO_USER,
+            });
+            row.over_limit += flow.over_limit;
+            row.users
+                .extend((!row.users.contains(&user)).then_some(user));
+        }
+        let mut rows = Vec::from_iter(rows.into_values());
+        rows.sort_by_key(|it| Reverse(it.largest));
+        rows
+    }
+
+    /// All messages in one direction, and the smallest other limit with exact refusals.
+    ///
+    /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
+    /// unless that has rules by address or is not listed.
+    fn direction(&self, direction: Direction, all: [Sums; 2]) -> (DirectionReport, u64) {
+        let usage = self.policy.usage().filter(|it| it.direction == direction);
+        let (rules, default) = usage
+            .map(|it| it.limit)
+            .enumerate()
+            .last()
+            .expect("a default");
+        let (mut affected, mut exempt) = (Vec::new(), Vec::new());
+        let mut is_exact = self.clients.len() < MOST_CLIENTS;
+        for (client, peaks) in &self.clients {
+            match self.general(peaks, direction) {
+                Some((limit, _)) if limit != *default => exempt.push(client),
+                Some((_, true)) => affected.push(client),
+                _ => is_exact = false,
+            }
+        }
+        let is_exact = is_exact || rules == 0;
+        let known_from = Some(default.size.0)
+            .filter(|&it| it > 0)
+            .unwrap_or(u64::MAX);
+        let over_default = pick(direction, self.traffic.over_default());
+        let refusals = |limit: u64, span: fn([Sums; 2]) -> Sums| {
+            let of = |client: &ClientSums| span(client.latest(direction));
+            let rest = exempt.iter().fold(span(all), |rest, it| rest - of(it));
+            let known = if is_exact {
+                u64::MAX
+            } else {
+                known_from.max(limit)
+            };
+            OtherRefusals {
+                messages: rest.above(limit) - rest.above(known) + span(over_default).above(known),
+                clients: most_refused(affected.iter().map(|&it| (of(it).above(limit), it))),
+            }
+        };
+        let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
+            limit,
+            sizes: Latest::of(all, |sums| sums.up_to(limit)),
+            refused: Latest {
+                hour: refusals(limit, |[hour, _]| hour),
+                day: refusals(limit, |[_, day]| day),
+            },
+        });
+        let report = DirectionReport {
+            limit: default.size.0,
+            rule: default.rule.to_string(),
+            latest: Latest::of(all, count),
+            other_limits: other_limits.into(),
+        };
+        (report, if is_exact { 0 } else { known_from })
+    }
+}
+
+fn pick<T>(direction: Direction, [sent, received]: [T; 2]) -> T {
+    match direction {
+        Direction::ToBroker => sent,
+        Direction::ToClient => received,
+    }
+}
+
+fn name(key: ClientKey, peer: IpAddr) -> ClientName {
+    let name = match (&key.user, &key.client) {
+        (Some(user), Some(client)) => format!("{user} {client}"),
+        (Some(name), None) | (None, Some(name)) => name.clone(),
+        (None, None) => peer.to_string(),
+    };
+    ClientName {
+        name,
+        vhost: key.vhost,
+        user: key.user,
+        client: key.client,
+        peer,
+    }
+}
+
+fn message(message: NotedMessage) -> MessageReport {
+    MessageReport {
+        client: name(message.client, message.peer),
+        direction: message.direction.as_str().to_owned(),
+        address: message.address,
+        size: message.size,
+        limit: message.limit,
+        rule: message.rule.to_string(),
+        messages: message.messages,
+        is_repeated: message.same_size >= REPEATED,
+        age_seconds: message.at.elapsed().as_secs(),
+    }
+}
+
+fn count(sums: Sums) -> Count {
+    Count {
+        messages: sums.messages(),
+        bytes: sums.bytes,
+        refused: sums.refused,
+    }
+}
+
+fn with_limit(limit: &Limit, latest: Latest<Count>) -> ClientDirection {
+    ClientDirection {
+        limit: limit.size.0,
+        rule: limit.rule.to_string(),
+        latest,
+    }
+}
+
+fn sorted(mut groups: Vec<GroupReport>) -> Vec<GroupReport> {
+    groups.sort_by_cached_key(|it| (Reverse(it.sent.largest), it.name.clone()));
+    groups
+}
+
+/// The clients with the most messages. Several clients of a user appear together under the user's name.
+fn most_refused<'a>(clients: impl Iterator<Item = (u64, &'a ClientSums)>) -> Vec<OtherRefusal> {
+    let mut users = BTreeMap::<_, OtherRefusal>::new();
+    for (messages, sums) in clients.filter(|(messages, _)| *messages > 0) {
+        let ClientName { name, user, .. } = name(sums.client.clone(), sums.peer);
+        let user = user.unwrap_or_else(|| name.clone());
+        users
+            .entry(user.clone())
+            .and_modify(|it| (it.name, it.messages) = (user, it.messages + messages))
+            .or_insert(OtherRefusal { name, messages });
+    }
+    let mut users: Vec<_> = users.into_values().collect();
+    users.sort_by_key(|it| Reverse(it.messages));
+    users.truncate(MOST_NAMED);
+    users
+}
+
+const NO_USER: &str = "(no user)";
+const MAX_RULES: usize = 2000;
+/// Messages in a row with the same size that may be one message.
+const REPEATED: u64 = 10;
+/// The most clients that are named for each other limit.
+const MOST_NAMED: usize = 5;

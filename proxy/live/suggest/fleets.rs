@@ -1,0 +1,138 @@
+//! Finds the addresses that belong together, and the senders that are far above the others there.
+
+use std::collections::{BTreeSet, HashMap};
+
+use gate::policy::AddressSyntax;
+
+use crate::telemetry::traffic::shape::{UNSAFE, has_name, shape, words};
+use crate::telemetry::traffic::{Flow, MIN_SUGGESTED, with_room};
+
+/// The pattern of each flow: its shape, with `*` also where names such as `kitchen` and `garage` alternate, and `#`
+/// for any rest. It is empty if nothing in the address will last.
+pub(super) fn patterns(flows: &[Flow]) -> Vec<String> {
+    let mut patterns = Vec::from_iter(flows.iter().map(|flow| match &flow.prefix {
+        Some(prefix) if flow.has_several_shapes => shape(prefix) + "#",
+        _ => shape(&flow.largest.address),
+    }));
+    // A step applies if it unites this many patterns with large messages, or this many of any size unless 0.
+    // It also applies if its result is one of those patterns.
+    let mut widen = |least_large, least, step: &dyn Fn((&String, &Flow)) -> Option<String>| {
+        let wider = patterns
+            .iter()
+            .zip(flows)
+            .map(|it| step(it).filter(|wide| has_name(wide) && !it.0.contains(UNSAFE)));
+        let wider = Vec::from_iter(wider);
+        let mut united = HashMap::<_, [BTreeSet<String>; 2]>::new();
+        for ((flow, own), wide) in flows.iter().zip(&patterns).zip(&wider) {
+            let [large, all] = united.entry(wide).or_default();
+            large.extend(is_large(flow).then(|| own.clone()));
+            all.insert(own.clone());
+        }
+        for (own, wide) in patterns.iter_mut().zip(&wider) {
+            if let (Some([large, all]), Some(wide)) = (united.get(wide), wide)
+                && (large.len() >= least_large
+                    || large.contains(wide)
+                    || least > 0 && (all.len() >= least || all.contains(wide)))
+            {
+                own.clone_from(wide);
+            }
+        }
+    };
+    // The last word of `cam/*/image` names a kind of message, and that of `cam/yard` a device.
+    let has_kind = |it: &String| !it.ends_with('*');
+    let has_one_star = |it: &String| it.matches('*').count() == 1;
+    for at in 1..MAX_WORDS {
+        let is_chosen = |word, last| word == at && at < last;
+        widen(2, 5, &|it| starred(it, is_chosen).filter(has_kind));
+    }
+    let is_inner = |word, last| word > 0 && word < last;
+    widen(3, 0, &|it| starred(it, is_inner));
+    let ends: [fn(usize, usize) -> bool; 2] = [|word, last| word == last, |word, _| word == 0];
+    for end in ends {
+        widen(3, 0, &|it| starred(it, end).filter(has_one_star));
+    }
+    widen(9, 0, &|(it, flow)| {
+        let mut starts = it
+            .match_indices(['/', '.'])
+            .map(|(at, _)| it.split_at(at + 1).0);
+        let is_nameless = flow.largest.user().is_none();
+        Some(format!(
+            "{}#",
+            starts.find(|it| is_nameless && has_name(it))?
+        ))
+    });
+    patterns
+        .iter_mut()
+        .filter(|it| !has_name(it) && !it.contains(UNSAFE))
+        .for_each(String::clear);
+    patterns
+}
+
+/// A pattern with `*` for some words, counted from the first one that is a name, but not of an exchange.
+fn starred(
+    (pattern, flow): (&String, &Flow),
+    is_chosen: impl Fn(usize, usize) -> bool,
+) -> Option<String> {
+    let mut first = words(pattern).position(|it| has_name(it.0))?;
+    if flow.largest.syntax != AddressSyntax::Topic {
+        first += words(pattern)
+            .skip(first)
+            .position(|it| it.1 == "/")
+            .map_or(0, |at| at + 1);
+    }
+    let last = words(pattern).count().checked_sub(first + 1)?;
+    (0..=last).find(|&at| is_chosen(at, last) && !pattern.ends_with('#'))?;
+    let is_chosen = |at| at >= first && is_chosen(at - first, last);
+    let words = words(pattern).enumerate();
+    Some(
+        words
+            .flat_map(|(at, it)| [if is_chosen(at) { "*" } else { it.0 }, it.1])
+            .collect(),
+    )
+}
+
+/// How many of the flows of a pattern, the largest first, are from a few senders far above all others.
+pub(super) fn outliers(flows: &[&Flow]) -> usize {
+    let sources = |flows: &[&Flow]| {
+        let names = flows
+            .iter()
+            .map(|it| (it.largest.user(), &it.largest.address));
+        let shared = flows
+            .iter()
+            .filter(|it| it.prefix.is_some() || it.has_several_users);
+        BTreeSet::from_iter(names).len() + shared.map(|it| it.senders.len() - 1).sum::<usize>()
+    };
+    let senders =
+        |flows: &[&Flow]| BTreeSet::from_iter(flows.iter().flat_map(|it| it.senders.clone()));
+    let (all, mut suspects, mut found) = (senders(flows).len(), BTreeSet::<u64>::new(), 0);
+    for flow in flows.iter().take_while(|it| it.largest.size > MIN_OUTLIER) {
+        suspects.extend(&flow.senders);
+        let is_suspect = |it: &&&Flow| it.senders.iter().all(|it| suspects.contains(it));
+        let (above, others) = flows.split_at(flows.iter().take_while(is_suspect).count());
+        let Some(next) = others
+            .first()
+            .map(|it| &it.largest)
+            .filter(|it| flow.largest.size / FAR > it.size)
+        else {
+            continue;
+        };
+        // A sender that reconnects may have many ids, and a fleet may share one user and one address.
+        let (few, many) = (suspects.len().min(sources(above)), all - suspects.len());
+        let is_minority = many >= 2 * suspects.len() || many.min(sources(others)) >= 2 * few;
+        let is_alike = sources(others) >= 3 || shape(&next.address) == shape(&flow.largest.address);
+        if few <= 2 + many / 25 && is_minority && is_alike {
+            found = above.partition_point(|it| with_room(it.largest.size) > with_room(next.size));
+        }
+    }
+    found
+}
+
+/// Whether a flow needs more than the smallest default.
+pub(super) fn is_large(flow: &Flow) -> bool {
+    with_room(flow.largest.size) > MIN_SUGGESTED
+}
+
+/// The factor between an outlier and the largest message of the others.
+const FAR: u64 = 8;
+pub(super) const MIN_OUTLIER: u64 = FAR * MIN_SUGGESTED;
+const MAX_WORDS: usize = 8;

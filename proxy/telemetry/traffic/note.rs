@@ -1,0 +1,93 @@
+//! A message with the gate's verdict on it. All tables share one such note.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
+use gate::{Limits, VerdictKind};
+
+use super::NotedMessage;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Note {
+    pub(super) message: NotedMessage,
+    pub(crate) verdict: VerdictKind,
+    pub(crate) syntax: AddressSyntax,
+    /// Whether a rule for the user can raise the limit.
+    pub(super) is_verified: bool,
+    /// The reloads of the limits before the verdict.
+    pub(crate) reloads: u32,
+}
+
+impl Note {
+    /// The user, if a rule for it can raise the limit.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.client.user.as_deref().filter(|_| self.is_verified)
+    }
+
+    /// Whether a rule set the limit, and not the default.
+    pub(crate) fn has_rule(&self) -> bool {
+        self.rule.contains('=')
+    }
+
+    /// The limit that the gate applied.
+    pub(crate) fn applied(&self) -> Limit {
+        Limit::new(ByteSize(self.limit), Arc::clone(&self.rule))
+    }
+
+    /// The limit under a policy that the gate has not applied to the message.
+    pub(crate) fn limit_under(&self, policy: &Arc<Policy>) -> Limit {
+        let limits = self.limits(policy);
+        limits
+            .limit(self.direction, self.address.as_bytes())
+            .clone()
+    }
+
+    /// The same for all messages of its client.
+    pub(crate) fn limits(&self, policy: &Arc<Policy>) -> Limits {
+        let mut who = Identity {
+            peer: Some(self.peer),
+            vhost: self.client.vhost.as_deref(),
+            user: self.user(),
+            client: self.client.client.as_deref(),
+        };
+        let limits = policy.identify(&who, self.syntax);
+        // RabbitMQ reads an MQTT user name as VHOST:USER.
+        match who.user.and_then(|it| it.rsplit_once(':')) {
+            Some((vhost, user)) if self.syntax == AddressSyntax::Topic => {
+                (who.vhost, who.user) = (Some(vhost), Some(user))
+            }
+            _ if self.is_verified => return limits,
+            _ => who.user = self.client.user.as_deref(),
+        }
+        limits.or_known_as(&who)
+    }
+}
+
+impl Deref for Note {
+    type Target = NotedMessage;
+
+    fn deref(&self) -> &NotedMessage {
+        &self.message
+    }
+}
+
+/// The largest messages of a user or a client, by direction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peaks {
+    /// Since it was listed.
+    pub(crate) sizes: [u64; 2],
+    /// Under the latest limits that it has met.
+    pub(crate) notes: [Option<Arc<Note>>; 2],
+}
+
+impl Peaks {
+    pub(super) fn add(&mut self, note: &Arc<Note>) {
+        let mut both = self.sizes.iter_mut().zip(&mut self.notes);
+        if let Some((size, known)) = both.nth(note.direction as usize) {
+            *size = note.size.max(*size);
+            known.take_if(|it| (it.reloads, it.size) < (note.reloads, note.size));
+            known.get_or_insert_with(|| Arc::clone(note));
+        }
+    }
+}

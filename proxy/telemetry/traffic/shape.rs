@@ -1,0 +1,85 @@
+//! The part of a name that will be the same tomorrow: `cam/17/image` has the shape `cam/*/image`.
+
+/// An address with `*` for each number, id and date. A character that a rule cannot contain becomes [`UNSAFE`].
+pub(crate) fn shape(address: &str) -> String {
+    if let Some((start, name)) = GENERATED
+        .iter()
+        .find_map(|it| Some((address.split_once(it)?.0, it)))
+    {
+        return format!("{}{name}*", shape(start));
+    }
+    let mut shape = String::new();
+    for (word, separator) in words(address) {
+        match stem(word) {
+            None => shape += &word.replace(|c| is_unsafe(c) || "+#>%".contains(c), UNSAFE),
+            Some(_) if has_name(&shape) => shape += "*",
+            Some(stem) => shape.extend([stem, "*"]),
+        }
+        shape += separator;
+    }
+    shape
+}
+
+/// The words of an address, each with the separator after it.
+pub(crate) fn words(address: &str) -> impl Iterator<Item = (&str, &str)> {
+    let words = address.split_inclusive(['/', '.']);
+    words.map(|it| it.split_at(it.trim_end_matches(['/', '.']).len()))
+}
+
+/// The fixed beginning of a word that varies: `reply_` of `reply_9f3a`. None for `image`, `v2` and `zigbee2mqtt`.
+pub(crate) fn stem(word: &str) -> Option<&str> {
+    let (start, rest) = word.split_at(
+        word.find(|c: char| c.is_ascii_digit())
+            .unwrap_or(word.len()),
+    );
+    let digits = rest.bytes().filter(u8::is_ascii_digit).count();
+    let is_numbered = digits == rest.len() && digits > 0;
+    let is_hex = |text: &str| text.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+    let ends_in_id = word
+        .rsplit(['-', '_'])
+        .next()
+        .is_some_and(|it| it.len() > 5 && is_hex(it));
+    let capitals = word.bytes().filter(u8::is_ascii_uppercase).count();
+    let is_random = word.len() > 15 && (word.len() / 4..word.len() * 3 / 4).contains(&capitals);
+    let has_number =
+        digits > 1 || digits > 0 && !rest.split_at(1).1.starts_with(char::is_alphabetic);
+    let stem = match is_numbered && !ends_in_id && !is_random {
+        true => start,
+        false => start.trim_end_matches(char::is_alphabetic),
+    };
+    let is_name = stem.chars().all(|c| c.is_alphabetic() || "-_=".contains(c))
+        && (stem.len() < 3 || !is_hex(stem));
+    let varies =
+        (has_number || ends_in_id || is_random) && stem != "v" && !word.contains(['…', '%']);
+    varies.then_some(if is_name { stem } else { "" })
+}
+
+/// Whether a shape says more than "any queue" or "any topic".
+pub(crate) fn has_name(shape: &str) -> bool {
+    let common = [
+        "",
+        "amq",
+        "queue",
+        "queues",
+        "exchange",
+        "exchanges",
+        "topic",
+    ];
+    shape
+        .split(|c: char| !c.is_alphabetic())
+        .any(|it| !common.contains(&it))
+}
+
+/// Whether a character is special in any rule, or shows that a name was not recorded unchanged.
+pub(crate) fn is_unsafe(c: char) -> bool {
+    c.is_control() || "*,<…\u{AD}\u{FFFD}".contains(c)
+}
+
+pub(crate) const UNSAFE: &str = "\u{FFFD}";
+/// The beginnings of names that brokers make for one connection.
+const GENERATED: [&str; 4] = [
+    "amq.gen-",
+    "amq.rabbitmq.reply-to.",
+    "temp-queue://",
+    "temp-topic://",
+];
