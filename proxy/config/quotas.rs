@@ -65,7 +65,9 @@ fn rate(value: &str) -> Result<Amount, String> {
         None if is_none(value) => (value, "s"),
         None => {
             let example = with_units(value, "s").unwrap_or_else(|| format!("{value}/s"));
-            return Err(format!("`{value}` has no period; write {example}"));
+            return Err(format!(
+                "`{value}` has no period; add one, such as {example}"
+            ));
         }
     };
     if let Some(fault) = ambiguous_month(period) {
