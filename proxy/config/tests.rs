@@ -442,3 +442,17 @@ fn no_advertise_to_takes_selectors_for_clients() {
         assert!(problems[0].contains(expected), "{problems:?}");
     }
 }
+
+#[test]
+fn a_reload_frees_the_first_rules() {
+    let settings = || gate::protocols::Settings {
+        may_change: true,
+        ..config("--listen :1 --upstream b:2").unwrap().settings
+    };
+    let first = settings();
+    let rules = std::sync::Arc::downgrade(&first.policy);
+    let kept = super::replaceable(first);
+    assert_eq!(rules.strong_count(), 1);
+    kept.replace(settings());
+    assert_eq!(rules.strong_count(), 0);
+}

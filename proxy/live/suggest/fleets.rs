@@ -133,6 +133,6 @@ pub(super) fn is_large(flow: &Flow) -> bool {
 }
 
 /// The factor between an outlier and the largest message of the others.
-const FAR: u64 = 8;
+pub(super) const FAR: u64 = 8;
 pub(super) const MIN_OUTLIER: u64 = FAR * MIN_SUGGESTED;
 const MAX_WORDS: usize = 8;

@@ -1,6 +1,6 @@
 //! `sizegate suggest`: the limits file in force, fitted to the traffic seen so far.
 //!
-//! `fleets` finds the addresses that belong together and the senders that stand out. `plan` makes rules of them.
+//! `fleets` finds the addresses that belong together and the senders that are outliers. `plan` chooses the rules.
 
 mod fleets;
 mod plan;

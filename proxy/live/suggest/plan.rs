@@ -11,7 +11,7 @@ use gate::policy::{
     AddressSyntax, ByteSize, Limit, Mode, Policy, PolicySpec, group_spec, limit_spec,
 };
 
-use super::fleets::{MIN_OUTLIER, is_large, outliers, patterns};
+use super::fleets::{FAR, MIN_OUTLIER, is_large, outliers, patterns};
 use crate::config::{Draft, REMARK, rule_line};
 use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
 use crate::telemetry::traffic::{Flow, Note, with_room};
@@ -164,7 +164,11 @@ fn fleet(flows: &[&Flow], pattern: &str) -> Option<String> {
         .any(|it| it != Some(name) && is_sibling(it));
     let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
     let are_alike = first.largest.size / 4 <= median.largest.size;
+    let is_near =
+        |it: &&Flow| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
     match stem(name) {
+        // A node of a cluster may see too few devices to recognize an outlier.
+        _ if first.largest.size > MIN_OUTLIER && !large.iter().any(is_near) => None,
         Some(stem)
             if has_siblings
                 && stem.len() > 2

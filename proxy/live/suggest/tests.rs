@@ -190,3 +190,9 @@ fn names_add_no_flag_and_no_wildcard() {
         }
     }
 }
+
+#[test]
+fn one_device_with_huge_messages_raises_no_fleet() {
+    let (file, _) = run("", Topic, &[message("cam3", "s/cam3/image", 50_000_000)]);
+    assert_eq!(rules(&file), ["user:cam3=128Mi"]);
+}

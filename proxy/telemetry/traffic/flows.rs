@@ -1,7 +1,7 @@
 //! The largest messages that each user has sent to each address since the start.
 //!
 //! A full table loses names, but never a size: further messages share a flow with others of the same shape, user
-//! or first word. Only messages that need the same limit share a flow, so an outlier always stands alone.
+//! or first word. Only messages that need the same limit share a flow, so an outlier keeps its own flow.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
