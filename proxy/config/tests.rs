@@ -445,13 +445,13 @@ fn no_advertise_to_takes_selectors_for_clients() {
 
 #[test]
 fn a_reload_frees_the_first_rules() {
-    let settings = || gate::protocols::Settings {
+    let settings = || Settings {
         may_change: true,
         ..config("--listen :1 --upstream b:2").unwrap().settings
     };
     let first = settings();
-    let rules = std::sync::Arc::downgrade(&first.policy);
-    let kept = super::replaceable(first);
+    let rules = Arc::downgrade(&first.policy);
+    let kept = replaceable(first);
     assert_eq!(rules.strong_count(), 1);
     kept.replace(settings());
     assert_eq!(rules.strong_count(), 0);

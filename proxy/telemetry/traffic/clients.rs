@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 
 use gate::{Direction, Meter};
 
-use super::history::{CompactSums, History, Period, Sums};
+use super::history::{History, Period, Sums};
 use super::{ConnectionTraffic, Note, Peaks, lock};
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::ConnectionFields;
@@ -110,7 +110,7 @@ struct ListedClient {
     /// The difference between its weight and its bytes: what it is assumed to have sent before it was
     /// listed, less what it sent long ago.
     handicap: i64,
-    history: Box<[History<CompactSums>; 2]>,
+    history: Box<[History; 2]>,
 }
 
 /// The messages of a listed client.
@@ -268,7 +268,7 @@ impl ListedClients {
         for listed in lock(&self.list).values_mut() {
             let sums = self.sums(listed);
             for (history, sums) in listed.history.iter_mut().zip(sums) {
-                history.begin(period, CompactSums::new(sums));
+                history.begin(period, sums);
             }
             if period == Period::Hour {
                 listed.handicap -= self.weight(listed) / FORGOTTEN;
@@ -285,8 +285,7 @@ impl ListedClients {
             let sums = ClientSums {
                 client: client.clone(),
                 peer: listed.peer,
-                sums: [(sent_before, sent), (received_before, received)]
-                    .map(|(before, now)| before.earliest().map(|it| it.until(now))),
+                sums: [sent_before.latest(sent), received_before.latest(received)],
             };
             let largest = self
                 .counters
@@ -311,7 +310,7 @@ impl ListedClients {
     }
 }
 
-/// The most clients with counters. With the longest names, they take 2.7 MiB.
+/// The most clients with counters. Their histories take 2.4 MiB.
 pub(crate) const MOST_CLIENTS: usize = 512;
 /// The part of its weight that a client loses in each period: half of it in seven hours.
 const FORGOTTEN: i64 = 32;

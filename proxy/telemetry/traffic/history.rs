@@ -1,7 +1,5 @@
 //! Messages of the last hour and the last day, as differences to a fixed number of earlier sums.
 
-use std::array::from_fn;
-use std::iter::zip;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
@@ -98,41 +96,6 @@ impl History {
     }
 }
 
-/// Earlier sums of one client. Its counts of messages over 64 KiB wrap around, which saves a quarter of the
-/// memory. Their differences stay exact up to 256 TiB a day.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct CompactSums {
-    small: [u64; SMALL_BUCKETS],
-    large: [u32; Histogram::BUCKETS - SMALL_BUCKETS],
-    bytes: u64,
-    refused: u64,
-}
-
-impl CompactSums {
-    pub(super) fn new(sums: Sums) -> Self {
-        let mut counts = sums.counts.into_iter();
-        Self {
-            small: from_fn(|_| counts.next().unwrap_or(0)),
-            large: from_fn(|_| counts.next().unwrap_or(0) as u32),
-            bytes: sums.bytes,
-            refused: sums.refused,
-        }
-    }
-
-    /// The messages between these sums and later ones.
-    pub(super) fn until(self, later: Sums) -> Sums {
-        let later = Self::new(later);
-        let small = zip(later.small, self.small).map(|(a, b)| a.saturating_sub(b));
-        let large = zip(later.large, self.large).map(|(a, b)| a.wrapping_sub(b).into());
-        let mut counts = small.chain(large);
-        Sums {
-            counts: from_fn(|_| counts.next().unwrap_or(0)),
-            bytes: later.bytes.saturating_sub(self.bytes),
-            refused: later.refused.saturating_sub(self.refused),
-        }
-    }
-}
-
 /// The kind of a period that begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Period {
@@ -168,8 +131,6 @@ impl Period {
     }
 }
 
-/// The buckets up to 64 KiB.
-const SMALL_BUCKETS: usize = 11;
 /// Three whole periods and the current one.
 const HOUR_PERIODS: usize = 4;
 /// Six whole periods and the current one.

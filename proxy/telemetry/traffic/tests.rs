@@ -359,17 +359,3 @@ async fn problems_are_counted_limited_by_kind_and_forgotten() {
     tokio::time::advance(Duration::from_secs(HOUR)).await;
     assert!(list.report().iter().map(|it| &it.kind).eq(["file"]));
 }
-
-#[test]
-fn compact_sums_give_exact_differences_when_they_wrap() {
-    let sums = |from: u64| Sums {
-        counts: std::array::from_fn(|at| from * (1 + at as u64)),
-        bytes: from,
-        refused: from,
-    };
-    let earlier = u64::from(u32::MAX);
-    assert_eq!(
-        history::CompactSums::new(sums(earlier)).until(sums(earlier + 7)),
-        sums(7)
-    );
-}
