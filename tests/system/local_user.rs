@@ -95,6 +95,10 @@ fn a_default_rabbitmq_accepts_its_guest_only_from_loopback() {
     ];
     let mqtt = [None, Some(["guest"; 2]), Some(["/:guest", "guest"])].map(Login::Mqtt);
     let [v3, v4] = [Release::V3, Release::V4].map(RabbitMq::shared);
+    // A broker without OAuth 2 does not take an empty name for its guest either.
+    let sidecar = Sidecar::start(v3.mqtt, &[PROXIES, "--local-user=guest"]);
+    let nameless = Login::Mqtt(Some(["", "eyJhbGciOiJIUzI1NiJ9.e30.x"]));
+    assert!(!is_accepted(&mut client(&sidecar, REMOTE), nameless));
     let brokers: [(SocketAddr, &[Login]); 3] = [
         (v3.mqtt, &mqtt),
         (v3.address, &amqp[..6]),
