@@ -16,7 +16,7 @@ use webpki::{
 
 use crate::ca_file::{Below, CaFile, Entry};
 use crate::provider::ALGORITHMS;
-use crate::purpose::{CaFault, Purpose, check_dates};
+use crate::purpose::{CaFault, Purpose, allows_common_names, check_dates};
 use crate::x509::ParsedCertificate;
 
 /// Verifies a peer's own certificate, with the issuers that the peer has sent.
@@ -87,19 +87,22 @@ impl Peer<'_> {
             self.file.purpose().check_ca(&ca)?;
             if self.file.revoked().contain(&ca, &issuer) {
                 return Err(CaFault::Revoked.into());
+            } else if !allows_common_names(&ca, &self.parsed) {
+                return Err(CaFault::NameConstraints.into());
             }
             cas += usize::from(!ca.is_self_issued());
             issuer = ca;
         }
         let obeys = &|above: &Entry| {
-            anchor_from_trusted_cert(&above.der).is_ok_and(|above| {
-                let anchor = TrustAnchor {
-                    name_constraints: above.name_constraints,
-                    ..path.anchor().clone()
-                };
-                anchor.name_constraints.is_none()
-                    || self.ask_webpki(&[anchor], &sent, None, None).is_ok()
-            })
+            allows_common_names(&above.parsed(), &self.parsed)
+                && anchor_from_trusted_cert(&above.der).is_ok_and(|above| {
+                    let anchor = TrustAnchor {
+                        name_constraints: above.name_constraints,
+                        ..path.anchor().clone()
+                    };
+                    anchor.name_constraints.is_none()
+                        || self.ask_webpki(&[anchor], &sent, None, None).is_ok()
+                })
         };
         self.file
             .check(entry, Below { cas, obeys }, &[], self.now)?;

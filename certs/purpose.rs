@@ -6,6 +6,7 @@ use der::asn1::ObjectIdentifier;
 use rustls::CertificateError;
 use rustls::pki_types::UnixTime;
 
+use crate::subject::common_names;
 use crate::x509::{self, KEY_USAGE, NETSCAPE_TYPE, ParsedCertificate};
 
 /// A kind of peer.
@@ -120,6 +121,34 @@ pub(crate) fn check_dates(
     } else {
         Ok(())
     }
+}
+
+/// Whether the name constraints of a CA allow the host names in a peer's CN, which count in the absence of
+/// alternative DNS names. webpki ignores the CN, but brokers take it as the user.
+pub(crate) fn allows_common_names(ca: &ParsedCertificate<'_>, own: &ParsedCertificate<'_>) -> bool {
+    let is_label = |it: &str| {
+        !it.is_empty()
+            && it.trim_matches('-') == it
+            && it
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+    };
+    let names = common_names(own.subject).flatten();
+    let mut hosts = names.filter(|it| it.contains('.') && it.split('.').all(is_label));
+    let [permitted, excluded] = ca.domains();
+    own.has_dns_name()
+        || hosts.all(|host| {
+            let host = host.as_bytes().to_ascii_lowercase();
+            let contains = |domain: &&[u8]| {
+                let rest = host.strip_suffix(&domain.to_ascii_lowercase()[..]);
+                matches!(
+                    (rest, domain),
+                    (Some([] | [.., b'.']), _) | (Some(_), [] | [b'.', ..])
+                )
+            };
+            (permitted.is_empty() || permitted.iter().any(contains))
+                && !excluded.iter().any(contains)
+        })
 }
 
 // Bits of the key usage (RFC 5280 §4.2.1.3), and of nsCertType.

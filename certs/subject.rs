@@ -24,8 +24,13 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Result<String, SubjectError>
 /// The first common name in the subject of a certificate, without escapes.
 pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     let subject = ParsedCertificate::from_der(certificate).ok()?.subject;
-    let mut attributes = x509::elements(subject).flat_map(|set| x509::elements(set.value()));
-    let value = attributes.find_map(|attribute| {
+    common_names(subject).next()?
+}
+
+/// Each common name in a subject, if its encoding is known.
+pub(crate) fn common_names(subject: &[u8]) -> impl Iterator<Item = Option<String>> {
+    let attributes = x509::elements(subject).flat_map(|set| x509::elements(set.value()));
+    let values = attributes.filter_map(|attribute| {
         let mut fields = SliceReader::new(attribute.value()).ok()?;
         let kind = descriptor(ObjectIdentifier::decode(&mut fields).ok()?)?;
         fields
@@ -33,7 +38,7 @@ pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
             .ok()
             .filter(|_| kind == "CN")
     });
-    text(value?)
+    values.map(text)
 }
 
 /// The subject of a certificate cannot be decoded.

@@ -124,6 +124,27 @@ impl<'a> ParsedCertificate<'a> {
         Some(len.decode_as::<u32>().unwrap_or(0) as usize)
     }
 
+    /// Whether a DNS name is among its alternative names.
+    pub(crate) fn has_dns_name(&self) -> bool {
+        self.extension(ALTERNATIVE_NAMES)
+            .is_some_and(|all| items(all.value).any(|it| is_dns_name(&it)))
+    }
+
+    /// The domains that its name constraints permit, and those that they exclude.
+    pub(crate) fn domains(&self) -> [Vec<&'a [u8]>; 2] {
+        let constraints = self
+            .extension(NAME_CONSTRAINTS)
+            .map_or(&[][..], |it| it.value);
+        [0, 1].map(|number| {
+            let subtrees = items(constraints).filter(|it| it.tag() == explicit(number));
+            subtrees
+                .flat_map(|it| items(it.value()))
+                .filter(is_dns_name)
+                .map(AnyRef::value)
+                .collect()
+        })
+    }
+
     /// Whether a critical extension is unknown to OpenSSL.
     pub(crate) fn has_unknown_critical_extension(&self) -> bool {
         let critical = items(self.signed.extensions).filter(|it| elements(it.value()).any(is_true));
@@ -227,6 +248,10 @@ pub(crate) fn algorithm_and_bits(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     Some((parts.next()?, parts.next()?.strip_prefix(&[0])?))
 }
 
+fn is_dns_name(name: &AnyRef<'_>) -> bool {
+    name.tag() == TagNumber(2).context_specific(false)
+}
+
 fn is_true(element: AnyRef<'_>) -> bool {
     element.tag() == Tag::Boolean && element.value() != [0]
 }
@@ -284,6 +309,7 @@ pub(crate) const PURPOSES: ObjectIdentifier = oid("2.5.29.37");
 pub(crate) const SERVER_AUTH: ObjectIdentifier = oid("1.3.6.1.5.5.7.3.1");
 pub(crate) const CLIENT_AUTH: ObjectIdentifier = oid("1.3.6.1.5.5.7.3.2");
 pub(crate) const NETSCAPE_TYPE: ObjectIdentifier = oid("2.16.840.1.113730.1.1");
+const NAME_CONSTRAINTS: ObjectIdentifier = oid("2.5.29.30");
 const LIST_NUMBER: ObjectIdentifier = oid("2.5.29.20");
 
 // Bits of the key usage.

@@ -127,6 +127,12 @@ for kind in [*((it, NOW) for it in [NAME, NO_CA, *USAGES]), (NAME, PAST), (NAME,
     compare(f"device {kind}", [root], [Certificate("device", root, *kind)])
     listed = Certificate("device", None, *kind)
     compare(f"listed {kind}", [root, listed], [listed])
+hosts = [Certificate(it, low, NO_CA) for it in ["a.example", "b.A.example", "ba.example", "device"]]
+hosts.append(Certificate("a.test", low, NAME))
+for rule, entries in ("permitted;DNS:a.example", 2), ("excluded;DNS:.a.example", 1):
+    narrow = Certificate("middle", root, f"{CA}nameConstraints={rule}")
+    for host in hosts:
+        compare(f"CN={host.key} under {rule}", [root, narrow][:entries], [host, low, narrow])
 compare("listed, but not self-signed", [device], [device])
 compare("a root of the client's own", [Certificate("other")], [device, middle, root])
 compare("two CAs that sign each other", [middle, Certificate("root", middle)], [device])
@@ -137,6 +143,8 @@ for count, revoked in itertools.product(range(1, 4), [near, middle, low, far]):
     lists = [it.revokes(revoked) for it in (root, middle, low)]
     for sent in [far, low, middle], [far, low, middle][: 4 - count]:
         compare(f"{revoked.key} revoked, {count} entries, {len(sent)} sent", [root, middle, low][:count], sent, lists)
+listed = Certificate("device", None, NAME)
+compare("a listed device on its own list", [listed], [listed], [listed.revokes(listed)])
 compare("no list of the issuer", [root, middle], [device], [root.revokes()])
 compare("a list without cRLSign", [Certificate("root", None, CA + "keyUsage=keyCertSign")], [near], [root.revokes()])
 for lists in itertools.permutations([root.revokes(), root.revokes(near, years=(2021, 2090))]):
@@ -170,10 +178,10 @@ for years in PAST, FUTURE:
     compare("a list outside its dates", [root], [near], [root.revokes(years=years)], only="sizegate")
 compare("no list for an intermediate", [root, middle], [device], [middle.revokes()], only="sizegate")
 compare("a root on its own list", [root], [near], [root.revokes(root)], only="sizegate")
-listed = Certificate("device", None, NAME)
 compare("no list for a listed device", [root, listed], [listed], [root.revokes()], only="sizegate")
 narrow = Certificate("root", None, CA + "nameConstraints=permitted;DNS:example")
-compare("a host name in the CN", [narrow], [Certificate("a.test", root, NO_CA)], only="sizegate")
+named = Certificate("middle", root, CA + "subjectAltName=DNS:a.test")
+compare("the name of an entry", [narrow, named], [device], only="sizegate")
 narrow = Certificate("root", None, CA + "nameConstraints=permitted;dirName:name\n[name]\nCN=device")
 compare("constraints on other names", [narrow], [near], only="openssl")
 compare("version 1", [root], [Certificate("device", root, "")], only="openssl")

@@ -24,6 +24,8 @@ pub fn x509(bytes: &[u8]) {
         it.is_self_signed(),
         it.signs_certificates(),
         it.max_path_len(),
+        it.has_dns_name(),
+        it.domains(),
         it.allows(reader::CLIENT_AUTH),
         it.has_unknown_critical_extension(),
     ));
