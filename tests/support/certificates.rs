@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
@@ -63,6 +64,24 @@ impl Certificates {
     pub fn client(&self, name: &str, subject: &str, valid: Valid) {
         let issued = self.authority.client(subject, valid).unwrap();
         issued.write(self.folder.path(), name).unwrap();
+    }
+
+    /// Writes empty revocation lists that expire at these Unix times. The latest to expire is the newest.
+    pub fn revocation_lists(&self, name: &str, ends: &[u64]) {
+        let ca = rcgen::Issuer::new(Default::default(), rcgen::KeyPair::generate().unwrap());
+        let date = |seconds| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
+        let lists = ends.iter().map(|&end| {
+            let list = rcgen::CertificateRevocationListParams {
+                this_update: date(0),
+                next_update: date(end),
+                crl_number: end.into(),
+                issuing_distribution_point: None,
+                revoked_certs: Vec::new(),
+                key_identifier_method: rcgen::KeyIdMethod::Sha256,
+            };
+            list.signed_by(&ca).unwrap().pem().unwrap()
+        });
+        std::fs::write(self.file(name), String::from_iter(lists)).unwrap();
     }
 
     /// The path of a file in the folder.

@@ -142,19 +142,30 @@ fn prometheus_accepts_every_panel_and_all_metrics_exist() {
     fs::write(&file, groups.to_string()).unwrap();
     run(Command::new("promtool").args(["check", "rules"]).arg(file));
 
+    // The metrics of certificates and revocation lists exist only with these files.
+    let certificates = Certificates::new();
+    certificates.revocation_lists("crl", &[1]);
+    let flags = "--tls-cert @server.crt --tls-key @server.key --tls-client-ca @ca.crt --tls-client-crl @crl";
+    let flags = certificates.flags(&Vec::from_iter(flags.split(' ')));
+    let sidecar = Conversation::start(&flags).sidecar;
+    sidecar.metric_becomes(
+        "sizegate_certificate_expiry_timestamp_seconds",
+        &[("role", "client-crl")],
+        1.0,
+    );
+    let served = sidecar.get("/metrics").1;
+
     // Names of metrics, and values of labels in quotation marks.
-    let served = Conversation::start(&[]).sidecar.get("/metrics").1;
     let alerts = fs::read_to_string(format!("{FOLDER}/alerts.yaml")).unwrap();
-    let alerts = alerts.lines().filter(|line| line.contains("expr: "));
+    let alerts = alerts.split("expr: ").skip(1);
+    let alerts = alerts.map(|it| it.split_once("labels:").unwrap().0);
     for expression in expressions.into_iter().chain(alerts) {
         let expression = expression.replace("$instance", "");
         for (at, part) in expression.split('"').enumerate() {
             let words = part.split(|char: char| !char.is_alphanumeric() && !"_-".contains(char));
             let is_value = at % 2 == 1;
-            // The metrics of certificates exist only with TLS.
             let mut names = words.filter(|it| is_value || it.starts_with("sizegate_"));
-            let unknown =
-                names.find(|it| !served.contains(it) && !it.contains("certificate_expiry"));
+            let unknown = names.find(|it| !served.contains(it));
             assert_eq!(unknown, None, "{expression}");
         }
     }

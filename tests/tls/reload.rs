@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use super::{SERVER, connect, greet, start};
 use crate::generate::{Issued, Valid};
@@ -192,22 +192,8 @@ fn the_metric_shows_the_first_ca_of_all_listeners_to_expire() {
 #[test]
 fn a_revocation_list_that_expires_in_use_is_logged_and_a_replaced_one_is_not() {
     let certificates = Certificates::new();
-    let ca = rcgen::Issuer::new(Default::default(), rcgen::KeyPair::generate().unwrap());
-    let date = |seconds| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
     let end = UNIX_EPOCH.elapsed().unwrap().as_secs() + 3;
-    // The lists are from the same second, so their numbers decide.
-    let lists = [end, 1].map(|end| {
-        let list = rcgen::CertificateRevocationListParams {
-            this_update: date(0),
-            next_update: date(end),
-            crl_number: end.into(),
-            issuing_distribution_point: None,
-            revoked_certs: Vec::new(),
-            key_identifier_method: rcgen::KeyIdMethod::Sha256,
-        };
-        list.signed_by(&ca).unwrap().pem().unwrap()
-    });
-    fs::write(certificates.file("crl"), lists.concat()).unwrap();
+    certificates.revocation_lists("crl", &[end, 1]);
     let flags = [
         "--tls-client-ca",
         "@ca.crt",
