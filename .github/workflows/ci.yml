@@ -21,7 +21,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable --no-self-update
-      - run: cargo test --locked --workspace
+      # The benchmark uses system calls that only Linux has.
+      - run: cargo test --locked --workspace ${{ runner.os != 'Linux' && '--exclude sizegate-bench' || '' }}
       - run: cargo run --locked --example demo
 
   build:
