@@ -10,13 +10,11 @@ use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
 const COMMAND_LINE: &str = include_str!("../docs/flags.md");
 const METRICS: &str = include_str!("../docs/metrics.md");
 
-/// The cells of the table with this head.
+/// The cells of all tables with this head.
 fn table(page: &str, head: &str) -> Vec<Vec<String>> {
-    let (_, rest) = page.split_once(&format!("\n{head}\n")).expect("the table");
-    let rows = rest
-        .lines()
-        .take_while(|line| line.starts_with('|'))
-        .skip(1);
+    let head = format!("\n{head}\n");
+    let tables = page.split(&head).skip(1);
+    let rows = tables.flat_map(|it| it.lines().take_while(|line| line.starts_with('|')).skip(1));
     // A bar within a cell has a backslash before it.
     rows.map(|row| {
         let row = row.trim_matches('|').replace("\\|", "\0");
