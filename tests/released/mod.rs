@@ -3,6 +3,9 @@
 //! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
 
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
+#[path = "458c18b/main.rs"]
+mod main_458c18b;
+#[allow(dead_code, deprecated, reason = "it only has to compile")]
 #[path = "cb43c04/main.rs"]
 mod main_cb43c04;
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
@@ -20,9 +23,10 @@ use sizegate::config::Config;
 use sizegate::telemetry::Metrics;
 
 use crate::generate::Valid;
-use crate::support::mqtt::{Version, sized_publish};
+use crate::support::mqtt::{Connect, Version, publish, sized_publish};
 use crate::support::{
-    AsClient, Certificates, Conversation, HERE, Peer, expect_quiet, field, program,
+    AsClient, Certificates, Conversation, HERE, Peer, amqp10, amqp091, expect_quiet, field,
+    greeting, program, wait_for,
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
@@ -30,7 +34,7 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 /// The lines of a fixture of all releases, without comments.
 fn lines(file: &str) -> Vec<String> {
     let read = |commit| fs::read_to_string(format!("{FOLDER}/{commit}/{file}")).unwrap();
-    let text = ["d762efa", "cb43c04"].map(read).concat();
+    let text = ["d762efa", "cb43c04", "458c18b"].map(read).concat();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.map(str::to_owned).collect()
 }
@@ -47,6 +51,81 @@ fn released_command_lines_and_limits_files_are_accepted() {
         let output = program().args(words).arg("--check").output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");
     }
+}
+
+#[test]
+fn released_limits_files_give_the_same_verdicts() {
+    for paragraph in include_str!("458c18b/verdicts.txt").split("\n\n").skip(1) {
+        let (flags, rows): (Vec<_>, Vec<_>) =
+            paragraph.lines().partition(|it| it.starts_with("--"));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, flags.join("\n")).unwrap();
+        for row in rows {
+            let [protocol, user, address, size, verdict] = Vec::from_iter(row.split(' '))[..]
+            else {
+                panic!("{row}: expected five words");
+            };
+            let conversation =
+                Conversation::start(&["--limits-file", file.path().to_str().unwrap()]);
+            let _peers = send(
+                &conversation,
+                protocol,
+                user,
+                address,
+                size.parse().unwrap(),
+            );
+            let given = wait_for(row, || {
+                let metrics = conversation.sidecar.metrics();
+                let count = |it| metrics.sum("sizegate_messages_total", &[("verdict", it)]);
+                ["allowed", "denied", "would-deny"]
+                    .into_iter()
+                    .find(|it| count(it) == Some(1.0))
+            });
+            assert_eq!(given, verdict, "{flags:?}: {row}");
+        }
+    }
+}
+
+/// Sends one message on a new connection, and returns both ends.
+fn send(
+    conversation: &Conversation,
+    protocol: &str,
+    user: &str,
+    address: &'static str,
+    size: usize,
+) -> (Peer, Peer) {
+    let ((mut client, broker), message) = match protocol {
+        "mqtt" => {
+            let connect = Connect {
+                user: Some(user),
+                ..Connect::new(Version::V5, "c")
+            };
+            (
+                conversation.client_with(&connect),
+                publish(Version::V5, 0, 0, address, &vec![0; size]),
+            )
+        }
+        "amqp091" => {
+            let (exchange, key) = address.split_once('/').unwrap();
+            let head = amqp091::publish_head_to(exchange, key, size);
+            (
+                conversation.greeted(protocol),
+                [head, amqp091::frame(3, 1, &vec![0; size])].concat(),
+            )
+        }
+        _ => {
+            let (link, mut steps) = (amqp10::Link { handle: 0, address }, greeting(protocol));
+            steps[6].1 = amqp10::attach_sender(link);
+            steps[7].1 = [amqp10::attach_receiver(link), amqp10::flow(link, 1)].concat();
+            let (client, broker) = conversation.play(&steps);
+            (
+                (client, broker.unwrap()),
+                amqp10::delivery(link, 0, false, &amqp10::message(size), 16_384),
+            )
+        }
+    };
+    client.send(message);
+    (client, broker)
 }
 
 #[test]

@@ -111,10 +111,15 @@ pub fn publish(routing_key: &str, body: &[u8], frame_max: usize) -> Vec<u8> {
 
 /// The same without its body.
 pub fn publish_head(routing_key: &str, size: usize) -> Vec<u8> {
+    publish_head_to("", routing_key, size)
+}
+
+/// The same for another exchange.
+pub fn publish_head_to(exchange: &str, routing_key: &str, size: usize) -> Vec<u8> {
     let publish = method(
         1,
         (60, 40),
-        &[&[0, 0], &short(""), &short(routing_key), &[0]],
+        &[&[0, 0], &short(exchange), &short(routing_key), &[0]],
     );
     let size = (size as u64).to_be_bytes();
     let header = [&[0, 60, 0, 0], &size[..], &[0x10, 0, 2]].concat();

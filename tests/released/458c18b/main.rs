@@ -1,0 +1,42 @@
+//! The program: reads the command line, runs, and returns the exit code.
+
+use std::env::args_os;
+use std::error::Error;
+use std::process::ExitCode;
+
+use sizegate::cli::{EarlyExit, FAILED};
+use sizegate::commands::dispatch;
+use sizegate::config::Config;
+use sizegate::lifecycle::DrainOutcome;
+use sizegate::run::{RunError, Sidecar};
+use sizegate::telemetry;
+
+fn main() -> ExitCode {
+    match start() {
+        Ok(DrainOutcome::Clean) => ExitCode::SUCCESS,
+        Ok(DrainOutcome::Cut) => ExitCode::from(FAILED),
+        Err(stop) => stop.print(),
+    }
+}
+
+fn start() -> Result<DrainOutcome, EarlyExit> {
+    match dispatch(&args_os().collect::<Vec<_>>())? {
+        Some(config) => run(config).map_err(|error| EarlyExit::failed(chain(&error))),
+        None => Ok(DrainOutcome::Clean),
+    }
+}
+
+fn run(config: Config) -> Result<DrainOutcome, RunError> {
+    telemetry::start(config.log)?;
+    Sidecar::start(config)?.run()
+}
+
+/// An error and its causes in one line.
+fn chain(mut error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    while let Some(cause) = error.source() {
+        text = format!("{text}: {cause}");
+        error = cause;
+    }
+    text
+}
