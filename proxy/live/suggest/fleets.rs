@@ -5,14 +5,14 @@ use std::collections::{BTreeSet, HashMap};
 use gate::policy::AddressSyntax;
 
 use crate::telemetry::traffic::shape::{UNSAFE, has_name, shape, words};
-use crate::telemetry::traffic::{Flow, MIN_SUGGESTED, with_room};
+use crate::telemetry::traffic::{Flow, MIN_SUGGESTED, Note, with_room};
 
 /// The pattern of each flow: its shape, with `*` also where names such as `kitchen` and `garage` alternate, and `#`
 /// for any rest. It is empty if nothing in the address will last.
 pub(super) fn patterns(flows: &[Flow]) -> Vec<String> {
     let mut patterns = Vec::from_iter(flows.iter().map(|flow| match &flow.prefix {
         Some(prefix) if flow.has_several_shapes => shape(prefix) + "#",
-        _ => shape(&flow.largest.address),
+        _ => shape(&without_id(&flow.largest)),
     }));
     // A step applies if it unites this many patterns with large messages, or this many of any size unless 0.
     // It also applies if its result is one of those patterns.
@@ -68,6 +68,15 @@ pub(super) fn patterns(flows: &[Flow]) -> Vec<String> {
     patterns
 }
 
+/// An address with a number in place of its sender's id, which need not look like an id.
+fn without_id(note: &Note) -> String {
+    let levels = note.address.split('/').enumerate();
+    let is_id = |at, it| {
+        at > 0 && note.syntax == AddressSyntax::Topic && note.client.client.as_deref() == Some(it)
+    };
+    Vec::from_iter(levels.map(|(at, it)| if is_id(at, it) { "0" } else { it })).join("/")
+}
+
 /// A pattern with `*` for some words, counted from the first one that is a name, but not of an exchange.
 fn starred(
     (pattern, flow): (&String, &Flow),
@@ -102,8 +111,6 @@ pub(super) fn outliers(flows: &[&Flow]) -> usize {
             .filter(|it| it.prefix.is_some() || it.has_several_users);
         BTreeSet::from_iter(names).len() + shared.map(|it| it.senders.len() - 1).sum::<usize>()
     };
-    let senders =
-        |flows: &[&Flow]| BTreeSet::from_iter(flows.iter().flat_map(|it| it.senders.clone()));
     let (all, mut suspects, mut found) = (senders(flows).len(), BTreeSet::<u64>::new(), 0);
     for flow in flows.iter().take_while(|it| it.largest.size > MIN_OUTLIER) {
         suspects.extend(&flow.senders);
@@ -125,6 +132,16 @@ pub(super) fn outliers(flows: &[&Flow]) -> usize {
         }
     }
     found
+}
+
+/// Whether a flow is huge, and at most two senders come near it.
+pub(super) fn is_lone(flow: &Flow, all: &[&Flow]) -> bool {
+    let near = all.partition_point(|it| it.largest.size >= flow.largest.size / FAR);
+    flow.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= 2
+}
+
+pub(super) fn senders(flows: &[&Flow]) -> BTreeSet<u64> {
+    BTreeSet::from_iter(flows.iter().flat_map(|it| it.senders.clone()))
 }
 
 /// Whether a flow needs more than the smallest default.

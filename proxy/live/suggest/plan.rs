@@ -11,7 +11,7 @@ use gate::policy::{
     AddressSyntax, ByteSize, Limit, Mode, Policy, PolicySpec, group_spec, limit_spec,
 };
 
-use super::fleets::{FAR, MIN_OUTLIER, is_large, outliers, patterns};
+use super::fleets::{FAR, MIN_OUTLIER, is_large, is_lone, outliers, patterns, senders};
 use crate::config::{Draft, REMARK, rule_line};
 use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
 use crate::telemetry::traffic::{Flow, Note, with_room};
@@ -45,23 +45,22 @@ impl Plan {
         }
         // The largest message for each rule.
         let (mut needs, mut wanted) = (BTreeMap::<String, u64>::new(), Vec::new());
-        for ((rule, pattern, _), flows) in &groups {
-            let (_, flows) = flows.split_at(outliers(flows));
-            let fleet = fleet(flows, pattern);
-            for &flow in flows.iter().filter(|it| is_large(it)) {
-                let own = || user(flow).and_then(|it| checked(format!("user:{it}")));
+        for ((rule, pattern, _), group) in &groups {
+            let (_, usual) = group.split_at(outliers(group));
+            let fleet = fleet(usual, pattern);
+            for &flow in usual.iter().filter(|it| is_large(it)) {
+                let own = || own(flow, pattern, flows);
                 let chosen = Some(rule.clone())
                     .filter(|it| !it.is_empty())
                     .or(fleet.clone());
                 if let Some(chosen) = chosen.or_else(own).or_else(|| address(pattern, flow))
-// One nameless sender must not raise the default far.
-&& (!chosen.is_empty() || flow.largest.size <= MIN_OUTLIER || flows.len() > 2)
+                    && (!chosen.is_empty() || !is_lone(flow, usual))
                 {
                     raise(needs.entry(chosen).or_default(), flow);
                     wanted.push(flow);
                 }
             }
-            if !flows.is_empty() {
+            if !usual.is_empty() {
                 needs.entry(String::new()).or_default();
             }
         }
@@ -116,9 +115,22 @@ impl Plan {
             if (1..flow.largest.size).contains(&size(&winner(flow)))
                 && undecided.len() < MAX_UNDECIDED
             {
-                undecided
-                    .entry(exception(flow, pattern))
-                    .or_insert(&*flow.largest);
+                let mut rule = exception(flow, pattern);
+                // A second rule with the same selectors would never apply.
+                if !rule.is_empty() && rule == winner(flow) {
+                    let id = flow
+                        .largest
+                        .client
+                        .client
+                        .as_deref()
+                        .filter(|it| !it.contains(is_unsafe));
+                    rule = joined(
+                        Some(rule),
+                        id.and_then(|it| checked(format!("client:{it}"))),
+                    )
+                    .unwrap_or_default();
+                }
+                undecided.entry(rule).or_insert(&*flow.largest);
             }
         }
         let mut undecided = Vec::from_iter(undecided);
@@ -147,6 +159,20 @@ pub(super) fn selectors(rule: &str) -> &str {
 
 fn raise(need: &mut u64, flow: &Flow) {
     *need = flow.largest.size.max(*need);
+}
+
+/// Two selectors as one rule.
+fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
+    let both = first.into_iter().chain(second.filter(|it| !it.is_empty()));
+    both.reduce(|first, second| format!("{first},{second}"))
+}
+
+/// The selectors for a user. One device must not raise all limits of a user that its fleet shares.
+fn own(flow: &Flow, pattern: &str, all: &[Flow]) -> Option<String> {
+    let name = checked(format!("user:{}", user(flow)?))?;
+    let mine = Vec::from_iter(all.iter().filter(|it| user(it) == user(flow)));
+    let is_narrow = is_lone(flow, &mine) && senders(&mine).len() >= 5;
+    joined(Some(name), address(pattern, flow).filter(|_| is_narrow))
 }
 
 /// The selector for all senders of a pattern, if each device is a user of its own.
@@ -237,9 +263,9 @@ fn exception(flow: &Flow, pattern: &str) -> String {
         .all(|(it, _)| stem(it).is_none_or(|stem| it.len() - stem.len() < 7) || Some(it) == id);
     let is_exact =
         lasts && flow.prefix.is_none() && !exact.contains(|c| is_unsafe(c) || "+#>%".contains(c));
-    let address = address(if is_exact { exact } else { pattern }, flow).filter(|it| !it.is_empty());
+    let address = address(if is_exact { exact } else { pattern }, flow);
     let user = user(flow).and_then(|it| checked(format!("user:{it}")));
-    Vec::from_iter(user.into_iter().chain(address)).join(",")
+    joined(user, address).unwrap_or_default()
 }
 
 /// A rule in a comment, with its evidence.

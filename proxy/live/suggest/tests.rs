@@ -195,4 +195,34 @@ fn names_add_no_flag_and_no_wildcard() {
 fn one_device_with_huge_messages_raises_no_fleet() {
     let (file, _) = run("", Topic, &[message("cam3", "s/cam3/image", 50_000_000)]);
     assert_eq!(rules(&file), ["user:cam3=128Mi"]);
+    for (user, to, expected) in [
+        (
+            "u",
+            "s/c1/dump",
+            &["user:u=512Ki", "'user:u,address:s/+/dump=128Mi'"][..],
+        ),
+        ("", "1 2 3", &["address:images=512Ki"]),
+        ("", "images", &["address:images=512Ki"]),
+    ] {
+        let fleet =
+            Vec::from_iter((0..5).map(|at| message(format!("{user}@c{at}"), "images", 300_000)));
+        let huge = to
+            .split(' ')
+            .map(|it| message(format!("{user}@c1"), it, 50_000_000));
+        let (file, _) = run("", Topic, &Vec::from_iter(huge.chain(fleet)));
+        assert_eq!(rules(&file), expected, "{file}");
+        // Also after the operator has accepted the rules in comments.
+        let next = [message(format!("{user}@c2"), "images", 600_000)];
+        assert_eq!(
+            run(&file.replace("# --", "--"), Topic, &next).1,
+            next,
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn no_rule_names_a_client_id_in_an_address() {
+    let (file, _) = run("", Topic, &[message("@qWxzT", "reply/qWxzT", 300_000)]);
+    assert_eq!(rules(&file), ["'address:reply/+=512Ki'"]);
 }
