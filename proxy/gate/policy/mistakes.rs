@@ -74,14 +74,19 @@ fn in_any(text: &str) -> Option<String> {
         format!("`{text}` is read as one name; write a rule for each name")
     } else if has_selector {
         format!("`{text}` is read as one name; write a comma between selectors")
+    } else if text.contains(';') && !text.contains('=') {
+        format!("`{text}` is read as one name; write a rule for each name")
     } else {
         return None;
     })
 }
 
 fn in_name(text: &str) -> Option<String> {
-    if text.ends_with(['#', '?']) || text == "+" || text.ends_with("-+") || text.ends_with("/+") {
-        let start = text.trim_end_matches(['#', '?', '+']);
+    let has_plus = text == "+" || ["-+", "/+", ".+"].iter().any(|it| text.ends_with(it));
+    if text.ends_with(['#', '?', '%']) || has_plus {
+        let start = text
+            .trim_end_matches(".+")
+            .trim_end_matches(['#', '?', '%', '+']);
         return Some(format!(
             "the only wildcard for users and clients is *; write {start}*"
         ));

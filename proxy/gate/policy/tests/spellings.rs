@@ -171,3 +171,27 @@ fn clients_match_as_people_write_their_names() {
         );
     }
 }
+
+#[test]
+fn names_with_the_wildcards_or_lists_of_other_programs_are_mistakes() {
+    for (selector, advice) in [
+        ("client:cam.+", Some("write cam*")),
+        ("user:%", Some("write *")),
+        ("user:cam-%", Some("write cam-*")),
+        ("user:a;b", Some("a rule for each")),
+        ("vhost:a;b", Some("a rule for each")),
+        ("client:c++", None),
+        ("client:app;version=2", None),
+    ] {
+        let rule = limit_spec("--limit", &format!("{selector}=16")).unwrap();
+        let mistake = rule.mistake(&[Topic, Name, Node]);
+        let is_right = mistake
+            .as_deref()
+            .zip(advice)
+            .is_some_and(|(it, advice)| it.contains(advice));
+        assert!(
+            is_right || mistake.as_deref() == advice,
+            "{selector}: {mistake:?}"
+        );
+    }
+}
