@@ -1,7 +1,7 @@
 //! The progress of the handshake, and `--max-control-size`.
 //!
 //! The ceiling applies to each frame that is not a message, and to all bytes that a client sends before
-//! the broker accepts it.
+//! the broker accepts it. With `auto`, frames that no protocol has to read may be as large as messages.
 
 use super::{Breach, Guard};
 use crate::contract::{Meter, Phase, Report, Side, VerdictKind};
@@ -113,6 +113,15 @@ impl Guard {
         size > self.settings.max_control_size.0
     }
 
+    /// The most bytes of a frame that is not a message, and that is forwarded unread as it arrives.
+    #[cold]
+    pub(crate) fn streamed_ceiling(&self) -> u64 {
+        let is_auto = self.settings.policy.has_auto_control_size() && self.admission.is_accepted();
+        let limits = self.limits().filter(|_| is_auto);
+        let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
+        largest.max(self.settings.max_control_size.0)
+    }
+
     /// Checks and observes the length of a frame that is not a message.
     #[inline]
     pub(crate) fn control(&self, from: Side, len: usize, meter: &mut Meter) -> Result<(), Breach> {
@@ -123,9 +132,35 @@ impl Guard {
         Ok(())
     }
 
+    /// The same for a frame under [`Guard::streamed_ceiling`].
+    #[inline]
+    pub(crate) fn streamed_control(
+        &self,
+        from: Side,
+        len: usize,
+        meter: &mut Meter,
+    ) -> Result<(), Breach> {
+        if self.exceeds_ceiling(len as u64) {
+            let limit = self.streamed_ceiling();
+            self.check_control_against(from, len as u64, limit)?;
+            observe_control_against(from, len as u64, limit, meter);
+        }
+        Ok(())
+    }
+
     /// Refuses control data over the ceiling, unless the ceiling is only observed.
     pub(crate) fn check_control(&self, from: Side, size: u64) -> Result<(), Breach> {
-        if !self.exceeds_ceiling(size) {
+        self.check_control_against(from, size, self.settings.max_control_size.0)
+    }
+
+    /// The same with another ceiling.
+    pub(crate) fn check_control_against(
+        &self,
+        from: Side,
+        size: u64,
+        limit: u64,
+    ) -> Result<(), Breach> {
+        if size <= limit {
             return Ok(());
         }
         self.check_unreadable(from)?;
@@ -134,31 +169,37 @@ impl Guard {
         if is_observed {
             Ok(())
         } else {
-            Err(Breach::ControlSize(size))
+            Err(Breach::ControlSize { size, limit })
         }
     }
 
     /// Reports forwarded control data if it is over the ceiling. Call this once the frame cannot be read
     /// again.
     pub(crate) fn observe_control(&self, from: Side, size: u64, meter: &mut Meter) {
-        if self.exceeds_ceiling(size) {
-            self.report_control(from, VerdictKind::WouldDeny, size, meter);
-        }
+        observe_control_against(from, size, self.settings.max_control_size.0, meter);
     }
+}
 
-    #[cold]
-    pub(super) fn report_control(
-        &self,
-        side: Side,
-        verdict: VerdictKind,
-        size: u64,
-        meter: &mut Meter,
-    ) {
-        meter.reports.push(Report::ControlOversize {
-            side,
-            verdict,
-            size,
-            limit: self.settings.max_control_size.0,
-        });
+/// [`Guard::observe_control`] with another ceiling.
+#[inline]
+pub(crate) fn observe_control_against(from: Side, size: u64, limit: u64, meter: &mut Meter) {
+    if size > limit {
+        report_control(from, VerdictKind::WouldDeny, size, limit, meter);
     }
+}
+
+#[cold]
+pub(super) fn report_control(
+    side: Side,
+    verdict: VerdictKind,
+    size: u64,
+    limit: u64,
+    meter: &mut Meter,
+) {
+    meter.reports.push(Report::ControlOversize {
+        side,
+        verdict,
+        size,
+        limit,
+    });
 }

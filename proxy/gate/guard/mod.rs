@@ -20,7 +20,8 @@ mod token;
 
 use std::sync::Arc;
 
-use self::admission::Admission;
+pub(crate) use self::admission::observe_control_against;
+use self::admission::{Admission, report_control};
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
 pub(crate) use self::keep_alive::KeepAlive;
 pub(crate) use self::login::Login;
@@ -30,7 +31,7 @@ use crate::contract::{
     Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, Standing,
     VerdictKind,
 };
-use crate::policy::{AddressSyntax, Mode};
+use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::settings::{Advertise, Opening, Settings};
 
 /// The shared part of the gate of one connection.
@@ -45,6 +46,8 @@ pub(crate) struct Guard {
     limits: Option<Limits>,
     /// Whether messages from a side can be refused under these limits.
     refuses: PerSide<bool>,
+    /// The action that a rule chooses for the client.
+    chosen_action: Option<OnOversize>,
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -75,8 +78,8 @@ enum Reading {
 /// so a [`Ceiling`] is passed to [`FrameHandler::exceed`](crate::walk::FrameHandler::exceed) instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Breach {
-    /// This many bytes of control data exceed `--max-control-size`.
-    ControlSize(u64),
+    /// Control data exceeds what `--max-control-size` allows, both in bytes.
+    ControlSize { size: u64, limit: u64 },
     /// `--local-user` forbids the login.
     Login(LoginRefusal),
     /// The connection is forwarded unread, and new settings may refuse its messages.
@@ -93,6 +96,7 @@ impl Guard {
             admission: Admission::default(),
             limits: None,
             refuses: PerSide::default(),
+            chosen_action: None,
             reading: Reading::Frames,
             exceeded: None,
         }
@@ -157,7 +161,23 @@ impl Guard {
             client: self.enforces() && self.has_limit(Side::Client),
             broker: self.enforces() && self.has_limit(Side::Broker),
         };
+        self.chosen_action = policy.actions().and_then(|(_, actions)| {
+            let matches = self.names.limits(actions, self.grammar.addresses);
+            OnOversize::of_rule(matches.limit(Side::Client.direction(), b""))
+        });
         self.admission.claim();
+    }
+
+    /// The configured action on a message over its limit, for this client.
+    #[inline]
+    pub(crate) fn on_oversize(&self) -> OnOversize {
+        self.chosen_action
+            .unwrap_or_else(|| self.settings.policy.on_oversize())
+    }
+
+    /// Whether a rule has chosen that action.
+    pub(crate) fn is_action_chosen(&self) -> bool {
+        self.chosen_action.is_some()
     }
 
     /// The limits of the client, once it is identified.
@@ -242,8 +262,8 @@ impl Guard {
     /// Records a breach by a side, and returns how the connection ends.
     pub(crate) fn record(&mut self, from: Side, breach: Breach, meter: &mut Meter) -> Ending {
         match breach {
-            Breach::ControlSize(size) => {
-                self.report_control(from, VerdictKind::Denied, size, meter);
+            Breach::ControlSize { size, limit } => {
+                report_control(from, VerdictKind::Denied, size, limit, meter);
                 Ending::by(from, Reason::Oversize)
             }
             Breach::Login(why) => {

@@ -60,7 +60,7 @@ impl Policy {
     /// Explains a limit. `spec` is the configuration of this policy.
     #[doc(hidden)]
     pub fn explain<'a>(
-        self: &Arc<Self>,
+        self: &'a Arc<Self>,
         spec: &'a PolicySpec,
         question: &Question<'_>,
     ) -> Explanation<'a> {
@@ -111,8 +111,14 @@ impl Policy {
         }
         matching.extend(others);
         matching.extend(winner.map(|_| (default, "applies only if no rule matches".to_owned())));
+        let mut limit = winner.map_or(default, Rule::limit);
+        let raised = address.and_then(|it| limits.management(direction, position, it.as_bytes()));
+        if let Some(least) = raised.and(self.management.as_ref()) {
+            matching.insert(0, (limit, MANAGEMENT.to_owned()));
+            limit = least;
+        }
         Explanation {
-            limit: winner.map_or(default, Rule::limit),
+            limit,
             others: matching,
         }
     }
@@ -152,3 +158,4 @@ fn address_fit(
 }
 
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";
+const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0";

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::clients::{KnownClient, Labels};
+use super::management::is_management;
 use super::subject::Both;
 use super::table::{Position, Reach, RuleTable};
 use super::usage::Samples;
@@ -151,13 +152,33 @@ impl Limits {
     /// For protocols in which many messages share an address. [`Limits::weigh`] then compares each
     /// message with this limit.
     pub fn limit(&self, direction: Direction, address: &[u8]) -> &Limit {
-        self.table(direction)
-            .limit(self.position(direction, &[address]))
+        let position = self.position(direction, &[address]);
+        self.management(direction, position, address)
+            .unwrap_or_else(|| self.table(direction).limit(position))
     }
 
     /// The same, and records that the rule has applied.
     pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
-        self.applied(direction, self.position(direction, &[address]))
+        let position = self.position(direction, &[address]);
+        self.management(direction, position, address)
+            .unwrap_or_else(|| self.applied(direction, position))
+    }
+
+    /// The limit of a management address, if it replaces the limit at a position.
+    #[inline]
+    pub(super) fn management(
+        &self,
+        direction: Direction,
+        position: Position,
+        address: &[u8],
+    ) -> Option<&Limit> {
+        if self.syntax != AddressSyntax::Node || !is_management(address) {
+            return None;
+        }
+        let (table, least) = (self.table(direction), self.policy.management.as_ref()?);
+        let is_kept =
+            table.names_management(position) || table.limit(position).allows(least.size.0);
+        (!is_kept).then_some(least)
     }
 
     /// Judges a message to a client by the first rule for its address or for its queue.
@@ -169,7 +190,9 @@ impl Limits {
     /// The limit of a message. Its rule records the size, if that is within the limit.
     #[doc(hidden)]
     pub fn measure(&self, direction: Direction, address: &[u8], size: u64) -> &Limit {
-        self.measured(direction, self.position(direction, &[address]), size)
+        let position = self.position(direction, &[address]);
+        self.management(direction, position, address)
+            .unwrap_or_else(|| self.measured(direction, position, size))
     }
 
     fn measured(&self, direction: Direction, position: Position, size: u64) -> &Limit {

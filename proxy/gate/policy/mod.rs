@@ -16,7 +16,9 @@ mod limit;
 mod limit_spec;
 mod limits;
 mod listing;
+mod management;
 mod mistakes;
+mod on_oversize;
 mod pattern;
 mod precedence;
 mod quota;
@@ -79,7 +81,13 @@ pub struct Policy {
     /// Whether the broker sees the names in the certificates of clients.
     has_issuer: bool,
     /// A policy that limits exactly the clients to which no limit is advertised.
-    unadvertised: Option<Arc<Self>>,
+    unadvertised: Option<Box<(PolicySpec, Arc<Self>)>>,
+    /// The rules that choose the action for certain clients.
+    actions: Option<Box<(PolicySpec, Arc<Self>)>>,
+    /// The least limit of a management address that no rule names.
+    management: Option<Limit>,
+    /// Whether control data that is only streamed may be as large as the messages of its client.
+    has_auto_control_size: bool,
     /// The rules for rates and connections.
     quotas: Option<Quotas>,
     /// The limits for sending on the command line, one a line, and the text of the limits file.
@@ -127,6 +135,9 @@ impl Policy {
             local_users: Vec::new(),
             has_issuer: false,
             unadvertised: None,
+            actions: None,
+            management: None,
+            has_auto_control_size: false,
             quotas: None,
             source: Default::default(),
         }
@@ -144,20 +155,44 @@ impl Policy {
     /// The same policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
     #[doc(hidden)]
     pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
-        let none = Limit::new(ByteSize(0), "");
-        let unadvertised = (!rules.is_empty()).then(|| {
-            let mut policy = Self::compile(&PolicySpec {
+        Self {
+            unadvertised: self.for_clients(rules, groups, ""),
+            ..self
+        }
+    }
+
+    /// Compiles rules that only select clients; none without a rule. `default` names the absence of a match.
+    fn for_clients(
+        &self,
+        rules: Vec<Rule>,
+        groups: &[Group],
+        default: &str,
+    ) -> Option<Box<(PolicySpec, Arc<Self>)>> {
+        let none = Limit::new(ByteSize(0), default);
+        (!rules.is_empty()).then(|| {
+            let spec = PolicySpec {
                 send_rules: rules,
                 groups: groups.to_vec(),
                 ..PolicySpec::new(none.clone(), none)
-            });
+            };
+            let mut policy = Self::compile(&spec);
             policy.clients.has_server_names = self.clients.has_server_names;
-            Arc::new(policy)
-        });
+            Box::new((spec, Arc::new(policy)))
+        })
+    }
+
+    /// The same policy for `--max-control-size auto`.
+    #[doc(hidden)]
+    pub fn with_auto_control_size(self) -> Self {
         Self {
-            unadvertised,
+            has_auto_control_size: true,
             ..self
         }
+    }
+
+    /// Whether control data that is only streamed may be as large as the messages of its client.
+    pub(crate) fn has_auto_control_size(&self) -> bool {
+        self.has_auto_control_size
     }
 
     /// The same policy for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
@@ -169,7 +204,7 @@ impl Policy {
 
     /// A policy that limits exactly the clients to which no limit is advertised.
     pub(crate) fn unadvertised(&self) -> Option<&Arc<Self>> {
-        self.unadvertised.as_ref()
+        self.unadvertised.as_deref().map(|(_, policy)| policy)
     }
 
     /// The same policy for a broker that sees the names in certificates (`--upstream-tls-issuer`).
@@ -223,7 +258,7 @@ impl Policy {
         self.local_users.iter().any(|user| user == name)
     }
 
-    /// The action on a message over its limit.
+    /// The action on a message over its limit, unless a rule chooses another one for its client.
     pub fn on_oversize(&self) -> OnOversize {
         self.on_oversize
     }

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::clients::{ScopeId, ScopedRule};
+use super::management::names_management;
 use super::pattern::{AddressMap, with_key};
 use super::precedence::Precedence;
 use super::{AddressSyntax, Limit};
@@ -27,6 +28,8 @@ pub(crate) struct RuleTable {
     addresses: Box<[(ScopeId, Position)]>,
     /// Their patterns.
     patterns: AddressMap<ScopeId, Position>,
+    /// The rules that name a management address, sorted.
+    management: Box<[Position]>,
 }
 
 /// The index of a rule in the order of precedence. The matching rule with the lowest position applies.
@@ -80,6 +83,11 @@ impl RuleTable {
             )
         });
         let given = rules.iter().map(|(it, _)| it.given as u32).collect();
+        let management = rules.iter().zip((0..).map(Position));
+        let management = management
+            .filter(|((it, _), _)| it.rule.address().is_some_and(names_management))
+            .map(|(_, position)| position)
+            .collect();
         let (mut everywhere, mut addresses, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         let positions = rules.iter().zip((0..).map(Position));
         let patterns = positions.filter_map(|((rule, reading), position)| {
@@ -103,6 +111,7 @@ impl RuleTable {
             everywhere: everywhere.into(),
             addresses: addresses.into(),
             patterns,
+            management,
         }
     }
 
@@ -176,6 +185,11 @@ impl RuleTable {
             });
         }
         first
+    }
+
+    /// Whether the rule at a position names a management address.
+    pub(crate) fn names_management(&self, position: Position) -> bool {
+        self.management.binary_search(&position).is_ok()
     }
 
     /// The most patterns that a search in one scope looks at.

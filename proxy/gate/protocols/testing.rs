@@ -22,8 +22,12 @@ pub(super) struct Terms {
     pub(super) receive_rules: &'static [&'static str],
     pub(super) groups: &'static [&'static str],
     pub(super) on_oversize: OnOversize,
+    /// The values of `--on-oversize-for`.
+    pub(super) actions: &'static [(&'static str, OnOversize)],
     pub(super) mode: Mode,
     pub(super) max_control_size: u64,
+    /// Whether that size is the one of `--max-control-size auto`.
+    pub(super) is_control_auto: bool,
     pub(super) advertise: Advertise,
     pub(super) unadvertised: &'static [&'static str],
     pub(super) message_size: MessageSize,
@@ -52,8 +56,10 @@ impl Terms {
         rules: &'static [&'static str],
         receive_rules: &'static [&'static str],
         on_oversize: OnOversize,
+        actions: &'static [(&'static str, OnOversize)],
         mode: Mode,
         max_control_size: u64,
+        is_control_auto: bool,
         advertise: Advertise,
         unadvertised: &'static [&'static str],
         message_size: MessageSize,
@@ -72,7 +78,9 @@ impl Terms {
         groups: &[],
         on_oversize: OnOversize::Reject,
         mode: Mode::Enforce,
+        actions: &[],
         max_control_size: 1_000,
+        is_control_auto: false,
         advertise: Advertise::Nothing,
         unadvertised: &[],
         message_size: MessageSize::Packet,
@@ -112,6 +120,17 @@ impl Terms {
             .iter()
             .map(|text| unadvertised_spec(text).expect("selectors"));
         let policy = policy.with_unadvertised(unadvertised.collect(), &[]);
+        let actions = self.actions.iter().map(|(text, action)| {
+            action.rule(
+                unadvertised_spec(text).expect("selectors").selectors(),
+                text,
+            )
+        });
+        let policy = policy.with_actions(actions.collect(), &[]);
+        let policy = match self.is_control_auto {
+            true => policy.with_auto_control_size(),
+            false => policy,
+        };
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,

@@ -20,6 +20,8 @@ pub(super) struct ChannelState {
     pub(super) awaited: u32,
     /// The client's number of the last publish that was nacked.
     pub(super) last_nacked: u64,
+    /// Whether the client has ever asked for deliveries that it acknowledges.
+    pub(super) acknowledges: bool,
     /// Which deliveries are acknowledged.
     pub(super) consumers: Consumers,
     /// The last result of [`ChannelState::weight`].
@@ -35,9 +37,9 @@ pub(super) struct ChannelState {
 ///  | a message is refused with its channel: close to the broker                 |
 ///  v      close-ok of the broker: close to the client     close-ok of the client|
 /// Refused --------------------------------> AwaitingCloseOk ------------------->+
-///  |                                                                            |
-///  | close of the client                             close-ok of the broker     |
-///  +---------------------> Left ----------------------------------------------->+
+///  |                                              ^
+///  | close of the client                          | close-ok of the broker: close and close-ok to the client
+///  +---------------------> Left ------------------+
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum CloseState {
@@ -49,7 +51,7 @@ pub(super) enum CloseState {
     /// sizegate closes the channel towards the broker, after the content that the client is sending.
     Refused(Refused),
     /// The same, and the client has closed the channel too.
-    Left,
+    Left(Refused),
     /// The broker has sent close-ok, and sizegate has closed the channel towards the client.
     AwaitingCloseOk,
 }
@@ -151,9 +153,9 @@ impl ChannelState {
     pub(super) fn discards(&self, from: Side) -> bool {
         match (&self.close_state, from) {
             (CloseState::Open | CloseState::Closing(_), _) => false,
-            (CloseState::Refused(_) | CloseState::Left, Side::Broker) => false,
+            (CloseState::Refused(_) | CloseState::Left(_), Side::Broker) => false,
             (CloseState::Refused(_), Side::Client) => !self.contents.client.passes(),
-            (CloseState::Left | CloseState::AwaitingCloseOk, _) => true,
+            (CloseState::Left(_) | CloseState::AwaitingCloseOk, _) => true,
         }
     }
 

@@ -43,7 +43,7 @@ impl Connection {
         let is_unsaid = !state.parked.broker.is_empty();
         match &mut state.close_state {
             // The broker has not been sent sizegate's close yet, so its own comes first.
-            CloseState::Refused(_) | CloseState::Left if !is_unsaid => {
+            CloseState::Refused(_) | CloseState::Left(_) if !is_unsaid => {
                 if let Some(to_send) = self.sides.broker.outgoing() {
                     encode::channel_close_ok(to_send, channel);
                 }
@@ -78,8 +78,7 @@ impl Connection {
                     self.forget(channel);
                 }
             }
-            CloseState::Left => self.forget(channel),
-            CloseState::Refused(refused) => {
+            CloseState::Refused(refused) | CloseState::Left(refused) => {
                 let close = Close {
                     reply_code: PRECONDITION_FAILED,
                     reply_text: refused.text.as_bytes(),
@@ -88,6 +87,10 @@ impl Connection {
                 if let Some(to_send) = self.sides.client.outgoing() {
                     to_send.append(&mut state.parked.client);
                     encode::channel_close(to_send, channel, &close);
+                    // A client that publishes and closes at once still learns the reason, as from RabbitMQ.
+                    if matches!(state.close_state, CloseState::Left(_)) {
+                        encode::channel_close_ok(to_send, channel);
+                    }
                 }
                 state.close_state = CloseState::AwaitingCloseOk;
                 return Err(Halt::drop(len));
@@ -127,8 +130,8 @@ impl Connection {
             return Err(Halt::drop(len));
         };
         match (from, &state.close_state, method) {
-            (Side::Client, CloseState::Refused(_), Method::ChannelClose(_)) => {
-                state.close_state = CloseState::Left
+            (Side::Client, CloseState::Refused(refused), Method::ChannelClose(_)) => {
+                state.close_state = CloseState::Left(refused.clone());
             }
             (Side::Client, CloseState::AwaitingCloseOk, Method::ChannelClose(_)) => {
                 if let Some(to_send) = self.sides.client.outgoing() {

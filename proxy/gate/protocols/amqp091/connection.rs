@@ -37,6 +37,8 @@ pub(super) struct Connection {
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker in the client's place.
     pub(super) answers_broker: bool,
+    /// Whether the client's library takes a nack for a broken connection, and tries again.
+    pub(super) retries_nacks: bool,
     /// The nacks since the last forwarded publish.
     pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
@@ -121,6 +123,7 @@ impl Connection {
             channels: BTreeMap::new(),
             kept: 0,
             answers_broker: false,
+            retries_nacks: false,
             streak: Streak::default(),
             address: Vec::new(),
             pending_close: None,
@@ -221,8 +224,7 @@ impl FrameHandler for Connection {
     }
 
     fn apply_limits(&mut self) {
-        let settings = self.guard.settings();
-        let closes = settings.policy.on_oversize() == OnOversize::Close;
+        let closes = self.guard.on_oversize() == OnOversize::Close;
         self.answers_broker = self.needs_queues() || !closes && self.guard.has_limit(Side::Broker);
     }
 

@@ -15,8 +15,8 @@ use super::connection::Connection;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::{Ahead, ContentMethod, IncomingContent, look_ahead};
-use crate::contract::{Direction, Meter, Side};
-use crate::guard::Excess;
+use crate::contract::{Direction, Limits, Meter, Side};
+use crate::guard::{Excess, observe_control_against};
 use crate::policy::Verdict;
 use crate::walk::{self, Decision};
 
@@ -195,14 +195,27 @@ impl Connection {
         // A frame over the negotiated maximum is refused by the broker, whose answer names both sizes.
         let is_brokers =
             from == Side::Broker || self.frame_max.is_some_and(|most| header.size > most);
-        if !is_brokers {
-            self.guard.check_control(from, len)?;
-        }
+        let limit = match is_brokers {
+            true => u64::MAX,
+            false => self.header_ceiling(len),
+        };
+        self.guard.check_control_against(from, len, limit)?;
         let passing = self.content_begins(from, header, content, input);
-        if let (false, Ok(_) | Err(Halt::Decided(_))) = (is_brokers, &passing) {
-            self.guard.observe_control(from, len, meter);
+        if let Ok(_) | Err(Halt::Decided(_)) = &passing {
+            observe_control_against(from, len, limit, meter);
         }
         passing
+    }
+
+    /// The ceiling for a content header of the client with this length. Under a rule with an address, the
+    /// header has to be read, because it may name further addresses.
+    #[inline]
+    fn header_ceiling(&self, len: u64) -> u64 {
+        let is_read = |limits: &Limits| limits.heeds_addresses(Direction::ToBroker);
+        if self.guard.exceeds_ceiling(len) && !self.guard.limits().is_some_and(is_read) {
+            return self.guard.streamed_ceiling();
+        }
+        self.guard.settings().max_control_size.0
     }
 
     /// Decides on a method that was kept, now that its content header has arrived.

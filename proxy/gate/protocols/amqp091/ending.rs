@@ -29,8 +29,7 @@ impl Connection {
         let fault = |code, text| CloseReason::Fault { side, code, text };
         match breach {
             _ if self.ending.is_some() => self.end_half_close(),
-            Breach::ControlSize(size) => {
-                let limit = self.guard.ceiling();
+            Breach::ControlSize { size, limit } => {
                 let text = format!(
                     "FRAME_ERROR - frame size {size} is larger than configured max size {limit}, set by \
                      --max-control-size"

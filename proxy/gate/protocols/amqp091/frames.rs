@@ -8,6 +8,7 @@ use parsers::amqp091::{
 use super::Halt;
 use super::connection::{Connection, Layer, Partial};
 use crate::contract::{Meter, Side};
+use crate::guard::observe_control_against;
 use crate::walk::FrameHandler;
 
 impl Connection {
@@ -117,21 +118,8 @@ impl Connection {
         }
         match header.frame_type {
             FrameType::Method => {
-                let len = header.frame_len() as u64;
-                if from == Side::Client {
-                    self.guard.check_control(from, len)?;
-                }
-                if len > self.guard.settings().max_control_size.0 {
-                    // Methods with a content are never that long.
-                    let passing = self.pass(from, header, input)?;
-                    if from == Side::Client {
-                        self.guard.observe_control(from, len, meter);
-                        // The rest of the handshake cannot be followed without this method.
-                        if self.sides.client.layer < Layer::Opened && self.forward_unread() {
-                            return Err(Halt::Over);
-                        }
-                    }
-                    return Ok(passing);
+                if header.frame_len() > self.guard.ceiling() {
+                    return self.long_method(from, header, input, meter);
                 }
                 let frame = whole(header, input)?;
                 let method = method(self.version, header, frame)?;
@@ -153,6 +141,40 @@ impl Connection {
             FrameType::Header => self.content_header(from, header, input, meter),
             _ => self.body(from, header, input),
         }
+    }
+
+    /// Forwards a method that is too long to be read. Methods with a content are never that long.
+    #[cold]
+    fn long_method(
+        &mut self,
+        from: Side,
+        header: &FrameHeader,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        if from == Side::Broker {
+            return self.pass(from, header, input);
+        }
+        let (len, ceiling) = (header.frame_len() as u64, self.guard.ceiling() as u64);
+        let streamed = self.guard.streamed_ceiling();
+        let limit = match input.get(FrameHeader::LEN..FrameHeader::LEN + 4) {
+            _ if streamed == ceiling => ceiling,
+            // The classes exchange and queue, and connection.update-secret: their arguments never matter here.
+            Some([0, 40 | 50, _, _] | [0, 10, 0, 70]) => streamed,
+            Some(_) => ceiling,
+            None => return Err(Halt::NeedMore(FrameHeader::LEN + 4)),
+        };
+        self.guard.check_control_against(from, len, limit)?;
+        let passing = self.pass(from, header, input)?;
+        observe_control_against(from, len, limit, meter);
+        if let Some(state) = self.channels.get_mut(&header.channel) {
+            state.consumers.request();
+        }
+        // The rest of the handshake cannot be followed without this method.
+        if self.sides.client.layer < Layer::Opened && self.forward_unread() {
+            return Err(Halt::Over);
+        }
+        Ok(passing)
     }
 
     /// Forwards a frame, without waiting for its last bytes.

@@ -128,6 +128,8 @@ impl Connection {
         if let Some(name) = name.filter(|name| !name.is_empty()) {
             self.guard.names_mut().set_client(name);
         }
+        // The library of kombu, Celery and oslo.messaging.
+        self.retries_nacks = start_ok.client_properties.longstr(b"product") == Some(b"py-amqp");
         let mechanism = String::from_utf8_lossy(start_ok.mechanism);
         self.guard
             .log_in(&Login::sasl(&mechanism, start_ok.response))?;

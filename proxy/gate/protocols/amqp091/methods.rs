@@ -1,6 +1,6 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, Consume, FrameHeader, Method, encode};
+use parsers::amqp091::{Ack, Channel, Consume, FrameHeader, Get, Method, encode};
 
 use super::Halt;
 use super::channel::{ChannelMode, CloseState, Content};
@@ -43,6 +43,12 @@ impl Connection {
             (from, is_request, self.channels.get_mut(&channel))
         {
             state.consumers.request();
+        }
+        if let M::BasicConsume(Consume { no_ack: false, .. })
+        | M::BasicGet(Get { no_ack: false, .. }) = method
+            && let Some(state) = self.channels.get_mut(&channel)
+        {
+            state.acknowledges = true;
         }
         match (from, method) {
             (Side::Client, M::ChannelOpen) => self.channel_open(channel)?,

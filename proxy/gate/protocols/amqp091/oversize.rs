@@ -3,7 +3,7 @@
 use parsers::amqp091::{Ack, MethodId, Reject, Return, encode, headers};
 
 use super::Halt;
-use super::channel::{ChannelMode, CloseState, Fate, Refused, Replies};
+use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Replies};
 use super::connection::Connection;
 use super::consumers::Acknowledges;
 use super::incoming::{ContentMethod, IncomingContent};
@@ -149,22 +149,34 @@ impl Connection {
         })
     }
 
+    /// Whether the refusal of a publish would do harm on a channel that stays open.
+    fn needs_close(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
+        match state.mode {
+            // A worker would acknowledge its job before it learns that the result is lost.
+            ChannelMode::Plain => state.acknowledges,
+            ChannelMode::Confirm(_) => {
+                self.retries_nacks && !self.guard.is_action_chosen() || self.loops(incoming)
+            }
+            // No message may be missing from a transaction.
+            ChannelMode::Tx { .. } => true,
+        }
+    }
+
     /// The action on a message over its limit.
     pub(super) fn action(&self, incoming: &IncomingContent<'_>) -> Action {
         let Some(state) = self.channels.get(&incoming.channel) else {
             return Action::Drop;
         };
-        let is_tx = matches!(state.mode, ChannelMode::Tx { .. });
-        match self.guard.settings().policy.on_oversize() {
+        match self.guard.on_oversize() {
             // A side has closed the connection, so no answer is possible.
             _ if self.sides.client.is_closed || self.sides.broker.is_closed => Action::Drop,
             OnOversize::Close => Action::Close,
             // The channel is closed, so no answer is possible.
             _ if state.close_state != CloseState::Open => Action::Drop,
             OnOversize::Detach => Action::Detach,
-            // No message may be missing from a transaction.
-            OnOversize::Reject if is_tx && incoming.from == Side::Client => Action::Detach,
-            OnOversize::Reject if incoming.from == Side::Client && self.loops(incoming) => {
+            OnOversize::Reject
+                if incoming.from == Side::Client && self.needs_close(incoming, state) =>
+            {
                 Action::Detach
             }
             OnOversize::Reject => {

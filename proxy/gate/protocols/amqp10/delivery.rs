@@ -113,11 +113,12 @@ impl Delivery {
         }
     }
 
-    /// Chooses the action when the delivery first exceeds its limit.
-    pub(super) fn judge(&mut self, guard: &Guard) -> Option<(Excess, Action)> {
+    /// Chooses the action when the delivery first exceeds its limit. Its sender has `jobs` deliveries to settle.
+    pub(super) fn judge(&mut self, guard: &Guard, jobs: u64) -> Option<(Excess, Action)> {
         let limit = self.exceeded().filter(|_| self.action.is_none())?.clone();
-        let action = match (guard.settings().policy.on_oversize(), self.received_id) {
+        let action = match (guard.on_oversize(), self.received_id) {
             (OnOversize::Close, _) => Action::Close,
+            _ if self.ends_session(jobs) => Action::Detach,
             (OnOversize::Reject, None) if self.settled => Action::Drop,
             (OnOversize::Reject, None) => Action::Reject,
             // Only a detach makes all receivers discard the part that they already have.
@@ -132,6 +133,12 @@ impl Delivery {
         // In a dry run the rest of the message is forwarded.
         self.limit.take_if(|_| !excess.is_denied());
         Some((excess, action))
+    }
+
+    /// Whether its refusal ends the session. A worker gets no outcome for a settled result, so it would accept
+    /// its job. A transaction is rolled back instead.
+    pub(super) fn ends_session(&self, jobs: u64) -> bool {
+        jobs > 0 && self.settled && self.txn_id.is_none()
     }
 
     /// Drops its frames from now on.

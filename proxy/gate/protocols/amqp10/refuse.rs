@@ -5,7 +5,7 @@
 
 use parsers::amqp10::encode;
 use parsers::amqp10::{
-    AmqpError, Channel, Close, Detach, Disposition, Flow, Handle, InfoValue, Outcome, Role,
+    AmqpError, Channel, Close, Detach, Disposition, End, Flow, Handle, InfoValue, Outcome, Role,
     condition,
 };
 
@@ -47,6 +47,8 @@ pub(super) enum OwnFrame {
         handle: Handle,
         cause: Cause,
     },
+    /// An end of the session.
+    End(Cause),
 }
 
 impl OwnFrame {
@@ -87,6 +89,10 @@ impl OwnFrame {
             }
             Self::Settled { first, last } => {
                 encode::disposition(out, channel, &of_run(Role::Sender, *first, *last));
+            }
+            Self::End(cause) => {
+                let error = Some(cause.error());
+                encode::end(out, channel, &End { error });
             }
             Self::Flow(flow) => encode::flow(out, channel, flow),
             Self::Detach { handle, cause } => encode::detach(

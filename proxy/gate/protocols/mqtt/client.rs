@@ -90,7 +90,7 @@ impl Client {
 
     /// Whether a message from the broker can be dropped without closing the connection.
     pub(super) fn can_lose_messages(&self, guard: &Guard) -> bool {
-        let rejects = guard.settings().policy.on_oversize() == OnOversize::Reject;
+        let rejects = guard.on_oversize() == OnOversize::Reject;
         self.own_limit.is_some() && guard.verdict_on_excess() == VerdictKind::Denied
             || rejects && guard.refuses(Side::Broker)
     }

@@ -21,9 +21,8 @@ impl Connection {
     /// Ends the connection because of a shared rule.
     pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
         let packet = match breach {
-            Breach::ControlSize(size) => {
-                let text =
-                    size_exceeded("Packet", size, self.guard.ceiling(), "--max-control-size");
+            Breach::ControlSize { size, limit } => {
+                let text = size_exceeded("Packet", size, limit, "--max-control-size");
                 self.close_packet(PACKET_TOO_LARGE, text)
             }
             Breach::Login(_) if self.version() == Some(Version::V3) => ClosePacket::NotAuthorized,

@@ -39,7 +39,7 @@ impl Connection {
             self.pubrel(Side::Broker, header, packet)?;
         }
         let len = header.packet_len();
-        self.guard.control(Side::Broker, len, meter)?;
+        self.guard.streamed_control(Side::Broker, len, meter)?;
         match header.packet_type {
             P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
             P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),

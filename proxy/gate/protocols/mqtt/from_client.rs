@@ -38,7 +38,7 @@ impl Connection {
         }
         let len = header.packet_len();
         self.guard.admit(Side::Client, len)?;
-        self.guard.control(Side::Client, len, meter)?;
+        self.guard.streamed_control(Side::Client, len, meter)?;
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
         }

@@ -154,7 +154,7 @@ impl Connection {
             return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
         let verdict = limits.judge(direction, measured.topic.text(), measured.judged);
-        let on_oversize = self.guard.settings().policy.on_oversize();
+        let on_oversize = self.guard.on_oversize();
         Excess::of(verdict, measured.size)
             .zip(Some(on_oversize))
             .or_else(|| {

@@ -52,6 +52,9 @@ struct WaitingAnswers {
     queue: VecDeque<(u64, Answer)>,
     /// Ends the wait for a broker that leaves a packet unanswered.
     timer: Timer,
+    /// The latest refusals in a PUBREC, at most [`Answers::CEILING`]. paho ignores the error, sends PUBREL, and
+    /// shows only the PUBCOMP.
+    unreleased: VecDeque<(u16, Excess)>,
 }
 
 impl Answers {
@@ -156,15 +159,13 @@ impl Answers {
                 }
                 Answer::Pubrec { id, oversize, .. } => {
                     refused.insert(id);
-                    (
-                        PacketType::Pubrec,
-                        id,
-                        QUOTA_EXCEEDED,
-                        Some(oversize.text()),
-                    )
+                    let text = oversize.text();
+                    waiting.await_release(id, oversize);
+                    (PacketType::Pubrec, id, QUOTA_EXCEEDED, Some(text))
                 }
                 Answer::Pubcomp { id } => {
-                    (PacketType::Pubcomp, id, PACKET_IDENTIFIER_NOT_FOUND, None)
+                    let text = waiting.release(id).map(|it| it.text());
+                    (PacketType::Pubcomp, id, PACKET_IDENTIFIER_NOT_FOUND, text)
                 }
             };
             let text = text.filter(|_| client.reason_strings == ReasonStrings::Welcome);
@@ -182,6 +183,23 @@ impl Answers {
             })?;
         }
         Ok(())
+    }
+}
+
+impl WaitingAnswers {
+    /// Keeps the refusal of a PUBLISH for its PUBCOMP.
+    fn await_release(&mut self, id: u16, oversize: Excess) {
+        self.release(id);
+        if self.unreleased.len() == Answers::CEILING {
+            self.unreleased.pop_front();
+        }
+        self.unreleased.push_back((id, oversize));
+    }
+
+    /// Takes that refusal, if it is still kept.
+    fn release(&mut self, id: u16) -> Option<Excess> {
+        let at = self.unreleased.iter().position(|(its, _)| *its == id)?;
+        self.unreleased.remove(at).map(|(_, oversize)| oversize)
     }
 }
 

@@ -240,6 +240,38 @@ mod rules {
     }
 
     #[test]
+    fn the_first_matching_rule_chooses_the_action_of_a_connected_client() {
+        use OnOversize::{Close, Detach, Reject};
+        for (protocol, from) in cases() {
+            for (default, rules, expected) in [
+                (Reject, &[("user:alice", Close)][..], Close),
+                (Close, &[("user:bob", Reject)], Close),
+                (Close, &[("user:*", Detach)], Detach),
+                (Close, &[("user:*", Detach), ("user:alice", Reject)], Reject),
+                (
+                    Reject,
+                    &[("user:alice", Reject), ("peer:10.8.0.0/16", Close)],
+                    Close,
+                ),
+            ] {
+                let terms = Terms::DEFAULT.may_change(true);
+                let mut gate = ready(terms, protocol, from);
+                gate.replace_settings(terms.on_oversize(default).actions(rules.to_vec().leak()));
+                let mut plain = ready(terms.on_oversize(expected), protocol, from);
+                let [seen, expected] = [&mut gate, &mut plain].map(|gate| {
+                    gate.feed(from, &message(protocol, from, 0, 2_000));
+                    (
+                        gate.refused(),
+                        gate.sent_to(from),
+                        gate.sent_to(from.other()),
+                    )
+                });
+                assert_eq!(seen, expected, "{rules:?}");
+            }
+        }
+    }
+
+    #[test]
     fn no_limit_is_advertised_to_the_selected_clients() {
         for (selectors, is_selected) in [
             (&["user:al*"], true),
@@ -279,9 +311,48 @@ mod memory {
     }
 
     #[test]
+    fn streamed_control_data_may_be_as_large_as_a_message_unless_the_size_is_given() {
+        for (protocol, input) in streamed_controls() {
+            let len = input.len() as u64;
+            for (limit, is_auto, refused_by) in [
+                (len, true, None),
+                (0, true, None),
+                (len - 1, true, Some(len - 1)),
+                (100, true, Some(1_000)),
+                (len, false, Some(1_000)),
+            ] {
+                let terms = Terms::DEFAULT.limits([limit, 100]).is_control_auto(is_auto);
+                let mut gate = ready(terms, protocol, Side::Client);
+                input.chunks(9).for_each(|it| gate.feed(Side::Client, it));
+                assert_eq!(gate.sent_to(Side::Broker) == input, refused_by.is_none());
+                let limits = gate.meter.reports.iter().map(|report| match report {
+                    Report::ControlOversize { limit, .. } => *limit,
+                    other => panic!("{other:?}"),
+                });
+                assert_eq!(Vec::from_iter(limits), Vec::from_iter(refused_by));
+            }
+        }
+        // The SUBACK grows with the SUBSCRIBE.
+        ready(LARGE_MESSAGES, "mqtt", Side::Client)
+            .forwards(Side::Broker, packet(0x90, &[0; 2_000]));
+    }
+
+    #[test]
+    fn control_data_that_has_to_be_read_keeps_its_ceiling() {
+        for protocol in AMQP {
+            let mut gate = ready(LARGE_MESSAGES, protocol, Side::Client);
+            gate.feed(Side::Client, &long_control(protocol));
+            let ending = Ending::by(Side::Client, Reason::Oversize);
+            assert_eq!(gate.gate.ending(), Some(ending));
+        }
+    }
+
+    const LARGE_MESSAGES: Terms = Terms::DEFAULT.limits([9_000; 2]).is_control_auto(true);
+
+    #[test]
     fn a_login_over_the_ceiling_ends_the_connection() {
         for protocol in ALL {
-            let mut gate = greeted(Terms::DEFAULT, protocol);
+            let mut gate = greeted(LARGE_MESSAGES, protocol);
             gate.drops(Side::Client, login(protocol, &"a".repeat(2_000)));
             gate.has_ended(Ending::by(Side::Client, Reason::Oversize));
         }

@@ -141,6 +141,16 @@ pub(super) fn long_control(protocol: &str) -> Vec<u8> {
     }
 }
 
+/// Frames of more than 2,000 bytes that no gate reads: SUBSCRIBE, queue.declare and connection.update-secret.
+pub(super) fn streamed_controls() -> [(&'static str, Vec<u8>); 3] {
+    let long = |id: &[u8]| [id, &[1; 2_000]].concat();
+    [
+        ("mqtt", long_control("mqtt")),
+        ("amqp091", on_channel(&long(b"\0\x32\0\x0A"))),
+        ("amqp091", method(&long(b"\0\x0A\0\x46"))),
+    ]
+}
+
 /// Every protocol with every sender. Each case is printed, so that a failure shows it.
 pub(super) fn cases() -> impl Iterator<Item = (&'static str, Side)> {
     let cases = ALL

@@ -59,10 +59,15 @@ fn all_frames_of_the_client_on_a_refused_channel_are_dropped() {
 #[test]
 fn a_close_of_a_peer_may_cross_that_of_sizegate() {
     let own = channel_close(1, 200, "bye", false);
-    let mut gate = refused();
-    gate.drops(Client, &own);
-    gate.forwards(Broker, channel_close_ok(1));
-    gate.forwards(Client, channel_open(1));
+    // The client learns the reason, and may answer it or not.
+    for answer in [channel_close_ok(1), Vec::new()] {
+        let mut gate = refused();
+        gate.drops(Client, &own);
+        let both = [refused_for_client(101), channel_close_ok(1)].concat();
+        gate.turns(Broker, channel_close_ok(1), both);
+        gate.drops(Client, answer);
+        gate.forwards(Client, channel_open(1));
+    }
 
     let mut gate = closed_on_both_sides();
     gate.drops(Client, &own);

@@ -88,6 +88,88 @@ fn a_refusal_closes_the_channel_of_a_transaction() {
 }
 
 #[test]
+fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result() {
+    let job = Message::on(1, 10);
+    for (request, answer) in [
+        (consume(1, "c", false, true), job.delivered("c", 1)),
+        (get(1, false), job.got(1)),
+    ] {
+        let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
+        gate.forwards(Client, request);
+        gate.forwards(Broker, answer);
+        let work = [cancel(1, "c", true), publish(101), ack(1, 1, false)].concat();
+        gate.turns(
+            Client,
+            work,
+            [cancel(1, "c", true), refused_for_broker(101)].concat(),
+        );
+        gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+        assert_eq!(gate.refused(), [(101, Action::Detach)]);
+    }
+}
+
+#[test]
+fn a_channel_stays_open_if_it_has_confirms_or_nothing_to_acknowledge() {
+    let mut gate = confirming(Terms::DEFAULT);
+    let requests = [
+        consume(1, "c", false, true),
+        consume(2, "n", true, true),
+        get(2, true),
+    ];
+    gate.forwards(Client, requests.concat());
+    gate.drops(
+        Client,
+        [publish(101), Message::on(2, 101).published()].concat(),
+    );
+    assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
+}
+
+#[test]
+fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    for (terms, product, confirmed) in [
+        (Terms::DEFAULT, "py-amqp", Action::Detach),
+        (Terms::DEFAULT, "aiormq", Action::Reject),
+        (chosen, "py-amqp", Action::Reject),
+    ] {
+        let mut gate = new(terms);
+        let properties = [&b"\x07productS"[..], &long(product.as_bytes())].concat();
+        gate.forwards(Client, HEADER);
+        gate.forwards(Broker, start());
+        gate.forwards(
+            Client,
+            start_ok_with(&properties, "PLAIN", b"\0alice\0secret"),
+        );
+        gate.forwards(Broker, tune(0, 0));
+        gate.forwards(Client, [tune_ok(0, 0), open()].concat());
+        gate.forwards(Broker, open_ok());
+        gate.forwards(
+            Client,
+            [channel_open(1), channel_open(2), confirm_select(2, true)].concat(),
+        );
+        for channel in [1, 2] {
+            gate.feed(Client, &Message::on(channel, 101).published());
+        }
+        assert_eq!(gate.refused(), [(101, Action::Reject), (101, confirmed)]);
+    }
+}
+
+#[test]
+fn a_content_header_may_be_as_large_as_a_message_unless_its_addresses_matter() {
+    let terms = Terms::DEFAULT.limits([9_000, 0]).is_control_auto(true);
+    for (terms, passes) in [(terms, true), (terms.rules(&["address:/small=16"]), false)] {
+        let mut gate = opened(terms);
+        let message = Message::on(1, 0);
+        gate.feed(
+            Client,
+            &[message.publish(), message.header_with(&[0; 2_000])].concat(),
+        );
+        assert_eq!(gate.gate.ending().is_none(), passes);
+        assert_eq!(gate.sent_to(Broker).len() > 2_000, passes);
+    }
+}
+
+#[test]
 fn a_dry_run_reports_the_action_of_each_refusal() {
     for (on_oversize, action) in [
         (OnOversize::Reject, Action::Reject),

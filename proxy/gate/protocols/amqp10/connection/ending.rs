@@ -16,8 +16,8 @@ impl Connection {
     /// Ends the connection because of a shared rule.
     pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
         match breach {
-            Breach::ControlSize(size) => {
-                let text = size_exceeded("Frame", size, self.guard.ceiling(), "--max-control-size");
+            Breach::ControlSize { size, limit } => {
+                let text = size_exceeded("Frame", size, limit, "--max-control-size");
                 self.end(ending, &close(condition::FRAMING_ERROR, &text, &[]));
             }
             Breach::Login(why) => {

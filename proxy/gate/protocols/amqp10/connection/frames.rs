@@ -25,8 +25,7 @@ impl Connection {
         // Before the broker accepts the client, the client's bytes are counted.
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
-        let is_remembered = self.shared.unsettles
-            || self.guard.settings().policy.on_oversize() == OnOversize::Close;
+        let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
         if is_open != [Layer::Opened; 2] || is_remembered {
             return 0;
         }
@@ -135,6 +134,14 @@ impl Connection {
         match (body.descriptor, self.place(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
             (Descriptor::Begin, _) => self.begin(from, &body, meter)?,
+            (descriptor, Some(at))
+                if self.sessions[at].is_refused() && descriptor != Descriptor::Close =>
+            {
+                if descriptor == Descriptor::End {
+                    self.end_session(from, header.channel, meter);
+                }
+                return Err(Halt::drop(len));
+            }
             (Descriptor::Attach, Some(at)) => {
                 return self.with_session(at, |it, cx| it.attach(from, &body, cx));
             }

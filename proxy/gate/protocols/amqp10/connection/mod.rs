@@ -279,6 +279,11 @@ impl FrameHandler for Connection {
                 self.close_if_settled();
                 None
             }
+            // Nothing may follow the end of the session.
+            FollowUp::SecondHalf(at, second) if self.sessions[at].is_refused() => Some(Decision {
+                drop: second.forward,
+                ..Decision::default()
+            }),
             FollowUp::SecondHalf(at, second) => {
                 self.sessions[at].forward_second_half(from);
                 Some(*second)

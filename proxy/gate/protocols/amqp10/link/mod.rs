@@ -177,6 +177,13 @@ impl Link {
         self.sender == from && matches!(self.state, LinkState::Attached)
     }
 
+    /// Whether the broker may wait for the client to settle its messages.
+    #[inline]
+    pub(super) fn carries_jobs(&self) -> bool {
+        self.sender == Side::Broker
+            && self.snd_settle_mode.broker != Some(SenderSettleMode::Settled)
+    }
+
     /// Whether it leads to the transaction coordinator.
     pub(super) fn is_control(&self) -> bool {
         matches!(self.limit, LinkLimit::Control)

@@ -135,13 +135,17 @@ impl Session {
                 self.answer_rollbacks(&disposition, cx);
             }
         }
-        let Some(translator) = &mut self.deliveries.of_mut(sender).translator else {
-            return Ok(len);
-        };
         let (first, last) = (
             disposition.first,
             disposition.last.unwrap_or(disposition.first),
         );
+        if (from, origin) == (Side::Client, Origin::Receiver) && disposition.settled {
+            let settled = u64::from(last.wrapping_sub(first)) + 1;
+            self.jobs = self.jobs.saturating_sub(settled);
+        }
+        let Some(translator) = &mut self.deliveries.of_mut(sender).translator else {
+            return Ok(len);
+        };
         let differs = translator.differs();
         let runs = translator.disposition(origin, (first, last), disposition.settled);
         let Some(runs) = runs else {

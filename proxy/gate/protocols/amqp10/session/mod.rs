@@ -37,6 +37,11 @@ pub(super) struct Session {
     retired: PerSide<BTreeMap<Handle, RetiredLink>>,
     /// The answers to commits that became rollbacks, with the broker's delivery-id of each.
     rollbacks: Vec<(u32, OwnFrame)>,
+    /// The deliveries that the client has not settled. It may be too high: a settled delivery on a link that
+    /// allows both kinds counts too.
+    jobs: u64,
+    /// Why sizegate has ended the session on both sides. All further frames are dropped.
+    ended_for: Option<Cause>,
 }
 
 /// What remains of a link that sizegate has detached.
@@ -107,6 +112,11 @@ impl Session {
         self.channels.of(side).is_none() && self.has_begun(side)
     }
 
+    /// Whether sizegate has ended the session.
+    pub(super) fn is_refused(&self) -> bool {
+        self.ended_for.is_some()
+    }
+
     /// The number of pre-settled deliveries without an outcome.
     pub(super) fn unsettled(&self) -> u64 {
         self.deliveries.client.unsettled.len()
@@ -126,7 +136,7 @@ impl Session {
             .of(from)
             .window
             .room()
-            .is_some_and(|room| room <= 0)
+            .is_some_and(|room| room <= 0 && !self.is_refused())
     }
 
     /// Counts the second half of a frame that was cut in two.
@@ -149,6 +159,7 @@ impl Session {
     /// Sends a frame to a side, or keeps it until the session has begun.
     fn send(&mut self, to: Side, frame: OwnFrame, cx: &mut Context<'_>) {
         match *self.channels.of(to.other()) {
+            _ if self.is_refused() => {}
             Some(channel) => cx.write(to, channel, &frame),
             None if !self.has_begun(to.other()) => self.waiting.of_mut(to.other()).push(frame),
             // That side has ended the session.

@@ -1,4 +1,4 @@
-//! Refuses a delivery over its limit, and also closes its link or connection if configured.
+//! Refuses a delivery over its limit, and also closes its link, session or connection if needed.
 //!
 //! Its frames are dropped as they arrive. This file decides which answer the sender gets, and when;
 //! `refuse` writes the answer.
@@ -26,6 +26,7 @@ impl Session {
         cx: &mut Context<'_>,
         meter: &mut Meter,
     ) -> Option<Halt> {
+        let jobs = self.jobs_at_stake(incoming.from);
         let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
         cx.reports().grow(link, delivery.size());
         if incoming.is_last() {
@@ -50,9 +51,15 @@ impl Session {
             cx.transactions().add(txn_id, &cause);
         }
         if !delivery.is_refused() {
-            let has_outcome = cx.guard().settings().policy.on_oversize() == OnOversize::Reject
-                && !delivery.is_settled();
+            let has_outcome =
+                cx.guard().on_oversize() == OnOversize::Reject && !delivery.is_settled();
             match delivery.action()? {
+                Action::Detach if delivery.ends_session(jobs) => {
+                    cx.reports().finish(link, Precision::LowerBound, meter);
+                    self.cut(key, cx);
+                    self.end_both(cause, cx);
+                    return Some(Halt::drop(incoming.len()));
+                }
                 Action::Detach if !has_outcome => {
                     cx.reports().finish(link, Precision::LowerBound, meter);
                     return Some(self.refuse_link(key, incoming, &cause, cx));
@@ -64,6 +71,26 @@ impl Session {
             self.cut(key, cx);
         }
         drop()
+    }
+
+    /// The deliveries that a side could settle after one of its own messages was refused.
+    #[inline]
+    pub(super) fn jobs_at_stake(&self, from: Side) -> u64 {
+        match from {
+            Side::Client => self.jobs,
+            Side::Broker => 0,
+        }
+    }
+
+    /// Ends the session on both sides, as RabbitMQ does. The broker keeps the client's unsettled deliveries.
+    fn end_both(&mut self, cause: Cause, cx: &mut Context<'_>) {
+        for side in [Side::Client, Side::Broker] {
+            self.send(side, OwnFrame::End(cause.clone()), cx);
+        }
+        for link in self.links.values_mut() {
+            link.close_for(cause.clone());
+        }
+        self.ended_for = Some(cause);
     }
 
     /// See [`Gate::refused_ahead`](crate::Gate::refused_ahead).
@@ -151,6 +178,8 @@ impl Session {
                 .get(&transfer.handle)
                 .map(|it| (&it.cause, it.unfinished, it.address.as_deref())),
         };
+        // The attach of this link may have been dropped.
+        let ended = ended.or_else(|| Some((self.ended_for.as_ref()?, None, None)));
         let deliveries = self.deliveries.of_mut(from);
         let Some((cause, unfinished, address)) = ended else {
             deliveries.window.pass(1);

@@ -45,6 +45,9 @@ impl Session {
         };
         let (run, frames) = link.pass_whole(first, input, ceiling, meter);
         deliveries.window.pass(frames);
+        if link.carries_jobs() {
+            self.jobs += u64::from(frames);
+        }
         run
     }
 
@@ -108,8 +111,9 @@ impl Session {
         cx: &mut Context<'_>,
         meter: &mut Meter,
     ) -> Result<Option<Halt>, Halt> {
+        let jobs = self.jobs_at_stake(incoming.from);
         let delivery = self.receive(key, incoming, cx)?;
-        if let Some((excess, action)) = delivery.judge(cx.guard()) {
+        if let Some((excess, action)) = delivery.judge(cx.guard(), jobs) {
             let (link, address) = (
                 cx.link_id(key),
                 self.links[key].address().map(str::as_bytes),
@@ -181,7 +185,7 @@ impl Session {
             if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
                 return Err(unexpected(incoming.header));
             }
-            if refuses && guard.settings().policy.on_oversize() == OnOversize::Close {
+            if refuses && guard.on_oversize() == OnOversize::Close {
                 // The close has to wait until all earlier deliveries are settled, so they are remembered.
                 deliveries.number_from(id);
             }
@@ -203,6 +207,7 @@ impl Session {
     ) -> Result<usize, Halt> {
         let (from, len) = (incoming.from, incoming.len());
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
+        self.jobs += u64::from(link.carries_jobs() && link.delivery().received_id().is_none());
         let delivery = link.delivery();
         let (id, is_aborted, known_id) =
             (delivery.id(), delivery.is_aborted(), delivery.received_id());

@@ -113,10 +113,9 @@ fn sizegate_answers_the_pubrel_of_a_refused_message_once() {
             gate.drops(from, publish(level, 2, 10, 102));
             gate.sent_to(from);
             gate.drops(from, ack(0x62, 10));
-            let code = if from == Client { 0x92 } else { 0 };
-            let pubcomp = match code {
-                0 => ack(0x70, 10),
-                _ => ack_code(level, 0x70, 10, code),
+            let pubcomp = match (from, level) {
+                (Client, V5) => with_reason(0x70, &[0, 10, 0x92], &reason(102)),
+                _ => ack(0x70, 10),
             };
             gate.sends(from, pubcomp);
             // The next PUBREL belongs to an earlier connection.
@@ -126,6 +125,23 @@ fn sizegate_answers_the_pubrel_of_a_refused_message_once() {
             gate.forwards(from, publish(level, 2, 11, 60));
             gate.forwards(from, ack(0x62, 11));
         }
+    }
+}
+
+#[test]
+fn a_pubcomp_repeats_the_latest_reason_for_its_identifier_among_the_last_128() {
+    let mut gate = connected(Terms::DEFAULT, V5);
+    for (id, size) in (1..=129).map(|id| (id, 101)).chain([(9, 102)]) {
+        gate.drops(Client, publish(V5, 2, id, size));
+        gate.sent_to(Client);
+    }
+    for (id, pubcomp) in [
+        (1, ack_code(V5, 0x70, 1, 0x92)),
+        (2, with_reason(0x70, &[0, 2, 0x92], &reason(101))),
+        (9, with_reason(0x70, &[0, 9, 0x92], &reason(102))),
+    ] {
+        gate.drops(Client, ack(0x62, id));
+        gate.sends(Client, pubcomp);
     }
 }
 

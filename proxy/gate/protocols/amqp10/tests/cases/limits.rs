@@ -191,3 +191,49 @@ fn clients_receive_the_smaller_limit_as_max_message_size() {
         raw.becomes(Side::Broker, &sent, &received);
     }
 }
+
+#[test]
+fn management_addresses_get_the_control_size_unless_a_rule_names_them() {
+    for (address, rule, limit) in [
+        ("/management", "user:x=16", 300),
+        ("$cbs", "peer:127.0.0.1=16", 300),
+        ("$management", "address:*=16", 300),
+        ("activemq.management", "user:x=16", 300),
+        (
+            "amqps://a.example/topic/Subscriptions/s-1/$management",
+            "user:x=16",
+            300,
+        ),
+        ("/management", "peer:127.0.0.1=400", 400),
+        ("/management", "address:/management=50", 50),
+        ("$cbs", "address:$cbs=50", 50),
+        ("/queues/management", "user:x=16", 100),
+        ("/exchanges/amq.fanout/$management", "user:x=16", 100),
+        ("orders,x/$management", "user:x=16", 100),
+    ] {
+        let default = Limit::new(ByteSize(100), "");
+        let rules = vec![limit_spec("--limit", rule).unwrap()];
+        let policy = Policy::compile(&PolicySpec {
+            send_rules: rules.clone(),
+            receive_rules: rules,
+            ..PolicySpec::new(default.clone(), default)
+        });
+        let gate = Terms::USUAL.open_with(policy.with_management_size(ByteSize(300)), None, None);
+        let mut raw = Raw::begun(gate, Start::USUAL, None);
+        for (name, handle, role) in [("out", OUT, Role::Sender), ("in", IN, Role::Receiver)] {
+            raw.attach(&Attach {
+                source: node(Some(address)),
+                target: node(Some(address)),
+                ..link(name, handle, role)
+            });
+        }
+        for (id, size) in [(0, limit), (1, limit + 1)] {
+            raw.sends(Side::Client, &message(id, size));
+            raw.sends(
+                Side::Broker,
+                &brings(on(IN_AT_BROKER, first(id)), &data(size)),
+            );
+        }
+        assert_eq!(raw.refused(), [limit as u64 + 1; 2], "{address} {rule}");
+    }
+}

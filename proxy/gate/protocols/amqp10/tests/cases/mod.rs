@@ -9,6 +9,7 @@ mod presettled;
 mod refusals;
 mod transactions;
 mod words;
+mod workers;
 
 use parsers::amqp10::{
     Attach, Channel, Flow, Handle, Open, ProtocolHeader, ReceiverSettleMode, Role,

@@ -1,6 +1,6 @@
 //! Plays a schedule between two strict peers, then completes everything that is incomplete.
 
-use parsers::amqp10::Role;
+use parsers::amqp10::{Role, SenderSettleMode};
 
 use super::super::conversation::Conversation;
 use super::super::{SIDES, Terms};
@@ -106,6 +106,17 @@ impl Play {
         self.end(link, self.sender_of(link).other())
     }
 
+    /// Whether a delivery could be the refused result of a worker. The peers do not know the end of a session.
+    fn may_end_session(&self, link: usize, delivery: &Delivery) -> bool {
+        let link = &self.links[self.current[link % self.current.len()]];
+        let mode = link.terms.snd_settle_mode;
+        let is_settled = delivery.settled_from.is_some() || mode == SenderSettleMode::Settled;
+        let size = delivery.pieces.iter().sum::<usize>() as u64;
+        let is_over = self.terms.limit > 0 && (delivery.fills || size > self.terms.limit);
+        let receives = |it: &PlayedLink| it.client.0 == link.client.0 && it.sender == Side::Broker;
+        link.sender == Side::Client && is_settled && is_over && self.links.iter().any(receives)
+    }
+
     fn sender_of(&self, link: usize) -> Side {
         self.links[self.current[link % self.current.len()]].sender
     }
@@ -114,6 +125,9 @@ impl Play {
     pub(super) fn play(&mut self, op: &Op) -> Option<()> {
         match *op {
             Op::Queue { link, ref delivery } => {
+                if self.may_end_session(link, delivery) {
+                    return None;
+                }
                 let (peer, session, at) = self.sender(link)?;
                 peer.queue(session, at, delivery.clone());
             }
