@@ -1,7 +1,7 @@
 //! Limits for users, groups, topics and networks.
 
-use crate::support::Conversation;
-use crate::support::mqtt::{Connect, Version, sized_publish};
+use crate::support::mqtt::{self, Connect, Version, sized_publish};
+use crate::support::{Conversation, field};
 
 #[test]
 fn a_limit_for_a_network_comes_before_one_for_a_claimed_user() {
@@ -40,4 +40,21 @@ fn names_that_clients_choose_add_no_metrics() {
     let labels = [("vhost", "*"), ("action", "drop")];
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes("sizegate_messages_denied_total", &labels, 100.0);
+}
+
+#[test]
+fn a_subscribe_may_be_as_large_as_a_message_unless_the_control_size_is_given() {
+    let subscribe = mqtt::packet(0x82, &[1; 159_000]);
+    let conversation = Conversation::start(&["--max-message-size=1Mi"]);
+    let (mut client, mut broker) = conversation.greeted("mqtt");
+    std::thread::scope(|scope| {
+        scope.spawn(|| client.send(&subscribe));
+        broker.expect(&subscribe, "a long SUBSCRIBE");
+    });
+
+    let conversation = Conversation::start(&["--max-message-size=1Mi", "--max-control-size=128Ki"]);
+    let (mut client, _broker) = conversation.greeted("mqtt");
+    client.send(&subscribe[..100]);
+    let line = conversation.sidecar.nth_line("control packet too large", 1);
+    assert_eq!(field(&line, "limit"), "131072");
 }

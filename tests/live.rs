@@ -339,6 +339,11 @@ fn merged_files_permit_what_any_permits_and_a_conflict_names_both() {
     for (one, two, merged) in [
         ("--max-message-size 1Mi", "# idle", "--max-message-size 1Mi"),
         (
+            "--on-oversize-for user:a=close",
+            "--on-oversize-for=user:a=close;--on-oversize-for user:b=detach",
+            "--on-oversize-for user:a=close;--on-oversize-for user:b=detach",
+        ),
+        (
             "--max-message-size 1Mi",
             "--max-message-size=0",
             "--max-message-size 0",

@@ -42,6 +42,19 @@ fn explain_prints_the_limit_and_why_the_other_rules_lost() {
             "--mqtt-vhost username --limit vhost:v=99 user:v:a",
             "99 bytes",
         ),
+        (
+            "--max-message-size 4Ki --protocol amqp10 address:$cbs",
+            "131072 bytes, set by --max-control-size\n  --max-message-size: is smaller",
+        ),
+        (
+            "--on-oversize-for user:*=close --on-oversize-for user:a=detach user:a",
+            "no limit, set by --max-message-size\n\nover the limit: detach, set by --on-oversize-for user:a=detach\n  \
+             --on-oversize-for user:*=close: matches",
+        ),
+        (
+            "--on-oversize close --on-oversize-for user:a=detach user:b",
+            "no limit, set by --max-message-size\n\nover the limit: close, set by --on-oversize\n",
+        ),
         ("-h", "Usage: sizegate explain"),
     ] {
         assert!(explain(words).1.starts_with(start), "{words}");

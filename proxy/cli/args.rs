@@ -90,8 +90,9 @@ define_flags! {
         /// name, or nowhere
         "--mqtt-vhost sni|username|none" => mqtt_vhost: VhostSource = Once(values::mqtt_vhost, "sni");
 
-        /// the largest packet that is not a message (CONNECT, SUBSCRIBE and the like)
-        "--max-control-size SIZE" => max_control_size: ByteSize = Once(values::size, "128Ki");
+        /// the largest packet that is not a message (CONNECT, SUBSCRIBE and the like); auto is 128Ki, and lets
+        /// an accepted client's SUBSCRIBE and the like be as large as its messages
+        "--max-control-size SIZE|auto" => max_control_size: ByteSize = Once(values::control_size, "auto");
 
         /// which bytes of an MQTT PUBLISH count as its size
         "--mqtt-size packet|remaining-length|payload" => mqtt_size: MessageSize = Once(values::mqtt_size, "packet");

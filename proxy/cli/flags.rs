@@ -59,8 +59,27 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
         place: Place::CommandLine,
         set: |_, _| Ok(()),
     };
-    definitions().into_iter().chain([help]).collect()
+    // A new field would break programs that build or match `Args`, so this flag is only in `CommandLine::typed`.
+    let on_oversize_for = Definition {
+        flag: Flag {
+            name: ON_OVERSIZE_FOR,
+            value: Some("SELECTORS=MODE"),
+            topic: "refusals",
+            meaning: "the same for certain clients, such as user:celery=detach. Repeatable",
+            default: None,
+            repeats: true,
+        },
+        place: Place::LimitsFile,
+        set: |_, value| values::text(value).map(drop),
+    };
+    let mut all = definitions();
+    let before = all.iter().position(|it| it.flag.name == "--on-oversize");
+    all.insert(before.expect("a defined flag") + 1, on_oversize_for);
+    all.push(help);
+    all
 });
+
+pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
 
 pub(super) fn definition(name: &str) -> Option<&'static Definition> {
     DEFINITIONS.iter().find(|it| it.flag.name == name)

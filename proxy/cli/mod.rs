@@ -3,7 +3,8 @@
 //! This module converts words to typed values, and keeps where each flag was written. [`crate::config`] checks
 //! whether the values fit together.
 //!
-//! A new flag needs an entry in `args.rs`, a line in [`crate::config`] that uses it, and a row in the manual.
+//! A new flag needs an entry in `flags.rs`, because the fields of [`Args`] are released. It also needs
+//! a line in [`crate::config`] that uses it, and a row in the manual.
 
 mod addresses;
 mod args;
@@ -22,11 +23,12 @@ pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;
+pub(crate) use flags::ON_OVERSIZE_FOR;
 pub use flags::{Flag, flags, in_effect, typed_flags};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
 pub use values::{Shell, server_name};
-pub(crate) use values::{ambiguous_month, duration};
+pub(crate) use values::{ambiguous_month, duration, on_oversize};
 
 use self::addresses::without_password;
 
@@ -46,6 +48,18 @@ impl CommandLine {
     pub(crate) fn lines_of(&self, flag: &str) -> impl Iterator<Item = Option<usize>> {
         let typed = self.typed.iter().filter(move |typed| typed.flag == flag);
         typed.map(|typed| typed.line)
+    }
+
+    /// The values of a flag, as they were typed.
+    pub(crate) fn values_of(&self, flag: &str) -> impl Iterator<Item = &str> {
+        let typed = self.typed.iter().filter(move |typed| typed.flag == flag);
+        typed.filter_map(|typed| typed.value.as_deref())
+    }
+
+    /// Whether `--max-control-size` is `auto`. A program may also have changed the field.
+    pub(crate) fn has_auto_control_size(&self) -> bool {
+        self.args.max_control_size == values::AUTO_CONTROL_SIZE
+            && self.values_of("--max-control-size").all(|it| it == "auto")
     }
 
     fn has(&self, flag: &str) -> bool {

@@ -55,7 +55,7 @@ pub(super) fn on_unknown(word: &str) -> Result<OnUnknown, String> {
     )
 }
 
-pub(super) fn on_oversize(word: &str) -> Result<OnOversize, String> {
+pub(crate) fn on_oversize(word: &str) -> Result<OnOversize, String> {
     one_of(
         &[
             ("reject", OnOversize::Reject),
@@ -136,6 +136,13 @@ pub(super) fn size(value: &str) -> Result<ByteSize, String> {
 pub(super) fn size_or_auto(value: &str) -> Result<Option<ByteSize>, String> {
     (value != "auto").then(|| size(value)).transpose()
 }
+
+pub(super) fn control_size(value: &str) -> Result<ByteSize, String> {
+    Ok(size_or_auto(value)?.unwrap_or(AUTO_CONTROL_SIZE))
+}
+
+/// The least that `--max-control-size auto` allows.
+pub(super) const AUTO_CONTROL_SIZE: ByteSize = ByteSize(128 << 10);
 
 /// The size of a TLS record.
 pub(super) fn record_size(value: &str) -> Result<usize, String> {

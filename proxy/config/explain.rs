@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use gate::policy::{AddressSyntax, Direction, Explanation, Identity, Limit, Mode, Question};
+use gate::policy::{
+    AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
+};
 use gate::protocols::mqtt::VhostSource;
 
 use super::report::LIMITS;
@@ -28,7 +30,10 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     match Message::parse(&selectors.join(",")) {
         Ok(message) if faults.is_empty() => {
             let config = Config::new(&line)?;
-            let has_limits = config.typed.iter().any(|it| LIMITS.contains(&it.flag));
+            let has_limits = config
+                .typed
+                .iter()
+                .any(|it| LIMITS.contains(&it.flag) || it.flag == cli::ON_OVERSIZE_FOR);
             Ok(if has_limits {
                 config.explain(&message)
             } else {
@@ -139,14 +144,18 @@ impl Config {
             .flat_map(|it| it.searches())
         {
             let Explanation { limit, others } = policy.explain(spec, &question);
-            let others = others.iter().filter(|(other, _)| other.size.0 > 0);
-            let others = others.map(|(other, reason)| format!("\n  {}: {reason}", other.rule));
-            paragraphs.push(format!(
-                "{}: {}{}",
-                kind.name(),
-                limit.rule,
-                others.collect::<String>()
-            ));
+            let (name, others) = (kind.name(), other_rules(&others));
+            paragraphs.push(format!("{name}: {}{others}", limit.rule));
+        }
+        if let Some((actions, policy)) = self.settings.policy.actions() {
+            let Explanation { limit, others } = policy.explain(actions, &question);
+            let action = match OnOversize::of_rule(limit).unwrap_or(spec.on_oversize) {
+                OnOversize::Reject => "reject",
+                OnOversize::Detach => "detach",
+                OnOversize::Close => "close",
+            };
+            let (rule, others) = (&limit.rule, other_rules(&others));
+            paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
         }
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
@@ -212,6 +221,13 @@ fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) ->
             .map(|(other, reason)| format!("\n  {}: {reason}", other.rule)),
     );
     text
+}
+
+/// One line for each rule of a rate, of connections or of an action that does not apply.
+fn other_rules(others: &[(&Limit, String)]) -> String {
+    let rules = others.iter().filter(|(other, _)| other.size.0 > 0);
+    let lines = rules.map(|(other, reason)| format!("\n  {}: {reason}", other.rule));
+    lines.collect()
 }
 
 const SELECTORS: [&str; 5] = ["peer", "address", "client", "user", "vhost"];

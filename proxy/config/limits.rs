@@ -9,7 +9,7 @@ use gate::policy::{
 };
 use gate::protocols::mqtt::VhostSource;
 
-use super::{Problem, quotas};
+use super::{Problem, actions, quotas};
 use crate::cli::{CommandLine, typed_flags};
 
 /// Reads all limits and groups, and adds any problems to `problems`.
@@ -51,6 +51,7 @@ pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> Po
         |text| check_unadvertised(text, &spec),
     );
     quotas::read(line, &spec.groups, problems);
+    actions::read(line, &spec.groups, problems);
     spec
 }
 
@@ -84,6 +85,11 @@ pub(super) fn policy(line: &CommandLine, spec: &PolicySpec, file: Option<Arc<str
         VhostSource::ServerName => Policy::compile(spec).with_server_names(),
         VhostSource::UserName | VhostSource::Nowhere => Policy::compile(spec),
     };
+    let policy = match line.has_auto_control_size() {
+        true => policy.with_auto_control_size(),
+        false => policy,
+    };
+    let actions = actions::read(line, &spec.groups, &mut Vec::new());
     let typed = line.typed.iter().filter(|it| it.line.is_none());
     let typed = typed.filter(|it| ["--max-message-size", "--limit", "--group"].contains(&it.flag));
     policy
@@ -92,6 +98,8 @@ pub(super) fn policy(line: &CommandLine, spec: &PolicySpec, file: Option<Arc<str
             file,
         )
         .with_unadvertised(rules.collect(), &spec.groups)
+        .with_actions(actions, &spec.groups)
+        .with_management_size(args.max_control_size)
         .with_quotas(Quotas::new(quotas, &spec.groups))
 }
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use gate::policy::{PolicySpec, Selector};
 
 use super::draft::{Draft, IDLE, Line};
-use super::{Problem, check_values, limits_file, quotas};
+use super::{Problem, actions, check_values, limits_file, quotas};
 use crate::cli::{self, CommandLine, EarlyExit};
 
 /// The merged text. It does not depend on the order of the files.
@@ -164,6 +164,15 @@ fn meanings(line: &Line, spec: &PolicySpec) -> Vec<(String, String)> {
                 (
                     format!("{:?} {}", it.kind, text(&it.selectors)),
                     format!("{}/{:?}", it.amount, it.period),
+                )
+            }))
+        }
+        cli::ON_OVERSIZE_FOR => {
+            let rules = actions::read(&parsed(), &spec.groups, &mut Vec::new());
+            Vec::from_iter(rules.iter().map(|it| {
+                (
+                    format!("{flag} {}", text(it.selectors())),
+                    it.limit().size.to_string(),
                 )
             }))
         }

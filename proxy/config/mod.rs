@@ -4,6 +4,7 @@
 //! the rules between flags, and reports all violations at once. Whether a port is free or the broker
 //! answers becomes known only at run time.
 
+mod actions;
 mod draft;
 mod explain;
 mod limits;

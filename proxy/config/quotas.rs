@@ -130,7 +130,11 @@ fn count(text: &str) -> Result<u64, String> {
 }
 
 /// Selectors that name clients.
-fn for_clients(flag: &'static str, text: &str, groups: &[Group]) -> Result<Vec<Selector>, String> {
+pub(super) fn for_clients(
+    flag: &'static str,
+    text: &str,
+    groups: &[Group],
+) -> Result<Vec<Selector>, String> {
     let rule = limit_spec(flag, &format!("{text}=0")).map_err(|error| error.fault.to_string())?;
     let checked = rule.selectors().iter().map(|selector| match selector {
         Selector::Address(_) => Err(

@@ -456,3 +456,25 @@ fn a_reload_frees_the_first_rules() {
     kept.replace(settings());
     assert_eq!(rules.strong_count(), 0);
 }
+
+#[test]
+fn on_oversize_for_takes_selectors_for_clients_and_a_mode() {
+    let rules = "--on-oversize-for group:v/g,client:a=b=close --on-oversize-for user:CN=a=reject";
+    let report = with(&format!("{rules} --group v/g=a")).unwrap().report();
+    assert!(
+        report.contains("--on-oversize-for user:CN=a=reject"),
+        "{report}"
+    );
+    for (value, fault) in [
+        ("user:a", "`=MODE` is missing"),
+        (
+            "user:a=drop",
+            "`drop` is not a mode; use reject, detach or close",
+        ),
+        ("address:a=close", "address: is not possible here"),
+        ("group:v/g=close", "there is no group `v/g`"),
+    ] {
+        let problems = problems(with(&format!("--on-oversize-for {value}")));
+        assert!(problems[0].contains(fault), "{problems:?}");
+    }
+}

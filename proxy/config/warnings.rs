@@ -85,7 +85,7 @@ pub(super) fn find(line: &CommandLine, limits: &PolicySpec, policy: &Policy) -> 
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
-        warnings.extend(review.delivery_limit());
+        warnings.extend(review.delivery_limit(policy));
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
     }
@@ -97,7 +97,8 @@ pub(super) fn find(line: &CommandLine, limits: &PolicySpec, policy: &Policy) -> 
     );
     let quotas = policy.quotas().into_iter().flat_map(|it| it.searches());
     let quotas = quotas.map(|(_, limits, policy)| (limits, &**policy));
-    for (limits, policy) in [(limits, policy)].into_iter().chain(quotas) {
+    let actions = policy.actions().map(|(limits, policy)| (limits, &**policy));
+    for (limits, policy) in [(limits, policy)].into_iter().chain(quotas).chain(actions) {
         let mistaken = limits
             .send_rules
             .iter()
@@ -196,10 +197,18 @@ impl Review<'_> {
         ))
     }
 
-    fn delivery_limit(&self) -> Option<Warning> {
+    fn delivery_limit(&self, policy: &Policy) -> Option<Warning> {
         self.amqp_receive_limits().next()?;
-        (self.limits.on_oversize != OnOversize::Reject).then_some(Warning::effect(
-            "--on-oversize",
+        let rules = policy
+            .actions()
+            .into_iter()
+            .flat_map(|(it, _)| &it.send_rules);
+        let mut actions = [("--on-oversize", Some(self.limits.on_oversize))]
+            .into_iter()
+            .chain(rules.map(|it| (&*it.limit().rule, OnOversize::of_rule(it.limit()))));
+        let (flag, _) = actions.find(|(_, action)| *action != Some(OnOversize::Reject))?;
+        Some(Warning::effect(
+            flag,
             "with a receive limit, detach and close use up the delivery limit of a quorum \
                    queue, also for messages within the limit; use reject",
         ))

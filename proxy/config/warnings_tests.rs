@@ -92,6 +92,14 @@ fn working_rules_cause_no_warning() {
 }
 
 #[test]
+fn a_rule_that_detaches_is_quoted_if_there_is_a_receive_limit() {
+    let rules = "--on-oversize-for=user:a=reject --on-oversize-for=user:b=detach";
+    let found = warnings(&format!("--max-receive-size=1Mi {rules}"));
+    let start = "warning: --on-oversize-for user:b=detach: with a receive limit";
+    assert!(found.iter().any(|it| it.starts_with(start)), "{found:?}");
+}
+
+#[test]
 fn an_ambiguous_value_is_accepted_with_a_warning() {
     for (flag, remedy) in [
         ("--rate=user:*=100/s", "100B/s for bytes or 100msg/s"),
@@ -100,6 +108,11 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
         ("--local-user=guest,admin", "one exact name"),
         ("--local-user=user:guest", "one exact name"),
         ("--no-advertise-to=user:a#", "write a*"),
+        ("--on-oversize-for=user:a#=close", "write a*"),
+        (
+            "--on-oversize-for=user:a=close --on-oversize-for=user:a=reject",
+            "remove one",
+        ),
         ("--no-advertise-to=user:a=1Mi", "remove it"),
         ("--group=*/g=CN=a,O=b", "each attribute"),
         ("--group=*/g=a;b", "comma"),

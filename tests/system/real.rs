@@ -185,7 +185,10 @@ fn presettled_messages_are_accepted_by_the_broker_and_settled_for_their_receiver
 
 #[test]
 fn kombu_stops_repeating_a_refused_message() {
-    let sidecar = rabbitmq(Release::V4, "--max-message-size", LIMIT);
+    // Without the rule, py-amqp would get the close at once.
+    let limit = format!("--max-message-size={LIMIT}");
+    let flags = [&limit, "--on-oversize-for=user:guest=reject"];
+    let sidecar = Sidecar::start(RabbitMq::shared(Release::V4).address, &flags);
     let (host, port) = (sidecar.listen().ip(), sidecar.listen().port());
     let arguments = [
         host.to_string(),
