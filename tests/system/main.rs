@@ -14,6 +14,7 @@
 mod generate;
 mod support;
 
+mod applications;
 mod choose_a_limit;
 mod deploy;
 mod devices;
