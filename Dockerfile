@@ -11,6 +11,8 @@ RUN if command -v apk >/dev/null; then \
     fi
 WORKDIR /sizegate
 COPY . .
+# The commit for --version.
+ARG SIZEGATE_COMMIT
 # With an explicit target, these flags apply only to the program and not to build scripts.
 ENV RUSTFLAGS="-C target-feature=+crt-static"
 RUN target=$(rustc --print host-tuple) \

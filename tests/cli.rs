@@ -14,7 +14,7 @@ fn run(arguments: &[&str]) -> Output {
 
 #[test]
 fn results_are_on_standard_output_and_errors_on_standard_error() {
-    let version = format!("sizegate {}\n", env!("CARGO_PKG_VERSION"));
+    let version = format!("sizegate {}", env!("CARGO_PKG_VERSION"));
     let invalid = ["--max-message-size=15", "--threads=0"];
     for (arguments, code, text) in [
         (&["--version"][..], 0, &*version),

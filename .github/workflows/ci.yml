@@ -43,11 +43,11 @@ jobs:
       - uses: actions/checkout@v5
       - name: Build the image and extract its static program
         run: |
-          docker build --tag sizegate .
+          docker build --build-arg "SIZEGATE_COMMIT=${GITHUB_SHA:0:7}" --tag sizegate .
           container=$(docker create sizegate)
           docker cp "$container:/sizegate" sizegate
           docker cp "$container:/licenses" licenses
-          test "$(./sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v}"
+          test "$(./sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v} (${GITHUB_SHA:0:7})"
           tar -czf "sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" sizegate LICENSE licenses
       - name: Push the image
         env:

@@ -215,7 +215,7 @@ define_flags! {
         /// print the man page and exit
         "--man" => man: bool = Switch;
 
-        /// print the version and exit
+        /// print the version, with the commit if it is known, and exit
         "--version" => version: bool = Switch;
     }
 

@@ -115,7 +115,7 @@ pub(crate) fn conclude(line: CommandLine, faults: Vec<String>) -> Result<Command
     }
     let printed = match line.args.completions {
         _ if line.has(flags::HELP) => Some(flags::help()),
-        _ if line.args.version => Some(concat!("sizegate ", env!("CARGO_PKG_VERSION")).to_owned()),
+        _ if line.args.version => Some(concat!("sizegate ", env!("SIZEGATE_VERSION")).to_owned()),
         _ if line.args.man => Some(shell::man(flags::ABOUT)),
         shell => shell.map(shell::completions),
     };

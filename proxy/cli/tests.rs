@@ -285,7 +285,7 @@ fn missing_flags_are_named() {
 
 #[test]
 fn help_and_version_need_nothing_else() {
-    let version = EarlyExit::done(format!("sizegate {}", env!("CARGO_PKG_VERSION")));
+    let version = EarlyExit::done(format!("sizegate {}", env!("SIZEGATE_VERSION")));
     assert_eq!(parse_words(&["--version"]), Err(version.clone()));
     assert_eq!(with(&["--version", "--"]), Err(version));
     for words in [

@@ -110,7 +110,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.0
+          image: registry.example/sizegate:0.1.1
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
