@@ -34,6 +34,11 @@ impl PendingClose {
         self.unanswered.take_if(|it| *it == link);
     }
 
+    /// Whether the message is the client's.
+    pub(super) fn is_for_client(&self) -> bool {
+        self.from == Side::Client
+    }
+
     /// The sender of the message, once it has been answered.
     pub(super) fn answered_sender(&self) -> Option<Side> {
         self.unanswered.is_none().then_some(self.from)

@@ -2,8 +2,8 @@
 
 use parsers::Parsed;
 use parsers::amqp10::{
-    Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, common_transfer,
-    frame_header, performative, whole_delivery,
+    Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role,
+    common_transfer, frame_header, performative, whole_delivery,
 };
 
 use super::super::Presettled;
@@ -150,6 +150,18 @@ impl Connection {
             }
             (Descriptor::Detach, Some(at)) => {
                 return self.with_session(at, |it, cx| it.detach(from, &body, cx, meter));
+            }
+            // A worker must not accept its job while the close for its result waits.
+            (Descriptor::Disposition, Some(_))
+                if from == Side::Client
+                    && self
+                        .shared
+                        .pending_close
+                        .as_ref()
+                        .is_some_and(|it| it.is_for_client())
+                    && body.disposition()?.role == Role::Receiver =>
+            {
+                return Err(Halt::drop(len));
             }
             (Descriptor::Disposition, Some(at)) => {
                 let next = self.with_session(at, |it, cx| it.disposition(from, &body, cx, meter));

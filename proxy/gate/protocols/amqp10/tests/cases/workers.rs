@@ -82,3 +82,46 @@ fn a_session_goes_on_if_its_jobs_are_settled_or_the_result_gets_an_outcome() {
     raw.is_kept(Side::Client, &result(1));
     assert_only_flows(&units(&raw.received(Side::Client)));
 }
+
+#[test]
+fn a_worker_cannot_accept_its_job_while_a_close_waits_for_earlier_outcomes() {
+    let mut raw = Raw::start(OnOversize::Close);
+    raw.passes(Side::Broker, &job(0));
+    raw.passes(Side::Client, &message(0, 100));
+    raw.is_kept(Side::Client, &[result(1), settles(0, 0)].concat());
+    raw.sends(Side::Broker, &accepted(0, None));
+    assert_eq!(raw.received(Side::Broker), close());
+}
+
+#[test]
+fn the_second_half_of_a_frame_does_not_follow_the_end_of_its_session() {
+    let mut raw = Raw::start(Start {
+        client_window: 1,
+        ..Terms {
+            receive_limit: 490,
+            ..Terms::USUAL
+        }
+        .into()
+    });
+    // After this refusal, the next id is 4 bytes longer.
+    let refused = data(491);
+    let (front, back) = refused.split_at(480);
+    raw.is_kept(
+        Side::Broker,
+        &[brings(more(first(u32::MAX)), front), brings(next(), back)].concat(),
+    );
+    let full = vec![b'p'; 512 - message(0, 0).len()];
+    raw.sends(Side::Broker, &brings(first(0), &full));
+    assert_eq!(units(&raw.received(Side::Client)).len(), 1);
+    raw.sends(Side::Client, &result(0));
+    raw.sends(Side::Broker, &[end(BROKER), close()].concat());
+    let received = raw.received(Side::Client);
+    let [ended, closed] = units(&received)[..] else {
+        panic!(
+            "{:?}",
+            Vec::from_iter(units(&received).into_iter().map(line))
+        );
+    };
+    assert!(frame(ended).end().is_ok());
+    assert_eq!(closed, close());
+}
