@@ -9,6 +9,7 @@ initContainers:
     args:
       - --listen=$(POD_IP):1883
       - --upstream=127.0.0.1:1883
+      - --connect-timeout=1s
       - --admin=[::]:9090
       - --limits-file=/limits/limits
       - --send-proxy-protocol=v2

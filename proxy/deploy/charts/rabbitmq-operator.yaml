@@ -23,6 +23,7 @@ spec:
                 args:
                   - --listen=[::]:5672
                   - --upstream=127.0.0.1:5673
+                  - --connect-timeout=1s
                   - --local-user=guest
                   - --admin=[::]:9090
                   - --limits-file=/limits/limits
