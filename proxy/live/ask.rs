@@ -17,14 +17,10 @@ pub(super) struct Instance {
 impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
     pub(super) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
-        let found = match typed {
-            None => socket::find()
-                .map_err(|it| EarlyExit::failed(format!("sizegate {command}: {it}")))?,
-            Some(typed) => {
-                let wanted = listen_address(typed)
-                    .map_err(|it| EarlyExit::failed(format!("sizegate {command}: {it}")))?;
-                candidates(wanted.address, socket::find().unwrap_or_default())
-            }
+        let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
+        let found = match typed.map(listen_address).transpose().map_err(failed)? {
+            None => socket::find().map_err(|it| failed(it.to_string()))?,
+            Some(wanted) => candidates(wanted.address, socket::find().unwrap_or_default()),
         };
         match <[String; 1]>::try_from(found) {
             Ok([listen]) => Ok(Self { listen }),

@@ -40,12 +40,9 @@ pub(super) fn headline(report: &LiveReport) -> String {
 
 pub(super) fn problems(full: &FullReport) -> Table {
     let mut kinds = Vec::new();
-    let oversized = full.oversized.iter().map(|it| {
-        if it.dry_run {
-            "messages over their limit"
-        } else {
-            "messages refused"
-        }
+    let oversized = full.oversized.iter().map(|it| match it.dry_run {
+        true => "messages over their limit",
+        false => "messages refused",
     });
     for kind in full.problems.iter().map(|it| &*it.kind).chain(oversized) {
         if !kinds.contains(&kind) {
@@ -98,10 +95,8 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
             Span::Hour => it.traffic.latest.hour,
             Span::Day => it.traffic.latest.day,
         });
-        let (messages, over_limit) = (
-            sent.messages + received.messages,
-            sent.refused + received.refused,
-        );
+        let messages = sent.messages + received.messages;
+        let over_limit = sent.refused + received.refused;
         let (key, shown) = match sort {
             Sort::Sent => (sent.bytes, &group.sent),
             Sort::Received => (received.bytes, &group.received),
@@ -111,12 +106,9 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
         };
         // Such a message was refused before this span.
         let is_older = over_limit == 0 && (1..shown.largest).contains(&shown.traffic.limit);
+        let largest = (!is_older).then_some(shown.largest);
         let row = [
-            if is_older {
-                "-".into()
-            } else {
-                bytes(shown.largest)
-            },
+            largest.map_or("-".into(), bytes),
             limit(shown.traffic.limit),
             count(over_limit),
             count(messages),
@@ -228,11 +220,8 @@ pub(super) fn other_limits(full: &FullReport, sort: Sort) -> Table {
         let clients: Vec<_> = clients
             .map(|client| format!("{} ({})", client.name, count(client.messages)))
             .collect();
-        let bound = if other.limit < exact_from {
-            "at most "
-        } else {
-            ""
-        };
+        let bound = (other.limit < exact_from).then_some("at most ");
+        let bound = bound.unwrap_or_default();
         [
             bytes(other.limit),
             format!("{bound}{}", count(other.refused.hour.messages)),

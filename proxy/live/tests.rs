@@ -1,22 +1,19 @@
 use std::sync::Arc;
 
-use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
+use gate::policy::ByteSize;
 use gate::protocols::{PROTOCOLS, Settings};
 
-use super::report::FullReport;
-use super::report::LiveFacts;
+use super::report::{FullReport, LiveFacts};
 use super::text::bytes;
 use super::view::View;
 use crate::config::size_text as limit;
 use crate::telemetry::Metrics;
-use crate::telemetry::traffic::tests::{fields_of, message, watch};
+use crate::telemetry::traffic::tests::{fields_of, message, unlimited, watch};
 
 fn facts(listen: &str) -> LiveFacts {
-    let limit = Limit::new(ByteSize(0), "--max-message-size");
-    let policy = Policy::new(limit.clone(), limit, OnOversize::Reject, Mode::Enforce);
     LiveFacts {
         metrics: Arc::new(Metrics::new(PROTOCOLS, &[], &[]).expect("metrics that have names")),
-        settings: Arc::new(Settings::new(policy)),
+        settings: Arc::new(Settings::new(unlimited())),
         listen: vec![listen.to_owned()],
     }
 }

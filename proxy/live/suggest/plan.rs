@@ -115,36 +115,17 @@ impl Plan {
             if (1..flow.largest.size).contains(&size(&winner(flow)))
                 && undecided.len() < MAX_UNDECIDED
             {
-                let mut rule = exception(flow, pattern);
-                // A second rule with the same selectors would never apply.
-                if !rule.is_empty() && rule == winner(flow) {
-                    let id = flow
-                        .largest
-                        .client
-                        .client
-                        .as_deref()
-                        .filter(|it| !it.contains(is_unsafe));
-                    rule = joined(
-                        Some(rule),
-                        id.and_then(|it| checked(format!("client:{it}"))),
-                    )
-                    .unwrap_or_default();
-                }
+                let rule = exception(flow, pattern, &winner(flow));
                 undecided.entry(rule).or_insert(&*flow.largest);
             }
         }
         let mut undecided = Vec::from_iter(undecided);
         undecided.sort_by_key(|(_, it)| Reverse(it.size));
+        let limit =
+            |(it, need): (&String, &u64)| (it.clone(), size(it), Some(*need).filter(|&it| it > 0));
         Self {
-            limits: Vec::from_iter(
-                needs
-                    .iter()
-                    .map(|(it, &need)| (it.clone(), size(it), (need > 0).then_some(need))),
-            ),
-            undecided: undecided
-                .iter()
-                .map(|(rule, it)| comment(rule, it))
-                .collect(),
+            limits: Vec::from_iter(needs.iter().map(limit)),
+            undecided: Vec::from_iter(undecided.iter().map(|(rule, it)| comment(rule, it))),
         }
     }
 }
@@ -256,8 +237,8 @@ fn may_capture(rule: &str, flow: &Flow) -> bool {
         .is_some_and(|(a, b)| a.starts_with(b) || b.starts_with(a))
 }
 
-/// The narrowest lasting selectors for a flow; empty if it has none.
-fn exception(flow: &Flow, pattern: &str) -> String {
+/// The narrowest lasting selectors for a flow; empty if it has none. A repetition of `taken` would never apply.
+fn exception(flow: &Flow, pattern: &str, taken: &str) -> String {
     let (exact, id) = (&flow.largest.address, flow.largest.client.client.as_deref());
     let lasts = words(exact)
         .all(|(it, _)| stem(it).is_none_or(|stem| it.len() - stem.len() < 7) || Some(it) == id);
@@ -265,7 +246,9 @@ fn exception(flow: &Flow, pattern: &str) -> String {
         lasts && flow.prefix.is_none() && !exact.contains(|c| is_unsafe(c) || "+#>%".contains(c));
     let address = address(if is_exact { exact } else { pattern }, flow);
     let user = user(flow).and_then(|it| checked(format!("user:{it}")));
-    joined(user, address).unwrap_or_default()
+    let rule = joined(user, address);
+    let id = id.filter(|it| rule.as_deref() == Some(taken) && !it.contains(is_unsafe));
+    joined(rule, id.and_then(|it| checked(format!("client:{it}")))).unwrap_or_default()
 }
 
 /// A rule in a comment, with its evidence.

@@ -195,29 +195,20 @@ fn names_add_no_flag_and_no_wildcard() {
 fn one_device_with_huge_messages_raises_no_fleet() {
     let (file, _) = run("", Topic, &[message("cam3", "s/cam3/image", 50_000_000)]);
     assert_eq!(rules(&file), ["user:cam3=128Mi"]);
+    let narrow = ["user:u=512Ki", "'user:u,address:s/+/dump=128Mi'"];
     for (user, to, expected) in [
-        (
-            "u",
-            "s/c1/dump",
-            &["user:u=512Ki", "'user:u,address:s/+/dump=128Mi'"][..],
-        ),
+        ("u", "s/c1/dump", &narrow[..]),
         ("", "1 2 3", &["address:images=512Ki"]),
         ("", "images", &["address:images=512Ki"]),
     ] {
-        let fleet =
-            Vec::from_iter((0..5).map(|at| message(format!("{user}@c{at}"), "images", 300_000)));
-        let huge = to
-            .split(' ')
-            .map(|it| message(format!("{user}@c1"), it, 50_000_000));
+        let from = |device, to: &str, size| message(format!("{user}@c{device}"), to, size);
+        let fleet = (0..5).map(|device| from(device, "images", 300_000));
+        let huge = to.split(' ').map(|it| from(1, it, 50_000_000));
         let (file, _) = run("", Topic, &Vec::from_iter(huge.chain(fleet)));
         assert_eq!(rules(&file), expected, "{file}");
         // Also after the operator has accepted the rules in comments.
-        let next = [message(format!("{user}@c2"), "images", 600_000)];
-        assert_eq!(
-            run(&file.replace("# --", "--"), Topic, &next).1,
-            next,
-            "{file}"
-        );
+        let (file, next) = (file.replace("# --", "--"), [from(2, "images", 600_000)]);
+        assert_eq!(run(&file, Topic, &next).1, next, "{file}");
     }
 }
 

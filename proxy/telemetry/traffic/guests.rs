@@ -10,17 +10,9 @@ use tracing::warn;
 
 use super::{ConnectionFields, lock};
 
-/// The logins of such clients.
+/// The logins of such clients, with the times of the latest login and the latest warning.
 #[derive(Debug, Default)]
-pub(crate) struct RemoteGuests(Mutex<Option<LatestLogin>>);
-
-#[derive(Clone, Copy, Debug)]
-struct LatestLogin {
-    number: u64,
-    peer: IpAddr,
-    at: Instant,
-    warned_at: Instant,
-}
+pub(crate) struct RemoteGuests(Mutex<Option<(RemoteGuestReport, Instant, Instant)>>);
 
 /// The logins as `sizegate top` shows them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -36,16 +28,15 @@ pub(crate) struct RemoteGuestReport {
 impl RemoteGuests {
     /// Adds a login, and logs it if a warning is due.
     pub(crate) fn add(&self, fields: &ConnectionFields<'_>) {
-        let (peer, now) = (fields.peer.ip(), Instant::now());
-        let mut latest = lock(&self.0);
-        let warned_at = latest.map(|latest| latest.warned_at);
+        let (mut latest, now) = (lock(&self.0), Instant::now());
+        let (logins, warned_at) = latest.map(|(it, _, at)| (it.logins, at)).unzip();
         let warned_at = warned_at.filter(|&at| now < at + WARNING_INTERVAL);
-        *latest = Some(LatestLogin {
-            number: latest.map_or(0, |latest| latest.number) + 1,
-            peer,
-            at: now,
-            warned_at: warned_at.unwrap_or(now),
-        });
+        let report = RemoteGuestReport {
+            logins: logins.unwrap_or(0) + 1,
+            peer: fields.peer.ip(),
+            age_seconds: 0,
+        };
+        *latest = Some((report, now, warned_at.unwrap_or(now)));
         if warned_at.is_none() {
             let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
             let hint = "the broker sees all clients as local; add --local-user guest";
@@ -55,12 +46,9 @@ impl RemoteGuests {
 
     /// The logins, if there were any.
     pub(crate) fn report(&self) -> Option<RemoteGuestReport> {
-        let latest = *lock(&self.0);
-        latest.map(|latest| RemoteGuestReport {
-            logins: latest.number,
-            peer: latest.peer,
-            age_seconds: latest.at.elapsed().as_secs(),
-        })
+        let (mut report, at, _) = (*lock(&self.0))?;
+        report.age_seconds = at.elapsed().as_secs();
+        Some(report)
     }
 }
 

@@ -1,6 +1,6 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use gate::policy::{AddressSyntax, Identity, Mode, OnOversize};
 use gate::policy::{ByteSize, Limit, Policy};
@@ -20,45 +20,32 @@ struct Scene {
     connections: HashMap<String, ConnectionTraffic>,
     started: Instant,
     total: [Sums; 2],
-    limits: Limits,
 }
 
 impl Scene {
     fn new() -> Self {
         let started = Instant::now();
-        let limit = Limit::new(ByteSize(0), "--max-message-size");
-        let policy = Policy::new(limit.clone(), limit, OnOversize::Reject, Mode::Enforce);
         Self {
             traffic: Traffic::new(started),
             connections: HashMap::new(),
             started,
             total: Default::default(),
-            limits: Arc::new(policy).identify(&Identity::default(), AddressSyntax::Topic),
         }
     }
 
     /// A client sends a message.
     fn send(&mut self, client: &str, address: &str, size: u64) {
         let connection = self.connections.entry(client.to_owned()).or_default();
-        let mut meter = self.traffic.meter(connection);
-        meter.allowed(Direction::ToBroker, size, || address);
         self.total[0].bytes += size;
         self.total[0].counts[Histogram::bucket(size)] += 1;
-        let identity = Identity {
-            client: Some(client),
-            ..Identity::default()
-        };
-        let fields = ConnectionFields {
-            identity,
-            ..fields_of("")
-        };
-        self.traffic.add(connection, &meter, || fields);
-        for report in meter.reports {
-            if let Report::Large(large) = report {
-                let limits = Some(&self.limits);
-                self.traffic.note(connection, &fields, &large, limits);
-            }
-        }
+        let mut fields = fields_of("");
+        (fields.identity.user, fields.identity.client) = (None, Some(client));
+        turn(
+            &self.traffic,
+            connection,
+            fields,
+            &[message("", address, size)],
+        );
     }
 
     /// Time passes until this many seconds after the start.
@@ -235,15 +222,16 @@ pub(crate) fn fields_of(user: &str) -> ConnectionFields<'_> {
     }
 }
 
+pub(crate) fn unlimited() -> Policy {
+    let limit = Limit::new(ByteSize(0), "--max-message-size");
+    Policy::new(limit.clone(), limit, OnOversize::Reject, Mode::Enforce)
+}
+
 /// Sends each message on a connection of its own.
 pub(crate) fn watch(traffic: &Traffic, messages: &[Message]) {
     for message in messages.chunks(1) {
-        turn(
-            traffic,
-            &mut Default::default(),
-            fields_of(&message[0].0),
-            message,
-        );
+        let fields = fields_of(&message[0].0);
+        turn(traffic, &mut Default::default(), fields, message);
     }
 }
 
@@ -254,7 +242,9 @@ fn turn(
     fields: ConnectionFields<'_>,
     messages: &[Message],
 ) -> usize {
-    static LIMITS: std::sync::LazyLock<Limits> = std::sync::LazyLock::new(|| Scene::new().limits);
+    static LIMITS: LazyLock<Limits> = LazyLock::new(|| {
+        Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic)
+    });
     let mut meter = traffic.meter(connection);
     for (_, address, size) in messages {
         meter.allowed(Direction::ToBroker, *size, || address);
@@ -286,31 +276,16 @@ fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
     for id in (0..600).map(|it| it.to_string()) {
         let mut fields = fields_of("cam");
         fields.identity.client = Some(&id);
-        turn(
-            &traffic,
-            &mut ConnectionTraffic::default(),
-            fields,
-            &[message("cam", &id, 50_000)],
-        );
+        let messages = [message("cam", &id, 50_000)];
+        turn(&traffic, &mut Default::default(), fields, &messages);
     }
     watch(&traffic, &[message("after", "a", 10_000)]);
-    let mut users = Vec::from_iter(
-        traffic
-            .users()
-            .iter()
-            .map(|it| (it.peaks.sizes[0], it.counts[0][0][0])),
-    );
+    let users = traffic.users().into_iter();
+    let mut users = Vec::from_iter(users.map(|it| (it.peaks.sizes[0], it.counts[0][0][0])));
     users.sort_unstable();
     assert_eq!(users, [(10_000, 1), (20_000, 1), (50_000, 600)]);
-    assert!(
-        traffic
-            .largest()
-            .iter()
-            .rev()
-            .take(2)
-            .map(|it| it.size)
-            .eq([10_000, 20_000])
-    );
+    let largest = Vec::from_iter(traffic.largest().iter().map(|it| it.size));
+    assert!(largest.ends_with(&[20_000, 10_000]), "{largest:?}");
 }
 
 #[test]
