@@ -11,15 +11,13 @@
     reason = "a command-line tool prints its results"
 )]
 
-mod generate;
-
 use std::env;
 use std::error::Error;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use generate::{Authority, Valid};
+use support::generate::{Authority, Valid};
 
 fn main() -> ExitCode {
     let Some(order) = Order::from_args(env::args().skip(1)) else {

@@ -1,19 +1,11 @@
 //! A publisher with confirms and a broker for AMQP 0-9-1, written frame by frame.
 
-#[path = "../support/amqp091.rs"]
-#[allow(
-    dead_code,
-    unreachable_pub,
-    clippy::indexing_slicing,
-    reason = "a part of the tests"
-)]
-mod wire;
-
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 
+use support::amqp091::{self as wire, Frame};
+
 use crate::{Done, PATIENCE, PAYLOADS, report};
-use wire::Frame;
 
 /// Larger than all payloads, so that each message has three frames: method, header and body.
 const FRAME_MAX: u32 = 131_072;

@@ -11,7 +11,6 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use tempfile::TempDir;
-use tokio_rustls::rustls;
 
 use crate::generate::{Authority, Issued, Valid};
 

@@ -20,7 +20,7 @@ pub struct Conversation {
 pub const PROTOCOLS: [&str; 3] = ["mqtt", "amqp10", "amqp091"];
 
 /// The largest frame of all AMQP peers.
-pub const FRAME_MAX: u32 = 16 * 1024;
+const FRAME_MAX: u32 = 16 * 1024;
 
 /// The link on which the clients of AMQP 1.0 send.
 pub const LINK: Link = Link {

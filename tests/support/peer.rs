@@ -13,7 +13,6 @@ use rustls::{
     StreamOwned,
 };
 use socket2::{Domain, SockRef, Socket, Type};
-use tokio_rustls::rustls;
 
 use super::DEADLINE;
 

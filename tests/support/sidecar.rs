@@ -226,7 +226,12 @@ impl Drop for Sidecar {
 
 /// The program under test.
 pub fn program() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_sizegate"))
+    // Older versions of cargo do not set the variable at run time. They put the test in `deps`, below the program.
+    let path = std::env::var_os("CARGO_BIN_EXE_sizegate").unwrap_or_else(|| {
+        let test = std::env::current_exe().unwrap();
+        test.parent().unwrap().with_file_name("sizegate").into()
+    });
+    Command::new(path)
 }
 
 /// A field of a log line as text; empty if there is none.

@@ -116,7 +116,7 @@ fn systemd_accepts_the_unit_and_its_reload_fails_for_a_faulty_file() {
 
 #[test]
 fn every_alert_fires_for_its_cause_and_only_then() {
-    let tests = format!("{TESTS}/deploy_alerts.yaml");
+    let tests = format!("{TESTS}/system/deploy_alerts.yaml");
     let text = fs::read_to_string(&tests).unwrap();
     let alerts = fs::read_to_string(format!("{FOLDER}/alerts.yaml")).unwrap();
     for (_, alert) in alerts.lines().filter_map(|line| line.split_once("alert: ")) {

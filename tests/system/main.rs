@@ -10,9 +10,9 @@
     reason = "a test must fail on unexpected results"
 )]
 
-#[path = "../../certs/examples/generate/mod.rs"]
-mod generate;
 mod support;
+
+use ::support::generate;
 
 mod applications;
 mod choose_a_limit;

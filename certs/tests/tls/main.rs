@@ -9,8 +9,6 @@
 mod damage;
 mod devices;
 mod folder;
-#[path = "../../examples/generate/mod.rs"]
-mod generate;
 mod handshake;
 mod keys;
 mod lifetimes;
@@ -19,3 +17,5 @@ mod renewal;
 mod resumption;
 mod subjects;
 mod tlv;
+
+use support::generate;

@@ -5,11 +5,9 @@ pub mod network;
 mod other_brokers;
 mod program;
 mod rabbitmq;
-#[path = "../../support/mod.rs"]
-mod scripted;
 
+pub use ::support::*;
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
 pub use program::{Output, Running, python};
 pub use rabbitmq::{RabbitMq, Release};
-pub use scripted::*;

@@ -50,11 +50,11 @@ fn the_certificate_of_the_broker_must_contain_its_name_or_address() {
         ("localhost", &[], "localhost", "127.0.0.1"),
         ("127.0.0.1", &named, "broker.example", "127.0.0.1"),
     ] {
-        let broker = crate::support::FakeBroker::start();
+        let broker = support::FakeBroker::start();
         let upstream = format!("{host}:{}", broker.address.port());
         let flags = certificates.flags(&[&BROKER[..], flags].concat());
         let flags = [&flags[..], &["--upstream", &upstream, "--no-advertise"]].concat();
-        let sidecar = Sidecar::start_by(crate::support::program(), &flags);
+        let sidecar = Sidecar::start_by(support::program(), &flags);
         let conversation = Conversation { sidecar, broker };
         let (client, refused) = connect(&conversation, &certificates, wrong, None);
         assert!(refused.is_err(), "{host}");

@@ -4,12 +4,23 @@
 //! [`mqtt`], [`amqp10`] and [`amqp091`] write packets and frames without code of the product.
 //! No wait is without a deadline.
 
-#![allow(dead_code, unused_imports, reason = "each test program uses a part")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    clippy::unwrap_used,
+    reason = "a test must fail on unexpected results"
+)]
+#![allow(
+    missing_docs,
+    clippy::new_without_default,
+    reason = "only the tests use this crate"
+)]
 
 pub mod amqp091;
 pub mod amqp10;
 mod certificates;
 mod conversation;
+pub mod generate;
 pub mod large_frames;
 pub mod mqtt;
 mod peer;

@@ -1,6 +1,6 @@
 # For `promtool test rules`: each alert of proxy/deploy/alerts.yaml fires for a series that it is about,
 # and none fires for a sizegate that has no problem.
-rule_files: [../proxy/deploy/alerts.yaml]
+rule_files: [../../proxy/deploy/alerts.yaml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

@@ -1,9 +1,6 @@
 //! Creates certificates for development and tests.
 //!
-//! The example beside this file writes them to a folder. Tests, also those of other packages, include
-//! this file by its path. It is not part of the program.
-
-#![allow(dead_code, reason = "each program uses only some of the functions")]
+//! The example `dev_certificates` in `certs` writes them to a folder.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -17,11 +14,11 @@ use rcgen::{
 };
 
 /// A certificate authority with a key of its own.
-pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
     /// An authority with the subject `CN=name`.
-    pub(crate) fn new(name: &str) -> Result<Self, GenerateError> {
+    pub fn new(name: &str) -> Result<Self, GenerateError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = distinguished_name(&format!("CN={name}"))?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -34,7 +31,7 @@ impl Authority {
     }
 
     /// The authority's own certificate and key.
-    pub(crate) fn own(&self) -> Issued {
+    pub fn own(&self) -> Issued {
         Issued {
             cert: self.0.pem(),
             key: self.0.key().serialize_pem(),
@@ -42,7 +39,7 @@ impl Authority {
     }
 
     /// A certificate for a server with these names or IP addresses. The first one is also its subject.
-    pub(crate) fn server(&self, names: &[&str], valid: Valid) -> Result<Issued, GenerateError> {
+    pub fn server(&self, names: &[&str], valid: Valid) -> Result<Issued, GenerateError> {
         let owned: Vec<String> = names.iter().map(|&name| name.to_owned()).collect();
         let mut params = CertificateParams::new(owned)?;
         params.distinguished_name = DistinguishedName::new();
@@ -54,7 +51,7 @@ impl Authority {
     }
 
     /// A certificate for a client with this subject, such as `CN=alice,O=Acme`.
-    pub(crate) fn client(&self, subject: &str, valid: Valid) -> Result<Issued, GenerateError> {
+    pub fn client(&self, subject: &str, valid: Valid) -> Result<Issued, GenerateError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = distinguished_name(subject)?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
@@ -74,14 +71,14 @@ impl Authority {
 }
 
 /// A certificate and its private key, both in PEM.
-pub(crate) struct Issued {
-    pub(crate) cert: String,
-    pub(crate) key: String,
+pub struct Issued {
+    pub cert: String,
+    pub key: String,
 }
 
 impl Issued {
     /// Writes `name.crt` and `name.key` to a folder. Only the owner can read the key.
-    pub(crate) fn write(&self, folder: &Path, name: &str) -> io::Result<()> {
+    pub fn write(&self, folder: &Path, name: &str) -> io::Result<()> {
         fs::write(folder.join(format!("{name}.crt")), &self.cert)?;
         OpenOptions::new()
             .write(true)
@@ -95,7 +92,7 @@ impl Issued {
 
 /// The validity of a new certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Valid {
+pub enum Valid {
     /// Valid for a year from yesterday.
     Now,
     /// Expired in September 2001.
@@ -106,7 +103,7 @@ pub(crate) enum Valid {
 
 impl Valid {
     /// The first and the last valid second since 1970.
-    pub(crate) fn period(self) -> (Duration, Duration) {
+    pub fn period(self) -> (Duration, Duration) {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let (from, days) = match self {
             Self::Now => {
@@ -150,7 +147,7 @@ fn distinguished_name(text: &str) -> Result<DistinguishedName, GenerateError> {
 
 /// The reason why a certificate could not be created.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum GenerateError {
+pub enum GenerateError {
     /// A part of the subject is unknown.
     #[error("{0:?}: expected CN, O, OU, L, ST or C, such as CN=alice")]
     Subject(String),

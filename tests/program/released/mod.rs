@@ -3,17 +3,23 @@
 //! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
 
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
-#[path = "458c18b/main.rs"]
-mod main_458c18b;
+mod commit_458c18b {
+    mod main;
+}
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
-#[path = "cb43c04/main.rs"]
-mod main_cb43c04;
-#[allow(dead_code, deprecated, reason = "it only has to compile")]
-#[path = "d762efa/main.rs"]
-mod main_d762efa;
-#[allow(unused_imports, deprecated, reason = "it only has to compile")]
-#[path = "d762efa/names.rs"]
-mod names_d762efa;
+mod commit_cb43c04 {
+    mod main;
+}
+#[allow(
+    dead_code,
+    unused_imports,
+    deprecated,
+    reason = "it only has to compile"
+)]
+mod commit_d762efa {
+    mod main;
+    mod names;
+}
 
 use std::fs;
 use std::time::SystemTime;
@@ -29,11 +35,11 @@ use crate::support::{
     greeting, program, wait_for,
 };
 
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
 
 /// The lines of a fixture of all releases, without comments.
 fn lines(file: &str) -> Vec<String> {
-    let read = |commit| fs::read_to_string(format!("{FOLDER}/{commit}/{file}")).unwrap();
+    let read = |commit| fs::read_to_string(format!("{FOLDER}/commit_{commit}/{file}")).unwrap();
     let text = ["d762efa", "cb43c04", "458c18b"].map(read).concat();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.map(str::to_owned).collect()
@@ -46,7 +52,7 @@ fn released_command_lines_and_limits_files_are_accepted() {
     for line in lines("command-lines.txt") {
         let words = line.split(' ').map(|word| {
             let word = word.replace("/tls/", &certificates.file(""));
-            word.replace("/limits/", &format!("{FOLDER}/cb43c04/"))
+            word.replace("/limits/", &format!("{FOLDER}/commit_cb43c04/"))
         });
         let output = program().args(words).arg("--check").output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");
@@ -55,7 +61,10 @@ fn released_command_lines_and_limits_files_are_accepted() {
 
 #[test]
 fn released_limits_files_give_the_same_verdicts() {
-    for paragraph in include_str!("458c18b/verdicts.txt").split("\n\n").skip(1) {
+    for paragraph in include_str!("commit_458c18b/verdicts.txt")
+        .split("\n\n")
+        .skip(1)
+    {
         let (flags, rows): (Vec<_>, Vec<_>) =
             paragraph.lines().partition(|it| it.starts_with("--"));
         let file = tempfile::NamedTempFile::new().unwrap();
@@ -171,7 +180,7 @@ fn the_log_and_top_keep_their_json_keys() {
     let listen = sidecar.listen().to_string();
     let top = program().args(["top", "--json", &listen]).output().unwrap();
     let report: Value = serde_json::from_slice(&top.stdout).unwrap();
-    for pointer in include_str!("cb43c04/top-keys.txt").lines() {
+    for pointer in include_str!("commit_cb43c04/top-keys.txt").lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
     }
 }

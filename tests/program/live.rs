@@ -182,7 +182,7 @@ fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
 #[cfg(target_os = "linux")]
 fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let broker = SocketAddr::from(([127, 0, 0, 1], crate::support::free_port()));
+    let broker = SocketAddr::from(([127, 0, 0, 1], support::free_port()));
     let sidecar = Sidecar::start(
         broker,
         &[
@@ -191,7 +191,7 @@ fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
             "--connect-timeout=100ms",
         ],
     );
-    let connect = crate::support::greeting("mqtt").remove(0).1;
+    let connect = support::greeting("mqtt").remove(0).1;
     for (bytes, count) in [(&b"SSH-2.0-OpenSSH\r\n"[..], 1), (&connect, 2)] {
         let mut client = TcpStream::connect(sidecar.listen()).unwrap();
         client.write_all(bytes).unwrap();

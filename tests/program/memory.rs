@@ -77,7 +77,7 @@ fn an_idle_tls_connection_needs_little_memory() {
     let flags = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
     let conversation = Conversation::start(&flags);
     let config = AsClient::of(&certificates).config();
-    let greeting = crate::support::greeting("mqtt");
+    let greeting = support::greeting("mqtt");
     let message = sized_publish(Version::V5, 0, "t", 20_000);
     let (mut connections, mut before) = (Vec::new(), 0);
     for count in 0..80 {

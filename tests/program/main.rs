@@ -14,9 +14,7 @@
     allow(unused, reason = "some tests need Linux")
 )]
 
-#[path = "../certs/examples/generate/mod.rs"]
-mod generate;
-mod support;
+use support::{self, generate};
 
 mod admin;
 mod bulk;

@@ -12,7 +12,7 @@ use crate::support::{
     message, program, raise_descriptor_limit,
 };
 
-pub(crate) use crate::support::PIPES;
+pub(crate) use support::PIPES;
 
 const CLOSED: &str = "sizegate_connections_closed_total";
 
