@@ -25,9 +25,20 @@ jobs:
       - run: cargo test --locked --workspace ${{ runner.os != 'Linux' && '--exclude sizegate-bench' || '' }}
       - run: cargo run --locked --example demo
 
+  semver:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      # The pinned cargo-semver-checks reads rustdoc's JSON, which changes with Rust.
+      - run: rustup default 1.95.0
+      - run: tests/run semver
+
   build:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: [test, semver]
     strategy:
       matrix:
         include:

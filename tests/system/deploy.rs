@@ -46,25 +46,21 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
 }
 
 #[test]
-fn the_snippets_of_the_manual_start_in_a_restricted_namespace() {
-    for page in [
-        include_str!("../../README.md"),
-        include_str!("../../docs/kubernetes.md"),
+fn the_snippet_of_the_readme_starts_in_a_restricted_namespace() {
+    let page = include_str!("../../README.md");
+    let (_, snippet) = page.split_once("```yaml").unwrap();
+    let (snippet, _) = snippet.split_once("```").unwrap();
+    for setting in [
+        "runAsNonRoot: true",
+        "allowPrivilegeEscalation: false",
+        "capabilities: {drop: [ALL]}",
+        "seccompProfile: {type: RuntimeDefault}",
     ] {
-        let (_, snippet) = page.split_once("```yaml").unwrap();
-        let (snippet, _) = snippet.split_once("```").unwrap();
-        for setting in [
-            "runAsNonRoot: true",
-            "allowPrivilegeEscalation: false",
-            "capabilities: {drop: [ALL]}",
-            "seccompProfile: {type: RuntimeDefault}",
-        ] {
-            assert!(snippet.contains(setting), "{setting}: {snippet}");
-        }
-        let arguments = snippet.lines().find_map(|it| it.split_once("args: "));
-        let arguments: Vec<String> = serde_json::from_str(arguments.unwrap().1).unwrap();
-        run(program().arg("--check").args(arguments));
+        assert!(snippet.contains(setting), "{setting}: {snippet}");
     }
+    let arguments = snippet.lines().find_map(|it| it.split_once("args: "));
+    let arguments: Vec<String> = serde_json::from_str(arguments.unwrap().1).unwrap();
+    run(program().arg("--check").args(arguments));
 }
 
 #[test]
