@@ -15,6 +15,26 @@ pub struct WholeDelivery {
     pub payload_len: usize,
 }
 
+impl WholeDelivery {
+    /// Whether the delivery is settled. `input` is that from which it was read.
+    #[doc(hidden)]
+    #[inline]
+    pub fn is_settled(&self, input: &[u8]) -> bool {
+        let fields = input
+            .get(..self.frame_len - self.payload_len)
+            .unwrap_or_default();
+        let count = fields.get(if fields.get(11) == Some(&0xC0) {
+            13
+        } else {
+            19
+        });
+        matches!(
+            (count, fields),
+            (Some(5), [.., 0x41]) | (Some(6), [.., 0x41, _])
+        )
+    }
+}
+
 /// Reads the frame at the front of `input` if it contains a complete delivery in the usual form.
 /// For `None`, use [`super::performative`].
 ///

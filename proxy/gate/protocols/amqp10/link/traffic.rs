@@ -21,6 +21,7 @@ impl Link {
         first: WholeDelivery,
         input: &[u8],
         ceiling: usize,
+        jobs: &mut u64,
         meter: &mut Meter,
     ) -> (usize, u32) {
         let (LinkLimit::One(limit), None) = (&self.limit, &self.current) else {
@@ -29,7 +30,7 @@ impl Link {
         let direction = self.sender.direction();
         // The address of a large message is noted.
         let most = limit.ceiling().min(meter.largest_small(direction));
-        let (mut run, mut frames) = (0, 0);
+        let (mut run, mut frames, carries_jobs) = (0, 0, self.carries_jobs());
         let mut next = Some(first);
         while let Some(delivery) = next
             && (delivery.channel, delivery.handle) == (first.channel, first.handle)
@@ -37,6 +38,9 @@ impl Link {
             && delivery.payload_len as u64 <= most
         {
             meter.judged(direction, delivery.payload_len as u64, None, || "");
+            if carries_jobs && !input.get(run..).is_some_and(|it| delivery.is_settled(it)) {
+                *jobs += 1;
+            }
             run += delivery.frame_len;
             frames += 1;
             next = input.get(run..).and_then(whole_delivery);

@@ -37,8 +37,8 @@ pub(super) struct Session {
     retired: PerSide<BTreeMap<Handle, RetiredLink>>,
     /// The answers to commits that became rollbacks, with the broker's delivery-id of each.
     rollbacks: Vec<(u32, OwnFrame)>,
-    /// The deliveries that the client has not settled. It may be too high: a settled delivery on a link that
-    /// allows both kinds counts too.
+    /// The deliveries that the client has not settled. It is too high after a delivery that the broker
+    /// settles later than in its first frame.
     jobs: u64,
     /// Why sizegate has ended the session on both sides. All further frames are dropped.
     ended_for: Option<Cause>,

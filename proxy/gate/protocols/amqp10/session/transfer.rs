@@ -43,11 +43,8 @@ impl Session {
         let Some(link) = link.filter(|link| link.carries(from)) else {
             return 0;
         };
-        let (run, frames) = link.pass_whole(first, input, ceiling, meter);
+        let (run, frames) = link.pass_whole(first, input, ceiling, &mut self.jobs, meter);
         deliveries.window.pass(frames);
-        if link.carries_jobs() {
-            self.jobs += u64::from(frames);
-        }
         run
     }
 
@@ -207,8 +204,10 @@ impl Session {
     ) -> Result<usize, Halt> {
         let (from, len) = (incoming.from, incoming.len());
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
-        self.jobs += u64::from(link.carries_jobs() && link.delivery().received_id().is_none());
+        let carries_jobs = link.carries_jobs();
         let delivery = link.delivery();
+        self.jobs +=
+            u64::from(carries_jobs && delivery.received_id().is_none() && !delivery.is_settled());
         let (id, is_aborted, known_id) =
             (delivery.id(), delivery.is_aborted(), delivery.received_id());
         let rewrite = delivery.next_rewrite();

@@ -55,6 +55,20 @@ fn a_worker_cannot_accept_its_job_after_a_refused_settled_result() {
 }
 
 #[test]
+fn a_settled_delivery_is_no_job() {
+    let mut raw = Raw::start(OnOversize::Reject);
+    raw.passes(
+        Side::Broker,
+        &brings(on(IN_AT_BROKER, settled(first(0))), &data(20)),
+    );
+    raw.sends(Side::Client, &result(0));
+    let [Report::Refused(refusal)] = &raw.gate.meter.reports[..] else {
+        panic!("{:?}", raw.gate.meter.reports);
+    };
+    assert_eq!(refusal.action, Action::Drop);
+}
+
+#[test]
 fn all_frames_of_an_ended_session_are_dropped_until_it_is_begun_again() {
     let mut raw = ended(OnOversize::Reject);
     let late = attach(CLIENT, &link("late", Handle(3), Role::Sender));
