@@ -22,7 +22,7 @@ use crate::lifecycle::{
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
 use crate::live;
 use crate::live::report::LiveFacts;
-use crate::memory::{BUDGET, default_budget};
+use crate::memory::{self, Container, budget, default_budget};
 use crate::relay::{self, RelayContext};
 use crate::telemetry::{self, Metrics};
 use crate::transport::descriptors;
@@ -62,7 +62,8 @@ impl Sidecar {
         }
         crate::config::Warning::log(config.warnings());
         descriptors::raise_limit();
-        BUDGET.set_size(config.buffer_memory.unwrap_or_else(default_budget));
+        let default = || default_budget(Container::find().as_ref());
+        budget().set_size(config.buffer_memory.unwrap_or_else(default));
         let policy = &config.settings.policy;
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();
@@ -155,6 +156,10 @@ impl Sidecar {
             Arc::clone(&shared.metrics),
         ));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
+        if let Some(container) = Container::find() {
+            let client_counts = Arc::clone(&shared.client_counts);
+            tokio::spawn(memory::guard(container, move || client_counts.connected()));
+        }
         let routes = sockets
             .iter()
             .map(|(_, route, _)| Arc::clone(route))
@@ -240,6 +245,7 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
     let mut threads: Vec<_> = (0..config.threads.get()).map(|_| Vec::new()).collect();
     for listener in &config.listeners {
         let (first, address) = open("--listen", listener.listen.address)?;
+        crate::transport::tune_listener(&first);
         let further = (1..threads.len()).map(|_| listen::share(&first));
         let further: io::Result<Vec<_>> = further.collect();
         let further = further.map_err(|source| RunError::Listen { address, source })?;

@@ -110,6 +110,16 @@ groups:
             For ten minutes, clients have been {{ $labels.event }} by {{ $labels.rule }}. The log and
             sizegate top show which ones.
 
+      - alert: SizegateMemoryShort
+        expr: sizegate_memory_pressure > 1 or increase(sizegate_memory_evictions_total[5m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: sizegate is close to its memory limit
+          description: >-
+            New clients wait, or stalled connections are closed. Raise the container's limit by the
+            sizing rule in the manual.
+
       - alert: SizegatePanicked
         expr: >-
           sum without (side)

@@ -6,6 +6,7 @@
 
 mod drain;
 mod expiry;
+mod notices;
 mod reload;
 mod signals;
 
@@ -20,6 +21,7 @@ use tokio_util::task::TaskTracker;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
+pub(crate) use notices::Notices;
 pub use reload::{FileReloader, LiveLimits};
 pub use signals::{ReloadSignal, Signals};
 
@@ -138,12 +140,12 @@ impl Lifecycle {
 
     /// The number of notices so far.
     #[inline]
-    pub(crate) fn notices(&self) -> u32 {
+    fn notices(&self) -> u32 {
         self.notices.load(Acquire)
     }
 
     /// The same, and a token that is cancelled at the next one.
-    pub(crate) fn next_notice(&self) -> (u32, CancellationToken) {
+    fn next_notice(&self) -> (u32, CancellationToken) {
         let next = self
             .next_notice
             .lock()

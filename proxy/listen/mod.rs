@@ -36,8 +36,9 @@ pub use redirect::Redirect;
 pub use websocket::HandshakeRefusal;
 
 pub use crate::deprecated::listen::*;
+use crate::memory::Pressure;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, tune};
+use crate::transport::{canonical, tune, tune_listener};
 
 /// Whether several sockets of this program listen on the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,15 +72,20 @@ pub fn bind(address: SocketAddr, sharing: PortSharing) -> io::Result<std::net::T
 ///
 /// Open `first` as [`PortSharing::Exclusive`]. It is shared only once it listens, so the first socket
 /// of a second sizegate finds the address in use.
+///
+/// gVisor cannot share a port after the bind. The threads then accept from one socket.
 pub(crate) fn share(first: &std::net::TcpListener) -> io::Result<std::net::TcpListener> {
-    SockRef::from(first).set_reuse_port(true)?;
-    bind(first.local_addr()?, PortSharing::PerThread)
+    let shared = SockRef::from(first).set_reuse_port(true);
+    let further = shared.and_then(|()| bind(first.local_addr()?, PortSharing::PerThread));
+    further
+        .inspect(tune_listener)
+        .or_else(|_| first.try_clone())
 }
 
 /// Accepts clients and passes them to `take` until `stop` is cancelled.
 ///
 /// Each client also needs a descriptor for its broker connection; `expected` returns how many clients
-/// have none yet. If the process is short of descriptors, clients wait in the kernel's queue.
+/// have none yet. If the process is short of descriptors or memory, clients wait in the kernel's queue.
 pub async fn accept(
     listener: TcpListener,
     stop: CancellationToken,
@@ -144,6 +150,9 @@ async fn next(
             },
         )
     {
+        sleep(BACK_OFF).await;
+    }
+    while Pressure::now() >= Pressure::NoClients {
         sleep(BACK_OFF).await;
     }
     listener.accept().await

@@ -6,8 +6,21 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use super::Pressure;
+
 /// The budget of the process. A memory limit applies to the process, so there is only one.
-pub(crate) static BUDGET: Budget = Budget::new(DEFAULT_SIZE);
+#[cfg(not(test))]
+pub(crate) fn budget() -> &'static Budget {
+    static BUDGET: Budget = Budget::new(DEFAULT_SIZE);
+    &BUDGET
+}
+
+/// Each test has its own.
+#[cfg(test)]
+pub(crate) fn budget() -> &'static Budget {
+    thread_local!(static BUDGET: &'static Budget = Box::leak(Box::new(Budget::new(DEFAULT_SIZE))));
+    BUDGET.with(|budget| *budget)
+}
 
 /// Memory that can be borrowed, in bytes.
 #[derive(Debug)]
@@ -40,30 +53,15 @@ impl Budget {
         self.used.load(Relaxed)
     }
 
-    /// Whether so much is lent that quiet connections have to return their socket buffers.
-    pub(super) fn is_scarce(&self) -> bool {
-        self.used() > self.size() / 2
-    }
-
-    /// Whether next to nothing is left for slow connections.
-    pub(super) fn is_spent(&self) -> bool {
-        self.used() + MIN_LEFT > self.available(Pace::Slow)
-    }
-
-    /// The last quarter is only for fast connections, so that many stalled ones do not slow these down.
-    fn available(&self, pace: Pace) -> usize {
-        match pace {
-            Pace::Fast => self.size(),
-            Pace::Slow => self.size() - self.size() / 4,
-        }
-    }
-
     /// Raises a loan of `held` bytes towards `wanted`, and returns its new size.
     ///
     /// A loan takes at most half of what the other loans leave, so the next borrower gets something too.
-    fn lend(&self, held: usize, wanted: usize, pace: Pace) -> usize {
-        let available = self.available(pace);
-        let wanted = wanted.min(MAX_LOAN.max(self.size() / 4));
+    fn lend(&self, held: usize, wanted: usize, priority: Priority) -> usize {
+        let available = match priority {
+            Priority::Low => self.size() / 2,
+            Priority::Normal => self.size() - self.size() / 4,
+            Priority::High => self.size(),
+        };
         let mut lent = held;
         let _ = self.used.fetch_update(Relaxed, Relaxed, |used| {
             let others = used - held;
@@ -74,14 +72,18 @@ impl Budget {
     }
 }
 
-/// Whether the receiver of a connection has shown that it keeps up.
+/// How much of the budget a borrower may use up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
-    Slow,
-    Fast,
+pub(crate) enum Priority {
+    /// The first half: for memory that may stay lent for long, and only saves CPU.
+    Low,
+    /// Three quarters.
+    Normal,
+    /// All of it.
+    High,
 }
 
-/// A part of [`BUDGET`], which is returned when this is dropped.
+/// A part of the [`budget`], which is returned when this is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct Loan(usize);
 
@@ -90,15 +92,17 @@ impl Loan {
         self.0
     }
 
-    /// Raises the loan to `wanted` bytes, or as far as the budget allows.
-    pub(crate) fn raise(&mut self, wanted: usize, pace: Pace) {
-        self.0 = BUDGET.lend(self.0, wanted, pace);
+    /// Raises the loan to `wanted` bytes, or as far as the budget and the container allow.
+    pub(crate) fn raise(&mut self, wanted: usize, priority: Priority) {
+        if wanted > self.0 && Pressure::now() == Pressure::None {
+            self.0 = budget().lend(self.0, wanted, priority);
+        }
     }
 
     /// Returns everything above `needed` bytes.
     pub(crate) fn lower(&mut self, needed: usize) {
         if needed < self.0 {
-            BUDGET.used.fetch_sub(self.0 - needed, Relaxed);
+            budget().used.fetch_sub(self.0 - needed, Relaxed);
             self.0 = needed;
         }
     }
@@ -112,11 +116,6 @@ impl Drop for Loan {
 
 /// The budget of a process without a memory limit.
 pub(super) const DEFAULT_SIZE: usize = 24 << 20;
-/// The largest loan, unless a quarter of the budget is more. A receive buffer of this size holds all that
-/// a Linux sender keeps in flight by default.
-const MAX_LOAN: usize = 8 << 20;
-/// With less than this left, the budget counts as spent.
-const MIN_LEFT: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests {
@@ -125,16 +124,16 @@ mod tests {
     #[test]
     fn each_loan_leaves_as_much_as_it_takes() {
         let budget = Budget::new(1_024);
-        let loans = [(); 4].map(|()| budget.lend(0, 1_000, Pace::Fast));
+        let loans = [(); 4].map(|()| budget.lend(0, 1_000, Priority::High));
         assert_eq!((loans, budget.used()), ([512, 256, 128, 64], 960));
-        assert_eq!(budget.lend(512, 600, Pace::Fast), 512);
+        assert_eq!(budget.lend(512, 600, Priority::High), 512);
         assert_eq!(budget.used(), 960);
     }
 
     #[test]
-    fn slow_connections_leave_a_quarter_for_fast_ones() {
+    fn loans_of_low_priority_leave_half_of_the_budget() {
         let budget = Budget::new(1_024);
-        while budget.lend(0, 10, Pace::Slow) > 0 {}
-        assert_eq!(budget.lend(0, 1_000, Pace::Fast), 128);
+        while budget.lend(0, 10, Priority::Low) > 0 {}
+        assert_eq!(budget.lend(0, 1_000, Priority::High), 256);
     }
 }

@@ -1,37 +1,76 @@
-//! The default budget, from the memory limit of the container or service (cgroups, versions 1 and 2).
+//! The memory limit of the container or service, and how much of it sizegate uses (cgroups, versions 1 and 2).
 
 use std::fs::read_to_string;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::budget::DEFAULT_SIZE;
 
+/// The group with the lowest memory limit.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Container {
+    limit: u64,
+    folder: PathBuf,
+}
+
+impl Container {
+    /// None if the process has no limit of its own.
+    pub(crate) fn find() -> Option<Self> {
+        Self::below(Path::new("/"))
+    }
+
+    fn below(root: &Path) -> Option<Self> {
+        let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
+        let lowest = groups
+            .lines()
+            .filter_map(|line| Self::named(root, line))
+            .min();
+        lowest.filter(|it| it.limit <= MAX_OWN_LIMIT)
+    }
+
+    /// The lowest limit of a group and its parents. A line reads `ID:CONTROLLERS:PATH` (cgroups(7)).
+    ///
+    /// A container may see its own group at the top, although the line has the path on the host.
+    fn named(root: &Path, line: &str) -> Option<Self> {
+        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+        let (mount, file) = match controllers {
+            "" => ("sys/fs/cgroup", "memory.max"),
+            "memory" => ("sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+            _ => return None,
+        };
+        let groups = Path::new(group).ancestors().filter_map(|group| {
+            let folder = root.join(mount).join(group);
+            let limit = read_to_string(folder.join(file))
+                .ok()?
+                .trim()
+                .parse()
+                .ok()?;
+            Some(Self { limit, folder })
+        });
+        groups.min()
+    }
+
+    pub(super) fn limit(&self) -> usize {
+        self.limit as usize
+    }
+
+    /// The memory of the process and the bytes in sockets, of which there are at least `in_sockets`.
+    ///
+    /// The group's total would include caches, and other programs in the same group.
+    pub(super) fn used(&self, in_sockets: usize) -> usize {
+        let number = |file: &Path, key: &str| {
+            let text = read_to_string(file).ok()?;
+            let value = text.lines().find_map(|line| line.strip_prefix(key))?;
+            value.split_whitespace().next()?.parse::<usize>().ok()
+        };
+        let resident = number(Path::new("/proc/self/status"), "VmRSS:").unwrap_or(0) << 10;
+        let charged = number(&self.folder.join("memory.stat"), "sock ").unwrap_or(0);
+        resident + charged.max(in_sockets)
+    }
+}
+
 /// An eighth of the memory limit. The rest is for the fixed memory of each connection.
-pub(crate) fn default_budget() -> usize {
-    budget_below(Path::new("/"))
-}
-
-fn budget_below(root: &Path) -> usize {
-    let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
-    let limits = groups.lines().filter_map(|line| limit(root, line));
-    let limit = limits.min().filter(|limit| *limit <= MAX_OWN_LIMIT);
-    limit.map_or(DEFAULT_SIZE, |limit| (limit / 8) as usize)
-}
-
-/// The lowest limit of a group and its parents. A line reads `ID:CONTROLLERS:PATH` (cgroups(7)).
-///
-/// A container may see its own group at the top, although the line has the path on the host.
-fn limit(root: &Path, line: &str) -> Option<u64> {
-    let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-    let (mount, file) = match controllers {
-        "" => ("sys/fs/cgroup", "memory.max"),
-        "memory" => ("sys/fs/cgroup/memory", "memory.limit_in_bytes"),
-        _ => return None,
-    };
-    let limits = Path::new(group).ancestors().filter_map(|group| {
-        let text = read_to_string(root.join(mount).join(group).join(file)).ok()?;
-        text.trim().parse().ok()
-    });
-    limits.min()
+pub(crate) fn default_budget(container: Option<&Container>) -> usize {
+    container.map_or(DEFAULT_SIZE, |it| it.limit() / 8)
 }
 
 /// A higher limit is meant for a machine or for many programs. Version 1 also writes "no limit" as a number.
@@ -67,7 +106,12 @@ mod tests {
             for (file, text) in files {
                 write(&format!("sys/fs/cgroup/{file}"), text);
             }
-            assert_eq!(budget_below(root.path()), budget, "{groups} {files:?}");
+            let container = Container::below(root.path());
+            assert_eq!(
+                default_budget(container.as_ref()),
+                budget,
+                "{groups} {files:?}"
+            );
         }
     }
 }

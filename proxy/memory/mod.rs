@@ -1,15 +1,15 @@
 //! The memory for bytes in flight: socket buffers, pipes and the relay's own buffers.
 //!
 //! A container is charged for all of these. Each direction of a connection has a small fixed amount, and
-//! borrows the rest from one budget while its receiver keeps up. The relay asks an [`Allowance`] how much
-//! it may read.
+//! borrows the rest from one budget while its receiver keeps up (`sizes`). `pressure` acts when the container
+//! comes close to its limit all the same.
 
-mod allowance;
 mod budget;
 mod container;
-pub(crate) mod options;
-mod socket;
+mod pressure;
+mod sizes;
 
-pub(crate) use allowance::{Allowance, QUIET, Sockets};
-pub(crate) use budget::{BUDGET, Loan, Pace};
-pub(crate) use container::default_budget;
+pub(crate) use budget::{Loan, Priority, budget};
+pub(crate) use container::{Container, default_budget};
+pub(crate) use pressure::{Pressure, Stall, guard};
+pub(crate) use sizes::BufferSizes;

@@ -15,8 +15,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
-use super::buffers::SMALL;
-
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
 pub(super) struct Handshake {
@@ -212,6 +210,8 @@ impl HandshakeMemory {
     }
 }
 
+/// The buffer that each client may have.
+pub(super) const SMALL: usize = 4096;
 /// Large buffers for clients that the broker has not accepted: 16 MiB with the default of
 /// `--max-control-size`.
 pub(super) const LARGE_BUFFERS: usize = 64;

@@ -8,15 +8,16 @@
 mod buffers;
 mod closing;
 mod detect;
+mod directions;
 mod forwarder;
 mod handshake;
-mod pipes;
 mod pump;
 mod quota;
 mod record;
 mod start;
 mod task;
 mod timers;
+mod watch;
 
 #[cfg(test)]
 mod tests;
@@ -49,7 +50,7 @@ use self::task::run_relay;
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::Metrics;
-use crate::transport::{self, ClientOrigin, ClientTls, Duplex, SocketStream};
+use crate::transport::{self, ClientOrigin, ClientTls, Socket, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
 
 /// State and settings that all connections share.
@@ -128,6 +129,10 @@ impl Default for ClientCounts {
 }
 
 impl ClientCounts {
+    pub(crate) fn connected(&self) -> usize {
+        self.connected.load(Relaxed)
+    }
+
     /// Clients without a broker connection: each will need another socket.
     pub fn without_broker(&self) -> u64 {
         self.without_broker.load(Relaxed)
@@ -247,25 +252,21 @@ fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<&T, &Co
 }
 
 /// Carries bytes between a client and its broker until the broker has answered; `None` if the connection ended.
-async fn establish<C, B>(
+async fn establish<S: Socket>(
     shared: &RelayContext,
-    started: StartedRelay<'_, C, B>,
+    started: StartedRelay<'_, S>,
     broker: &(dyn Display + Sync),
-) -> Option<Box<Pump<C, B>>>
-where
-    C: Duplex,
-    B: Duplex,
-{
+) -> Option<Box<Pump<S>>> {
     let StartedRelay {
         mut pump,
         mut dial,
         mut dialled,
     } = started;
-    let outcome = loop {
+    loop {
         let result = match dialled.take() {
             Some(result) => *result,
             None => match (pump.run().await, dial.take()) {
-                (PumpEvent::Over(outcome), _) => break outcome,
+                (PumpEvent::Over, _) => break,
                 (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     pump.pause_handshake();
@@ -297,8 +298,8 @@ where
                 pump.end_without_broker(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
             }
         }
-    };
-    pump.close(outcome);
+    }
+    pump.close();
     None
 }
 

@@ -14,9 +14,8 @@ use tokio::time::Instant;
 
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    Metrics, ProtocolMetrics,
+    Metrics, ProtocolMetrics, QuotaEvent,
 };
-use crate::transport::Duplex;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]
@@ -157,12 +156,8 @@ impl ConnectionRecord {
     }
 
     /// Records how the broker sees the client.
-    pub(super) fn set_broker(&mut self, broker: &impl Duplex) {
-        let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
-        self.seems_local = !is_loopback(self.details.peer)
-            && broker
-                .carrier()
-                .is_some_and(|socket| socket.local_addr().is_ok_and(is_loopback));
+    pub(super) fn set_broker(&mut self, sees_loopback: impl FnOnce() -> bool) {
+        self.seems_local = !self.details.peer.ip().to_canonical().is_loopback() && sees_loopback();
     }
 
     #[cold]
@@ -202,36 +197,55 @@ impl ConnectionRecord {
         self.metrics.traffic().problems().add(kind, &fields, text);
     }
 
-    /// Counts and logs what a quota has done to the client.
-    pub(super) fn restrained(&self, event: &telemetry::QuotaEvent, gate: &dyn Gate) {
-        event.report(
-            &self.metrics,
-            &self.details.fields(gate.identity(), gate.limits()),
-        );
+    /// Counts and logs what quotas have done to the client.
+    #[inline]
+    pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn Gate) {
+        for event in events {
+            event.report(
+                &self.metrics,
+                &self.details.fields(gate.identity(), gate.limits()),
+            );
+        }
     }
 
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
-        let fields = self.details.fields(gate.identity(), gate.limits());
         let explained = crate::transport::fault(fault)
             .map(certs::explain)
             .map(io::Error::other);
-        let fault = explained.as_ref().unwrap_or(fault);
-        Incident::Tls(side, fault).report(&self.metrics, &fields);
+        self.incident(
+            Incident::Tls(side, explained.as_ref().unwrap_or(fault)),
+            Some(gate),
+        );
     }
 
     /// Logs the ceiling that ends the connection, if there is one.
-    #[cold]
     pub(super) fn exceeded(&self, ceiling: Option<Ceiling>, gate: Option<&dyn Gate>) {
         if let Some(ceiling) = ceiling {
-            let identity = gate.map(Gate::identity).unwrap_or_default();
-            let fields = self.details.fields(identity, gate.and_then(Gate::limits));
-            Incident::Ceiling(ceiling).report(&self.metrics, &fields);
+            self.incident(Incident::Ceiling(ceiling), gate);
         }
     }
 
-    /// Counts and logs the end of the connection.
-    pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Gate>) {
+    #[cold]
+    pub(super) fn incident(&self, incident: Incident<'_>, gate: Option<&dyn Gate>) {
+        let identity = gate.map(Gate::identity).unwrap_or_default();
+        let fields = self.details.fields(identity, gate.and_then(Gate::limits));
+        incident.report(&self.metrics, &fields);
+    }
+
+    /// Counts and logs the end of a connection that has lost nothing.
+    pub(super) fn close(self, ending: Ending, gate: Option<&dyn Gate>) {
+        self.close_with_loss(ending, gate, [0; 2]);
+    }
+
+    /// The same with the received bytes that were not forwarded, by direction.
+    pub(super) fn close_with_loss(
+        mut self,
+        ending: Ending,
+        gate: Option<&dyn Gate>,
+        lost: [u64; 2],
+    ) {
+        self.metrics.lost(lost);
         self.exceeded(gate.and_then(Gate::exceeded), gate);
         let closing = gate.and_then(Gate::closed_by);
         let closing = closing.filter(|_| matches!(ending.reason, Reason::Closed | Reason::Reset));
@@ -245,7 +259,7 @@ impl ConnectionRecord {
         };
         let identity = gate.map(Gate::identity).unwrap_or_default();
         let fields = self.details.fields(identity, gate.and_then(Gate::limits));
-        telemetry::closed(&fields, ending, closed);
+        telemetry::closed_with_loss(&fields, ending, closed, lost);
     }
 
     /// Counts the end of the connection.

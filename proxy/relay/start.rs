@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
-use gate::{Ending, Gate, Reason, Side};
+use gate::{Ending, Gate, PerSide, Reason, Side};
 use ipnet::IpNet;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
@@ -18,31 +18,31 @@ use tracing::warn;
 use super::detect::{
     Detection, detect, may_be_amqp, may_carry_messages, may_stay_unread, policy_address,
 };
-use super::forwarder::Forwarder;
-use super::handshake::{Handshake, HandshakeMemory};
+use super::forwarder::Source;
+use super::handshake::{Handshake, HandshakeMemory, SMALL};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, RelayContext, WithoutBroker, broker_lost, dial};
 use crate::listen::{
     self, ListenerSettings, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
 };
-use crate::transport::{Duplex, Hop, SocketStream, is_websocket_fault};
+use crate::transport::{Hop, Socket, SocketStream};
 use crate::upstream::{ConnectError, Route};
 
 /// A client that is ready to be relayed.
 pub(super) struct StartedClient {
-    pub(super) started: StartedRelay<'static, SocketStream, SocketStream>,
+    pub(super) started: StartedRelay<'static, SocketStream>,
     /// The client's TCP connection to sizegate.
     pub(super) hop: Hop,
 }
 
 /// A connection with a known protocol.
-pub(super) struct StartedRelay<'a, C, B> {
-    pub(super) pump: Box<Pump<C, B>>,
+pub(super) struct StartedRelay<'a, S: Socket> {
+    pub(super) pump: Box<Pump<S>>,
     /// Connects to the broker; none once that has finished.
-    pub(super) dial: Option<DialFuture<'a, B>>,
+    pub(super) dial: Option<DialFuture<'a, S>>,
     /// The result, if the broker was dialled before the client sent its first bytes.
-    pub(super) dialled: Option<Box<Result<BrokerConnection<B>, ConnectError>>>,
+    pub(super) dialled: Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
 }
 
 /// Negotiates with a client and detects its protocol; `None` if the connection ended.
@@ -151,27 +151,22 @@ async fn reject(
 }
 
 /// Detects the protocol and creates the gate and the pump; `None` if the connection ended.
-pub(super) async fn start_relay<'a, C, B>(
+pub(super) async fn start_relay<'a, S: Socket>(
     shared: &Arc<RelayContext>,
-    mut client: C,
+    mut client: S,
     mut record: Box<ConnectionRecord>,
     opening: &Opening<'_>,
     mut handshake: Handshake,
-    dial: DialFuture<'a, B>,
-) -> Option<StartedRelay<'a, C, B>>
-where
-    C: Duplex,
-    B: Duplex,
-{
-    let allowance = HandshakeMemory::new(&shared.client_counts.large_buffers);
-    let mut forwarder = Forwarder::new(Side::Client).with_memory(allowance);
-    let mut to_client = Forwarder::new(Side::Broker);
+    dial: DialFuture<'a, S>,
+) -> Option<StartedRelay<'a, S>> {
+    let mut source = Source::with_memory(HandshakeMemory::new(&shared.client_counts.large_buffers));
+    let mut greeting = Source::default();
     let (mut dial, mut dialled) = (Some(dial), None);
     let first_bytes = async {
         tokio::select! {
             biased;
-            greeted = detect_protocol(shared, &mut client, &mut forwarder, opening) => greeted,
-            () = await_greeting(shared, &mut dial, &mut dialled, &mut to_client),
+            greeted = detect_protocol(shared, &mut client, &mut source, opening) => greeted,
+            () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
                 if may_stay_unread(opening) => {
                 Ok((None, Box::new(Opaque::default()) as Box<dyn Gate>))
             }
@@ -188,7 +183,7 @@ where
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {
-                Reason::UnknownProtocol => log_unknown(&record, forwarder.undecided()),
+                Reason::UnknownProtocol => log_unknown(&record, source.input()),
                 Reason::WebSocket => {
                     let (connection, peer) = (record.connection(), record.peer());
                     let error = "malformed WebSocket frame, or a text frame";
@@ -211,15 +206,18 @@ where
     };
     match protocol {
         Some(protocol) => record.set_protocol(protocol),
-        None if shared.on_unknown == OnUnknown::Close && !is_http_check(forwarder.undecided()) => {
-            log_unknown(&record, forwarder.undecided());
+        None if shared.on_unknown == OnUnknown::Close && !is_http_check(source.input()) => {
+            log_unknown(&record, source.input());
         }
         None => {}
     }
     // Boxed, because a task reserves space for each value twice when the value moves.
     let pump = Box::new(Pump::new(
         client,
-        [forwarder, to_client],
+        PerSide {
+            client: source,
+            broker: greeting,
+        },
         gate,
         *record,
         handshake,
@@ -251,11 +249,11 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8]) {
 /// In some protocols the server speaks first, so the broker is dialled once the client has been silent
 /// for [`SILENCE`]. MQTT and AMQP brokers do not send a greeting: they wait for the client, whose first
 /// bytes still select the gate.
-async fn await_greeting<B: Duplex>(
+async fn await_greeting<S: Socket>(
     shared: &RelayContext,
-    dial: &mut Option<DialFuture<'_, B>>,
-    dialled: &mut Option<Box<Result<BrokerConnection<B>, ConnectError>>>,
-    to_client: &mut Forwarder,
+    dial: &mut Option<DialFuture<'_, S>>,
+    dialled: &mut Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
+    greeting: &mut Source,
 ) {
     if shared.on_unknown == OnUnknown::Forward {
         sleep(SILENCE).await;
@@ -266,11 +264,17 @@ async fn await_greeting<B: Duplex>(
             let Ok(BrokerConnection { broker, .. }) = &mut **result else {
                 return;
             };
-            if let Err(error) = read(to_client, broker).await {
+            if read(greeting, broker)
+                .await
+                .is_err_and(|reason| reason != Reason::Closed)
+            {
+                let error = greeting
+                    .take_fault()
+                    .unwrap_or(io::ErrorKind::ConnectionReset.into());
                 **result = Err(broker_lost(shared, error));
                 return;
             }
-            if !may_be_amqp(to_client.undecided()) {
+            if !may_be_amqp(greeting.input()) {
                 return;
             }
         }
@@ -278,10 +282,13 @@ async fn await_greeting<B: Duplex>(
     pending().await
 }
 
-/// Reads once from a side before its protocol is known; 0 is the end of the stream.
-async fn read<S: Duplex>(forwarder: &mut Forwarder, side: &mut S) -> io::Result<usize> {
+/// Reads once from a side before its protocol is known.
+async fn read<S: Socket>(source: &mut Source, side: &mut S) -> Result<(), Reason> {
     poll_fn(|cx| {
-        let read = forwarder.poll_fill(cx, side);
+        let read = source.poll_read(cx, side, SMALL);
+        if read.is_pending() {
+            source.shrink();
+        }
         // TLS may have to answer what it read. If the answer cannot be sent, the next read fails.
         let _ = Pin::new(&mut *side).poll_flush(cx);
         read
@@ -290,10 +297,10 @@ async fn read<S: Duplex>(forwarder: &mut Forwarder, side: &mut S) -> io::Result<
 }
 
 /// Reads until the first bytes identify the protocol, and creates its gate.
-async fn detect_protocol<C: Duplex>(
+async fn detect_protocol<S: Socket>(
     shared: &RelayContext,
-    client: &mut C,
-    forwarder: &mut Forwarder,
+    client: &mut S,
+    source: &mut Source,
     opening: &Opening<'_>,
 ) -> Result<(Option<&'static str>, Box<dyn Gate>), Ending> {
     let policy = &opening.settings.policy;
@@ -302,15 +309,12 @@ async fn detect_protocol<C: Duplex>(
         ProtocolChoice::Only(name) => Some(name),
     };
     loop {
-        match read(forwarder, client).await {
-            Ok(0) => return Err(Ending::by(Side::Client, Reason::Closed)),
-            Ok(_) => {}
-            Err(error) if is_websocket_fault(&error) => {
-                return Err(Ending::by(Side::Client, Reason::WebSocket));
-            }
-            Err(_) => return Err(Ending::by(Side::Client, Reason::Reset)),
-        }
-        match (detect(forwarder.undecided(), only), shared.on_unknown) {
+        read(source, client).await.map_err(|reason| match reason {
+            // The reason `tls` is for handshakes.
+            Reason::Tls => Ending::by(Side::Client, Reason::Reset),
+            _ => Ending::by(Side::Client, reason),
+        })?;
+        match (detect(source.input(), only), shared.on_unknown) {
             (Detection::Known(protocol), _) => {
                 return Ok((Some(protocol.name), (protocol.open)(opening)));
             }
@@ -319,7 +323,7 @@ async fn detect_protocol<C: Duplex>(
                 return Err(Ending::by(Side::Client, Reason::ProxyProtocol));
             }
             (Detection::Unknown, OnUnknown::Close)
-                if is_http_check(forwarder.undecided())
+                if is_http_check(source.input())
                     && (policy.mode() != Mode::DryRun || !may_stay_unread(opening)) =>
             {
                 answer_http_check(client).await;
@@ -328,9 +332,7 @@ async fn detect_protocol<C: Duplex>(
             (Detection::Unknown, _) if !may_stay_unread(opening) => {
                 return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
             }
-            (Detection::Unknown, OnUnknown::Forward)
-                if !may_carry_messages(forwarder.undecided()) =>
-            {
+            (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
                 return Ok((None, Box::new(Opaque::default())));
             }
             // A dry run closes no connection.

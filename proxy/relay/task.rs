@@ -7,23 +7,23 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use super::pump::Pump;
+use super::pump::{Pump, PumpEvent};
 use crate::telemetry::contain_turn;
-use crate::transport::Duplex;
+use crate::transport::Socket;
 
 /// The state of a task.
 ///
 /// ```text
 /// Starting --the broker answers--> Established
 /// ```
-enum TaskState<F, C, B> {
+enum TaskState<F, S: Socket> {
     Starting(Pin<Box<F>>),
-    Established(Box<Pump<C, B>>),
+    Established(Box<Pump<S>>),
 }
 
 /// Starts the connection of a client and relays until it ends. A panic ends only this connection.
-pub(super) fn run_relay<C: Duplex, B: Duplex>(
-    starting: impl Future<Output = Option<Box<Pump<C, B>>>>,
+pub(super) fn run_relay<S: Socket>(
+    starting: impl Future<Output = Option<Box<Pump<S>>>>,
 ) -> impl Future<Output = ()> {
     let mut state = Some(TaskState::Starting(Box::pin(starting)));
     poll_fn(move |cx| {
@@ -37,12 +37,9 @@ pub(super) fn run_relay<C: Duplex, B: Duplex>(
 }
 
 /// The state after a turn; none if the connection has ended.
-fn turn<F, C: Duplex, B: Duplex>(
-    state: TaskState<F, C, B>,
-    cx: &mut Context<'_>,
-) -> Option<TaskState<F, C, B>>
+fn turn<F, S: Socket>(state: TaskState<F, S>, cx: &mut Context<'_>) -> Option<TaskState<F, S>>
 where
-    F: Future<Output = Option<Box<Pump<C, B>>>>,
+    F: Future<Output = Option<Box<Pump<S>>>>,
 {
     let mut pump = match state {
         TaskState::Established(pump) => pump,
@@ -51,9 +48,10 @@ where
             Poll::Pending => return Some(TaskState::Starting(starting)),
         },
     };
-    let Poll::Ready(outcome) = pump.poll_to_end(cx) else {
-        return Some(TaskState::Established(pump));
-    };
-    pump.close(outcome);
+    match pump.poll(cx) {
+        Poll::Pending => return Some(TaskState::Established(pump)),
+        Poll::Ready(PumpEvent::Over) => pump.close(),
+        Poll::Ready(_) => unreachable!("the broker has answered"),
+    }
     None
 }

@@ -9,9 +9,9 @@ use std::task::{Context, Poll, ready};
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// A timer, by what happens when it fires.
+/// A deadline, by what happens when it has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timer {
+pub(super) enum Deadline {
     /// It is this connection's turn to end during a shutdown.
     HangUp,
     /// The gate needs a call without new input.
@@ -20,9 +20,11 @@ pub(super) enum Timer {
     Quota,
     /// The wait for a batch of refused bytes ends.
     Batch,
-    /// Borrowed memory may be returned.
-    Repay,
-    /// The sockets are closed, whatever the peers do.
+    /// The sockets are looked at, because they would not wake the task.
+    Watch,
+    /// `--linger` has passed, and the sockets are closed.
+    Linger,
+    /// The shutdown has no more time, and the sockets are closed.
     Cut,
 }
 
@@ -41,13 +43,13 @@ struct TimerTable {
 impl Timers {
     /// The deadline of a timer; none if it is not running.
     #[inline]
-    pub(super) fn get(&self, timer: Timer) -> Option<Instant> {
+    pub(super) fn get(&self, timer: Deadline) -> Option<Instant> {
         *self.0.as_ref()?.deadlines.get(timer as usize)?
     }
 
     /// Starts, moves or stops a timer.
     #[inline]
-    pub(super) fn set(&mut self, timer: Timer, deadline: Option<Instant>) {
+    pub(super) fn set(&mut self, timer: Deadline, deadline: Option<Instant>) {
         if let (None, Some(deadline)) = (&self.0, deadline) {
             self.0 = Some(Box::new(TimerTable {
                 deadlines: Default::default(),
@@ -61,14 +63,14 @@ impl Timers {
     }
 
     /// Starts a timer, unless it already runs with an earlier deadline.
-    pub(super) fn set_at_latest(&mut self, timer: Timer, deadline: Instant) {
+    pub(super) fn set_at_latest(&mut self, timer: Deadline, deadline: Instant) {
         let earliest = self.get(timer).map_or(deadline, |set| set.min(deadline));
         self.set(timer, Some(earliest));
     }
 
     /// The next timer that has fired, which is then stopped.
     #[inline]
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Timer> {
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Deadline> {
         let Some(table) = &mut self.0 else {
             return Poll::Pending;
         };
@@ -88,13 +90,14 @@ impl Timers {
     }
 }
 
-const ALL: [Timer; 6] = [
-    Timer::HangUp,
-    Timer::Gate,
-    Timer::Quota,
-    Timer::Batch,
-    Timer::Repay,
-    Timer::Cut,
+const ALL: [Deadline; 7] = [
+    Deadline::HangUp,
+    Deadline::Gate,
+    Deadline::Quota,
+    Deadline::Batch,
+    Deadline::Watch,
+    Deadline::Linger,
+    Deadline::Cut,
 ];
 
 #[cfg(test)]
@@ -108,12 +111,12 @@ mod tests {
     async fn timers_fire_once_each_in_the_order_of_their_deadlines() {
         let (mut timers, start) = (Timers::default(), Instant::now());
         let at = |seconds| start + Duration::from_secs(seconds);
-        timers.set(Timer::Gate, Some(at(3)));
-        timers.set(Timer::Repay, Some(at(1)));
-        timers.set(Timer::Repay, None);
-        timers.set_at_latest(Timer::Cut, at(2));
-        timers.set_at_latest(Timer::Cut, at(9));
-        for expected in [(Timer::Cut, at(2)), (Timer::Gate, at(3))] {
+        timers.set(Deadline::Gate, Some(at(3)));
+        timers.set(Deadline::Watch, Some(at(1)));
+        timers.set(Deadline::Watch, None);
+        timers.set_at_latest(Deadline::Cut, at(2));
+        timers.set_at_latest(Deadline::Cut, at(9));
+        for expected in [(Deadline::Cut, at(2)), (Deadline::Gate, at(3))] {
             let timer = poll_fn(|cx| timers.poll(cx)).await;
             assert_eq!((timer, Instant::now()), expected);
         }

@@ -21,6 +21,10 @@ pub(crate) enum Incident<'a> {
     Tls(Side, &'a io::Error),
     /// A login that `--local-user` forbids.
     Login(LoginRefusal),
+    /// The client has neither read nor sent for three of its keep-alive periods.
+    Unresponsive,
+    /// The connection was stalled, and memory was short.
+    Evicted,
 }
 
 impl Incident<'_> {
@@ -34,6 +38,9 @@ impl Incident<'_> {
             let protocol = fields.protocol.unwrap_or_default();
             metrics.protocol(protocol).malformed(side);
         }
+        if let Self::Evicted = self {
+            metrics.evicted.inc();
+        }
         let (kind, detail) = self.log(fields);
         metrics.traffic().problems().add(kind, fields, &detail);
     }
@@ -45,7 +52,19 @@ impl Incident<'_> {
             connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");
             (kind, format!("{side}: {error}"))
         };
+        let closed = |kind, error: &str| {
+            connection_line!(warn, fields, error, "{kind}");
+            (kind, error.to_owned())
+        };
         match self {
+            Self::Unresponsive => closed(
+                "client unresponsive",
+                "nothing read or sent for three keep-alive periods",
+            ),
+            Self::Evicted => closed(
+                "stalled connection closed",
+                "the container's memory limit is nearly reached",
+            ),
             Self::Malformed(side, error) => fault(Self::MALFORMED, side, error),
             Self::Tls(side, error) => fault("TLS failed", side, &error.to_string()),
             Self::ControlOversize(side, verdict, size, limit) => {

@@ -21,7 +21,7 @@ use super::brokers::BrokerStates;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
 use super::traffic::{Sums, Traffic};
-use crate::memory::BUDGET;
+use crate::memory::{Pressure, budget};
 
 /// All metrics of one sizegate.
 #[derive(Debug)]
@@ -30,6 +30,7 @@ pub struct Metrics {
     /// The metrics of each protocol; [`UNKNOWN`] is the last one.
     protocols: Vec<(&'static str, Arc<ProtocolMetrics>)>,
     forwarded: [IntCounter; 2],
+    lost: [IntCounter; 2],
     upstream_up: IntGauge,
     brokers: BrokerStates,
     upstream_errors: IntCounterVec,
@@ -39,6 +40,8 @@ pub struct Metrics {
     pub(super) throttled: IntCounterVec,
     buffer_limit: IntGaugeVec,
     buffer_used: IntGaugeVec,
+    pressure: IntGaugeVec,
+    pub(super) evicted: IntCounter,
     limits_reloads: [IntCounter; 2],
     limits_read: IntGauge,
     limits_usable: IntGauge,
@@ -76,6 +79,7 @@ impl Metrics {
         registry.register(Box::new(vecs.sizes))?;
 
         let forwarded = FORWARDED.counters(&registry)?;
+        let lost = LOST.counters(&registry)?;
         let upstream_errors = UPSTREAM_ERRORS.counters(&registry)?;
         for reason in UPSTREAM_REASONS {
             upstream_errors.with_label_values(&[reason]);
@@ -92,6 +96,7 @@ impl Metrics {
         let metrics = Self {
             protocols,
             forwarded: Direction::ALL.map(|it| forwarded.with_label_values(&[it.as_str()])),
+            lost: Direction::ALL.map(|it| lost.with_label_values(&[it.as_str()])),
             brokers: BrokerStates::new(upstream_up.clone()),
             upstream_up,
             upstream_errors,
@@ -102,6 +107,8 @@ impl Metrics {
             throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
             buffer_used: BUFFER_USED.gauges(&registry)?,
+            pressure: PRESSURE.gauges(&registry)?,
+            evicted: EVICTED.counters(&registry)?.with_label_values::<&str>(&[]),
             limits_reloads: RELOAD_RESULTS
                 .map(|result| limits_reloads.with_label_values(&[result])),
             limits_read: LIMITS_READ.gauge_at(&registry, 0)?,
@@ -171,6 +178,14 @@ impl Metrics {
             Direction::ToBroker => to_broker.inc_by(bytes),
             Direction::ToClient => to_client.inc_by(bytes),
         }
+    }
+
+    /// Counts received bytes that were not forwarded, by direction.
+    pub(crate) fn lost(&self, bytes: [u64; 2]) {
+        self.lost
+            .iter()
+            .zip(bytes)
+            .for_each(|(counter, bytes)| counter.inc_by(bytes));
     }
 
     /// The state of each broker, from which `sizegate_upstream_up` follows.
@@ -273,8 +288,9 @@ impl Metrics {
     /// All metrics in Prometheus' text format 0.0.4.
     pub fn render(&self) -> String {
         for (gauge, bytes) in [
-            (&self.buffer_limit, BUDGET.size()),
-            (&self.buffer_used, BUDGET.used()),
+            (&self.buffer_limit, budget().size()),
+            (&self.buffer_used, budget().used()),
+            (&self.pressure, Pressure::now() as usize),
         ] {
             let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
             gauge.with_label_values::<&str>(&[]).set(bytes);
@@ -380,6 +396,12 @@ define_metrics! {
     CLOSED = "sizegate_connections_closed_total" ["protocol", "side", "reason"];
     /// Bytes forwarded from one side to the other.
     FORWARDED = "sizegate_forwarded_bytes_total" ["direction"];
+    /// Bytes that were received and not forwarded, because their connection ended.
+    LOST = "sizegate_lost_bytes_total" ["direction"];
+    /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients wait, 3 if stalled connections are closed. Else 0.
+    PRESSURE = "sizegate_memory_pressure" [];
+    /// Stalled connections that were closed because memory was short.
+    EVICTED = "sizegate_memory_evictions_total" [];
     /// Connections on which a side sent malformed data.
     MALFORMED = "sizegate_malformed_total" ["protocol", "side"];
     /// 0 if the last attempt to reach any one broker failed, else 1.

@@ -30,6 +30,7 @@ pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
 pub use refusals::{Flush, RefusalLog};
+pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 

@@ -17,7 +17,7 @@ pub(crate) struct QuotaEvent {
     pub(crate) is_logged: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Restraint {
     /// A message waits.
     Delayed,
@@ -25,19 +25,24 @@ pub(crate) enum Restraint {
     Held,
     /// No place became free in time.
     TurnedAway,
-    /// The connection ended while messages waited. This many received bytes did not reach the broker.
-    Ended(u64),
+    /// The read-ahead is full. A dry run names a rate whose burst would hold the backlog.
+    Overflow(Option<String>),
+    /// The connection ended while messages waited. This many received bytes did not reach the broker; none if the
+    /// client may have lost more.
+    Ended(Option<u64>),
 }
 
 impl QuotaEvent {
     /// Counts and logs the event, and lists it in `sizegate top`.
     #[cold]
     pub(crate) fn report(&self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
-        let (event, message) = match (self.restraint, self.mode) {
+        let (event, message) = match (&self.restraint, self.mode) {
             (Restraint::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
             (Restraint::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
             (Restraint::Held, Mode::Enforce) => ("held", "client held"),
             (Restraint::Held, Mode::DryRun) => ("would-hold", "client would be held"),
+            (Restraint::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
+            (Restraint::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
             (Restraint::TurnedAway, _) => ("closed", "held client closed"),
             (Restraint::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
         };
@@ -46,17 +51,15 @@ impl QuotaEvent {
         if !self.is_logged {
             return;
         }
-        metrics.traffic().problems().add(message, fields, rule);
-        connection_line!(
-            warn,
-            fields,
-            rule,
-            lost_bytes = if let Restraint::Ended(lost) = self.restraint {
-                Some(lost)
-            } else {
-                None
-            },
-            "{message}"
-        );
+        let (lost_bytes, lost, burst) = match &self.restraint {
+            Restraint::Ended(bytes) => (*bytes, bytes.is_none().then_some("unknown"), None),
+            Restraint::Overflow(burst) => (None, None, burst.as_deref()),
+            _ => (None, None, None),
+        };
+        let detail = burst.map_or(rule.to_owned(), |burst| {
+            format!("{rule}; {burst} would hold the backlog")
+        });
+        metrics.traffic().problems().add(message, fields, &detail);
+        connection_line!(warn, fields, rule, lost_bytes, lost, burst, "{message}");
     }
 }

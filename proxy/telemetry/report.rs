@@ -70,6 +70,17 @@ pub(super) use connection_line;
 
 /// Logs the end of a connection.
 pub fn closed(fields: &ConnectionFields<'_>, ending: Ending, closed: ConnectionSummary<'_>) {
+    closed_with_loss(fields, ending, closed, [0; 2]);
+}
+
+/// The same with the received bytes that were not forwarded, by direction.
+pub(crate) fn closed_with_loss(
+    fields: &ConnectionFields<'_>,
+    ending: Ending,
+    closed: ConnectionSummary<'_>,
+    lost: [u64; 2],
+) {
+    let [lost_sent_bytes, lost_received_bytes] = lost.map(|bytes| (bytes > 0).then_some(bytes));
     connection_line!(
         info,
         fields,
@@ -79,6 +90,8 @@ pub fn closed(fields: &ConnectionFields<'_>, ending: Ending, closed: ConnectionS
         advertised_limit = closed.advertised_limit,
         sent_bytes = closed.sent,
         received_bytes = closed.received,
+        lost_sent_bytes,
+        lost_received_bytes,
         duration_seconds = closed.lasted.as_secs_f64(),
         presettled_lost = (closed.lost > 0).then_some(closed.lost),
         "connection closed"

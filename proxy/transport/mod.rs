@@ -5,7 +5,10 @@
 //! [`canonical`] form.
 
 pub mod descriptors;
+pub(crate) mod pipes;
 mod socket;
+mod system;
+mod tcp;
 mod tls;
 mod websocket;
 
@@ -14,12 +17,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
-pub(crate) use socket::is_readable;
-pub use socket::{segment_len, tune};
+pub(crate) use socket::{Socket, SocketOption, TcpStatus};
+pub use tcp::{segment_len, tune};
+pub(crate) use tcp::{tune_listener, tune_upstream};
 pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};
 pub use websocket::{WebSocket, is_websocket_fault};
@@ -84,7 +88,10 @@ impl Duplex for SocketStream {
     #[inline]
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<()> {
         match self {
-            Self::Plain(socket) if is_readable(socket) => Poll::Ready(()),
+            // Cheaper than polling.
+            Self::Plain(socket) if socket.try_io(Interest::READABLE, || Ok(())).is_ok() => {
+                Poll::Ready(())
+            }
             // The next read returns the error, if there is one.
             Self::Plain(socket) => socket.poll_read_ready(cx).map(|_| ()),
             Self::Tls(_) => Poll::Ready(()),

@@ -1,30 +1,96 @@
-//! Socket options for both sides.
+//! What the relay asks of a socket.
+//!
+//! `tcp` answers for real sockets, and the relay's simulation for its own.
 
 use std::io;
+use std::task::{Context, Poll};
+use std::time::Duration;
 
-use socket2::SockRef;
-use tokio::io::Interest;
-use tokio::net::TcpStream;
+use gate::Reason;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Disables Nagle's algorithm.
-///
-/// TCP keepalive stays off. A sleeping device answers no probes, and only the client and its broker
-/// know how long their connection may be idle.
-///
-/// Accepted sockets inherit these options from their listening socket.
-pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
-    let socket = socket.into();
-    socket.set_tcp_nodelay(true)
+/// A stream with the TCP socket below it. Reads return 0 at the end of the stream.
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
+    /// Holds bytes on their way from one socket to another.
+    type Pipe: Send;
+
+    /// Whether the socket carries the stream's bytes unchanged. Only then can they be peeked at, spliced and
+    /// discarded.
+    fn is_plain(&self) -> bool;
+
+    /// Pending if a read would be pending, and this can be found out at a lower cost.
+    fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()>;
+
+    /// Reads bytes and leaves them in the socket.
+    fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>>;
+
+    /// Drops up to `most` received bytes without copying them.
+    fn poll_discard(&self, cx: &mut Context<'_>, most: usize) -> Poll<io::Result<usize>>;
+
+    /// An empty pipe, if one is free.
+    fn pipe(&self) -> Option<Self::Pipe>;
+
+    /// Moves up to `most` received bytes into a pipe. If the pipe holds bytes, pending means that it is to be
+    /// emptied, and wakes no task. Fails with `Unsupported` if the bytes have to be read instead.
+    fn poll_fill(
+        &self,
+        cx: &mut Context<'_>,
+        pipe: &mut Self::Pipe,
+        most: usize,
+    ) -> Poll<io::Result<usize>>;
+
+    /// Sends bytes from a pipe.
+    fn poll_empty(&self, cx: &mut Context<'_>, pipe: &mut Self::Pipe) -> Poll<io::Result<usize>>;
+
+    /// Waits until less than half of [`SocketOption::MaxUnsent`] is unsent, or the socket is broken.
+    fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()>;
+
+    /// Whether the peer's FIN or reset has arrived, even behind unread bytes.
+    fn hang_up(&self) -> Option<Reason>;
+
+    /// Whether the peer sees a loopback address.
+    fn is_from_loopback(&self) -> bool;
+
+    /// Zeros where the system does not tell.
+    fn status(&self) -> TcpStatus;
+
+    /// Stops the kernel from enlarging the receive buffer, and returns its size. None if the size is better left
+    /// to the kernel.
+    fn fix_receive_size(&self) -> Option<usize>;
+
+    /// Errors are ignored, because the next read or write reports a broken socket.
+    fn set(&self, option: SocketOption);
 }
 
-/// Whether the runtime has seen input that is not known to be read. Cheaper than polling, and wakes no task.
-#[inline]
-pub(crate) fn is_readable(socket: &TcpStream) -> bool {
-    socket.try_io(Interest::READABLE, || Ok(())).is_ok()
+/// A setting of a socket.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SocketOption {
+    /// Enlarges the fixed receive buffer. It must never shrink: a window cannot be taken back.
+    ReceiveSize(usize),
+    /// The bytes that the socket accepts although it cannot send them yet.
+    MaxUnsent(usize),
+    /// The socket is readable only with this many bytes, a full buffer, or the end of its stream.
+    WakeAfter(usize),
+    /// TCP keepalive, with the system's timers.
+    KeepAlive,
+    /// Closing resets the connection, and frees its unsent bytes at once.
+    Abort,
 }
 
-/// The segment size of a socket's connection, if the kernel provides it.
-pub fn segment_len(socket: &TcpStream) -> Option<usize> {
-    let len = SockRef::from(socket).tcp_mss().ok()?;
-    usize::try_from(len).ok()
+/// What TCP knows about a connection.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct TcpStatus {
+    /// The shortest round trip so far.
+    pub(crate) round_trip: Duration,
+    /// The bytes that the peer's host has acknowledged.
+    pub(crate) acknowledged: u64,
+    /// Written bytes that have not been sent.
+    pub(crate) unsent: u64,
+}
+
+impl TcpStatus {
+    /// Whether the peer is so far away that the window limits its speed, and not only the cost of reading.
+    pub(crate) fn is_distant(&self) -> bool {
+        self.round_trip >= Duration::from_micros(300)
+    }
 }

@@ -15,7 +15,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::ConnectError;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, tune};
+use crate::transport::{canonical, tune, tune_upstream};
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,10 @@ fn new_socket(address: SocketAddr, purpose: Purpose) -> io::Result<TcpSocket> {
         {
             return Err(Errno::MFILE.into());
         }
-        Purpose::Traffic => tune(&socket)?,
+        Purpose::Traffic => {
+            tune(&socket)?;
+            tune_upstream(&socket);
+        }
         Purpose::PortCheck => {
             SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
             #[cfg(all(target_os = "linux", not(portable)))]

@@ -106,15 +106,22 @@ fn an_idle_tls_connection_needs_little_memory() {
 
 #[test]
 fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
-    assert_stalls_are_bounded(4 << 20, true);
+    assert_stalls_are_bounded(4 << 20, 256 << 10, true);
 }
 
 #[test]
-fn receivers_that_never_kept_up_stay_within_a_budget_that_is_not_spent() {
-    assert_stalls_are_bounded(32 << 20, false);
+fn a_broker_is_offered_small_segments() {
+    let conversation = Conversation::start(&[]);
+    let (_client, broker) = conversation.greeted("mqtt");
+    assert!(socket2::SockRef::from(broker.socket()).tcp_mss().unwrap() <= 1_460);
 }
 
-fn assert_stalls_are_bounded(budget: usize, is_fast_first: bool) {
+#[test]
+fn receivers_that_never_kept_up_hold_little_beside_the_budget() {
+    assert_stalls_are_bounded(256 << 10, 26 << 10, false);
+}
+
+fn assert_stalls_are_bounded(budget: usize, each: usize, is_fast_first: bool) {
     const CLIENTS: usize = 24;
     let conversation = Conversation::start(&[&format!("--buffer-memory={budget}")]);
     let large = sized_publish(Version::V5, 0, "t", 1 << 20).repeat(3);
@@ -149,7 +156,7 @@ fn assert_stalls_are_bounded(budget: usize, is_fast_first: bool) {
             most = most.max(queued_bytes(&conversation));
         }
     });
-    let expected = CLIENTS * (32 << 10)..budget + CLIENTS * (256 << 10);
+    let expected = CLIENTS * (4 << 10)..budget + CLIENTS * each;
     assert!(expected.contains(&most), "{most} bytes in sockets");
 }
 

@@ -3,7 +3,9 @@
 use tempfile::NamedTempFile;
 
 use crate::support::mqtt::{Connect, PINGREQ, Version};
-use crate::support::{Conversation, From, PROTOCOLS, Peer, field, greeting, message, program};
+use crate::support::{
+    Conversation, From, PROTOCOLS, Peer, field, greeting, message, pass, program,
+};
 
 fn counts(conversation: &Conversation, event: &str, count: usize) {
     let sidecar = &conversation.sidecar;
@@ -183,7 +185,7 @@ fn a_client_over_the_limit_is_admitted_when_a_place_frees() {
 }
 
 #[test]
-fn a_client_that_gets_no_place_is_closed_in_silence() {
+fn a_client_that_gets_no_place_is_closed_and_only_amqp091_has_words_for_it() {
     for protocol in PROTOCOLS {
         let flags = ["--connections=peer:127.0.0.1=1", "--connect-timeout=1s"];
         let conversation = Conversation::start(&flags);
@@ -192,8 +194,12 @@ fn a_client_that_gets_no_place_is_closed_in_silence() {
         counts(&conversation, "held", 1);
         if let ("amqp091", Some(broker)) = (protocol, &mut broker) {
             broker.send(ping(protocol));
+            let text = "CONNECTION_FORCED - no further connection is allowed now, set by --connections peer:127.0.0.1=1";
+            let close = peers::amqp091::words::close(320, text);
+            client.expect(&close, "the close");
+            client.send(peers::amqp091::words::close_ok());
         }
-        client.expect_eof("no answer, and no heartbeat");
+        client.expect_eof("no other answer, and no heartbeat");
         assert!(broker.is_none_or(|mut it| it.read_to_the_end().0 < names.len()));
         counts(&conversation, "closed", 1);
     }
@@ -215,6 +221,54 @@ fn a_dry_run_delays_and_holds_no_client() {
     });
     counts(&conversation, "would-delay", 5);
     counts(&conversation, "would-hold", 2);
+}
+
+#[test]
+fn a_dry_run_names_a_burst_that_would_hold_the_backlog() {
+    for protocol in PROTOCOLS {
+        let flags = [
+            "--rate=peer:127.0.0.1=1msg/1m",
+            "--buffer-memory=1Mi",
+            "--dry-run",
+        ];
+        let conversation = Conversation::start(&flags);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        pass(
+            &mut client,
+            &mut broker,
+            &messages(protocol, 0..30),
+            "all messages",
+        );
+        let line = conversation.sidecar.nth_line("read-ahead would be full", 1);
+        let burst = field(&line, "burst");
+        let (count, seconds) = burst.strip_suffix('s').unwrap().split_once("msg/").unwrap();
+        let [count, seconds]: [u64; 2] = [count, seconds].map(|it| it.parse().unwrap());
+        assert!(
+            (30..60).contains(&count) && seconds == 60 * count,
+            "{burst}"
+        );
+    }
+}
+
+#[test]
+fn a_shutdown_forwards_the_backlog_beyond_the_read_ahead_too() {
+    for protocol in PROTOCOLS {
+        let flags = [
+            "--rate=peer:127.0.0.1=1msg/1h",
+            "--buffer-memory=1Mi",
+            "--drain-timeout=0s",
+            "--linger=1m",
+        ];
+        let conversation = Conversation::start(&flags);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let backlog = messages(protocol, 0..100);
+        std::thread::scope(|scope| {
+            scope.spawn(|| client.send(&backlog));
+            conversation.sidecar.nth_line("read-ahead full", 1);
+            conversation.sidecar.signal("TERM");
+            broker.expect(&backlog, "the backlog");
+        });
+    }
 }
 
 #[test]

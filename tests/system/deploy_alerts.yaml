@@ -58,6 +58,12 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateClientsThrottled"}', value: 1}]
   - interval: 1m
+    input_series: [{series: sizegate_memory_evictions_total, values: 0x87 1x3}]
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateMemoryShort"})
+        eval_time: 90m
+        exp_samples: [{labels: '{alertname="SizegateMemoryShort"}', value: 1}]
+  - interval: 1m
     input_series: [{series: 'sizegate_connections_closed_total{reason="panic"}', values: 0x85 1x5}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegatePanicked"})

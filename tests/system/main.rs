@@ -23,6 +23,7 @@ mod faults;
 mod limits;
 mod local_user;
 mod network;
+mod pressure;
 mod quick_start;
 mod rates;
 mod real;

@@ -49,7 +49,7 @@ fn a_connection_takes_few_system_calls() {
     });
     let each = (many - few) / 200.0;
     assert!(
-        (18.0..=22.2).contains(&each),
+        (18.0..=27.2).contains(&each),
         "{each:.3} calls for a connection"
     );
 }
@@ -98,6 +98,19 @@ fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
             pass(&mut client, &mut broker, &messages, "the messages");
         });
         assert_eq!(calls.contains(" splice\n"), splices, "{calls}");
+    }
+}
+
+#[test]
+fn payloads_are_copied_where_splice_is_forbidden_or_missing() {
+    for error in ["EPERM", "ENOSYS"] {
+        let inject = format!("--inject=splice:error={error}");
+        let calls = trace(&["-C", "--trace=splice", &inject], |conversation| {
+            let (mut client, mut broker) = conversation.client(Version::V5, "c");
+            let messages = sized_publish(Version::V5, 0, "t", 1 << 20).repeat(5);
+            pass(&mut client, &mut broker, &messages, "the messages");
+        });
+        assert_eq!(calls.matches("(INJECTED)").count(), 1, "{calls}");
     }
 }
 

@@ -14,7 +14,7 @@ mod paced;
 mod repeats;
 mod step;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 #[doc(hidden)]
 pub use ceiling::Ceiling;
@@ -25,7 +25,7 @@ pub use meter::{
     Report, VerdictKind,
 };
 #[doc(hidden)]
-pub use paced::{FrameRole, Outline, Paced, Standing};
+pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
 pub use repeats::set_note_scope;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
@@ -66,6 +66,21 @@ pub trait Gate: Send {
     fn paced(&mut self) -> Option<&mut dyn Paced> {
         None
     }
+
+    /// Applies the settings in force. A step does that too.
+    #[doc(hidden)]
+    fn refresh(&mut self, _meter: &mut Meter) {}
+
+    /// The longest pause that a side may make by its protocol; none if the peers have agreed on none.
+    #[doc(hidden)]
+    fn heartbeat(&self, _from: Side) -> Option<Duration> {
+        None
+    }
+
+    /// The client does not read what it is sent. The gate may omit answers that nobody waits for, until the relay
+    /// takes its frames again.
+    #[doc(hidden)]
+    fn client_stalled(&mut self) {}
 
     /// Begins the shutdown: the gate ends the connection between two frames. The client is sent no
     /// close, because many clients do not reconnect after one. An AMQP broker is sent a close, because

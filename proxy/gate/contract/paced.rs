@@ -12,6 +12,12 @@ pub trait Paced {
     /// After an [`Outline::Frame`], this also tells the length of later frames, and whether they may overtake.
     fn outline(&self, input: &[u8]) -> Outline;
 
+    /// The length and the kind of the frame at the start of `input`, if enough of it is there to tell.
+    #[doc(hidden)]
+    fn frame_kind(&self, _input: &[u8]) -> Option<(usize, FrameKind)> {
+        None
+    }
+
     /// How far the client's names can be trusted.
     fn standing(&self) -> Standing;
 
@@ -36,6 +42,12 @@ pub trait Paced {
 
     /// The frame with the client's names is held back.
     fn client_held(&mut self);
+
+    /// That frame is dropped, because of this rule. Returns whether the gate ends the connection with a text.
+    #[doc(hidden)]
+    fn client_turned_away(&mut self, _rule: &str) -> bool {
+        false
+    }
 }
 
 /// The next bytes of a stream.
@@ -63,6 +75,18 @@ pub enum FrameRole {
     Overtakes,
     /// It keeps its place.
     Other,
+}
+
+/// What a frame of the client is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FrameKind {
+    /// It is a part of a message, and counts under a byte rate.
+    Payload,
+    /// It closes the connection.
+    Close,
+    /// Anything else.
+    Control,
 }
 
 /// How far the names of a client can be trusted.

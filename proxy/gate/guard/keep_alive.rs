@@ -11,23 +11,29 @@ use crate::timer::Timer;
 /// Decides when one side is sent a sign of life.
 #[derive(Debug, Default)]
 pub(crate) struct KeepAlive {
-    /// Milliseconds from dropped bytes to the sign of life; 0 if the side expects none.
-    delay: u32,
+    /// The milliseconds within which the side expects bytes; 0 if it expects none.
+    period: u32,
+    /// A sign of life may be late by the period divided by this; at least 1 if there is a period.
+    divisor: u8,
     /// Whether bytes for this side were dropped, and nothing was sent to it since.
     is_owed: bool,
     timer: Timer,
 }
 
 impl KeepAlive {
-    /// Sets by how many milliseconds a sign of life may be late; 0 if the side expects none.
-    pub(crate) fn set_delay(&mut self, milliseconds: u32) {
-        self.delay = milliseconds;
+    /// Sets the period in milliseconds, and the part of it by which a sign of life may be late.
+    pub(crate) fn set_period(&mut self, period: u32, divisor: u8) {
+        (self.period, self.divisor) = (period, divisor);
+    }
+
+    pub(crate) fn period(&self) -> Option<Duration> {
+        (self.period > 0).then(|| Duration::from_millis(self.period.into()))
     }
 
     /// Records that bytes for this side were dropped.
     #[inline]
     pub(crate) fn dropped(&mut self) {
-        self.is_owed = self.delay > 0;
+        self.is_owed = self.period > 0;
     }
 
     /// Records that bytes for this side wait under a rate. The time counts from the last bytes sent.
@@ -47,7 +53,7 @@ impl KeepAlive {
     /// When the next sign of life is due.
     #[inline]
     pub(crate) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let delay = || Duration::from_millis(self.delay.into());
+        let delay = || Duration::from_millis(self.period.div_ceil(self.divisor.into()).into());
         self.timer.set(self.is_owed.then(delay), now)
     }
 

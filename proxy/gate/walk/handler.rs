@@ -151,6 +151,8 @@ pub(crate) struct Stream<T> {
     pub(crate) to_send: Vec<u8>,
     /// Bytes of `to_send` that the other side sent. The rest is sizegate's own.
     pub(crate) released: usize,
+    /// Whether this side has stopped reading since `to_send` was last sent.
+    pub(crate) is_stalled: bool,
     /// Decides when this side is sent a sign of life.
     pub(crate) keep_alive: KeepAlive,
     /// Bytes from this side that are dropped as they arrive; 0 without a `decision`.
@@ -163,6 +165,7 @@ impl<T> Default for Stream<T> {
             decision: None,
             to_send: Vec::new(),
             released: 0,
+            is_stalled: false,
             keep_alive: KeepAlive::default(),
             dropping: 0,
         }

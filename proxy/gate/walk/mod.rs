@@ -183,6 +183,7 @@ fn send_frames<P: FrameHandler>(
         return None;
     }
     std::mem::swap(inject, &mut stream.to_send);
+    stream.is_stalled = false;
     let released = std::mem::take(&mut stream.released);
     meter.released(to.other().direction(), released as u64);
     Some(Step::Inject)
@@ -196,7 +197,9 @@ fn walk<P: FrameHandler>(
     meter: &mut Meter,
 ) -> Option<Step> {
     let stream = protocol.stream(from);
-    if stream.decision.is_some() || stream.to_send.len() > MAX_TO_SEND || protocol.must_wait(from) {
+    let owed = stream.to_send.len();
+    let owes_too_much = owed > MAX_TO_SEND && (!stream.is_stalled || owed > 2 * MAX_TO_SEND);
+    if stream.decision.is_some() || owes_too_much || protocol.must_wait(from) {
         return Some(Step::Wait);
     }
     if protocol.guard().is_unread() {
@@ -272,7 +275,8 @@ fn walk<P: FrameHandler>(
 }
 
 /// Bytes that may wait to be sent to a side. Above this, no more input is read from the side, so a peer
-/// that never reads its answers costs no more memory.
+/// that never reads its answers costs no more memory. A stalled side may be owed twice as much, so that its
+/// input continues if the protocol omits further answers.
 pub(crate) const MAX_TO_SEND: usize = 64 * 1024;
 /// The maximum number of decisions before a step. No protocol needs nearly as many.
 const MOST_TURNS: usize = 64;

@@ -1,7 +1,7 @@
 //! [`Paced`] for every protocol.
 
 use super::FrameHandler;
-use crate::contract::{Outline, Paced, Side, Standing};
+use crate::contract::{FrameKind, Outline, Paced, Side, Standing};
 use crate::policy::{AddressSyntax, Identity};
 
 /// The part of a protocol that rates and connection limits need.
@@ -12,11 +12,19 @@ pub(crate) trait PacedHandler: FrameHandler {
     /// The client's next frame, while the walker is between two decisions.
     fn next_outline(&self, input: &[u8]) -> Outline;
 
+    /// See [`Paced::frame_kind`].
+    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)>;
+
     /// See [`Paced::client_unheard`]. AMQP's heartbeats need no request.
     fn reassure_client(&mut self) {}
 
     /// See [`Paced::client_held`].
     fn hold_client(&mut self) {}
+
+    /// See [`Paced::client_turned_away`].
+    fn turn_away(&mut self, _rule: &str) -> bool {
+        false
+    }
 }
 
 impl<P: PacedHandler> Paced for P {
@@ -31,6 +39,10 @@ impl<P: PacedHandler> Paced for P {
             Some(_) => Outline::Part(0),
             None => self.next_outline(input),
         }
+    }
+
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+        self.kind_of(input)
     }
 
     fn standing(&self) -> Standing {
@@ -59,5 +71,9 @@ impl<P: PacedHandler> Paced for P {
 
     fn client_held(&mut self) {
         self.hold_client();
+    }
+
+    fn client_turned_away(&mut self, rule: &str) -> bool {
+        self.turn_away(rule)
     }
 }

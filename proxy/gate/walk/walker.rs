@@ -1,8 +1,8 @@
 //! The gate of every protocol.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use super::{PacedHandler, count_dropped, is_pending, step};
+use super::{PacedHandler, count_dropped, is_pending, refresh, step};
 use crate::contract::{
     Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Side,
     Step,
@@ -40,6 +40,21 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
 
     fn paced(&mut self) -> Option<&mut dyn Paced> {
         Some(&mut self.0)
+    }
+
+    fn refresh(&mut self, meter: &mut Meter) {
+        if let Some(settings) = self.0.guard().settings().replacement() {
+            refresh(&mut self.0, Side::Client, settings, meter);
+        }
+    }
+
+    fn heartbeat(&self, from: Side) -> Option<Duration> {
+        self.0.stream(from.other()).keep_alive.period()
+    }
+
+    fn client_stalled(&mut self) {
+        let stream = self.0.stream_mut(Side::Client);
+        stream.is_stalled = !stream.to_send.is_empty();
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {

@@ -1,476 +1,380 @@
 //! One direction of a connection: bytes from one side on their way to the other.
 //!
-//! A forwarder reads from its source, asks the gate for a step, and completes this step on its sink
-//! before it asks for the next one. It reads only as fast as the sink accepts bytes, so it never holds
-//! more than one buffer.
+//! ```text
+//! socket --> Source --input--> Core --step--> Sink --> socket
+//!                               | ^
+//!                               v |
+//!                               gate
+//! ```
+//!
+//! The source reads only as fast as the sink accepts bytes. All that bears on the end of the connection is
+//! reported to [`Closing`].
 
-mod backlog;
-mod budget;
-mod discard;
-mod ending;
-mod pace;
+mod core;
+mod pacer;
+mod read_ahead;
 mod sink;
-mod splice;
+mod source;
 
-use std::io;
-use std::num::NonZeroU32;
 use std::task::{Context, Poll, ready};
 
-use gate::{Gate, Meter, Reason, Report, Side, Step};
+use gate::{Gate, Meter, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
-use self::budget::charge_time_slice;
-pub(super) use self::discard::BATCH_WAIT;
-use self::discard::Dropping;
-use self::ending::ForwarderState;
-pub(super) use self::pace::Pacer;
-pub(super) use self::sink::SinkShutdown;
-use self::sink::SinkState;
-use self::splice::{PEEK_LEN, SpliceResult, SpliceState};
-use super::buffers::{ReceiveBuffer, window};
-use super::handshake::HandshakeMemory;
-use crate::memory::Allowance;
-use crate::transport::{self, Duplex, is_readable, segment_len};
+use self::core::{Core, Ruling, Run};
+use self::pacer::paced;
+pub(super) use self::pacer::{Pacer, Settlement};
+use self::sink::Sink;
+pub(super) use self::source::Source;
+use self::source::{Arrival, Need, at_most};
+use super::buffers::LARGE;
+use super::closing::{Closing, ClosingEvent, StreamState};
+use crate::transport::Socket;
 
 /// One direction of a connection.
-#[derive(Debug)]
-pub(super) struct Forwarder {
-    /// The side that sends the bytes.
-    from: Side,
-    /// Limits the buffer until the broker has accepted the client.
-    memory: Option<Box<HandshakeMemory>>,
-    /// Delays or holds the client; none unless a quota may apply to it.
-    pacer: Option<Box<Pacer>>,
-    /// Whether a failure of the sink is put off, because the sink's own bytes still wait under a rate.
-    outlives_sink: bool,
-    /// Limits what is read for the sink.
-    allowance: Allowance,
-    /// Received bytes that are not processed yet; none while nothing is pending.
-    buffer: Option<ReceiveBuffer>,
-    /// The current step.
-    run: RunningStep,
-    /// The part of the step that the kernel carries out.
-    splicing: SpliceState,
-    dropping: Dropping,
-    /// Whether the source wakes the task only for a whole batch of refused bytes.
-    awaits_batch: bool,
-    /// The gate's own bytes, which are sent before anything else.
-    inject: Vec<u8>,
-    /// The number of `inject` bytes that have been sent; at most the length of `inject`.
-    injected: u32,
-    state: ForwarderState,
-    /// The state of the sink's sending side.
-    sink: SinkState,
-    /// The maximum number of bytes to hold; none until a large read makes it worth asking the sink.
-    window: Option<NonZeroU32>,
+pub(super) struct Forwarder<S: Socket> {
+    source: Source,
+    core: Core,
+    sink: Sink<S>,
+    awaits: Awaited,
     /// Bytes forwarded since the last [`Forwarder::take_carried`], without the gate's own.
     carried: u64,
-    /// Bytes discarded since the forwarder ended.
+    /// Bytes that were received after the end of the stream, or were undecided then.
     discarded: u64,
-    /// Whether the source has sent any bytes.
-    has_received: bool,
-    /// The TLS error of the source.
-    fault: Option<io::Error>,
-    /// Whether the last turn ended between two steps, without any bytes, and the source will wake the task.
-    is_parked: bool,
-    /// Whether the gate took a step during the last [`Forwarder::poll`].
-    made_progress: bool,
 }
 
-/// The progress of the current step.
+/// What a forwarder waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RunningStep {
-    /// There is no step; the gate can be asked.
-    Idle,
-    /// This many bytes are still to be forwarded.
-    Forward(u64),
-    /// This many bytes are still to be discarded.
-    Withhold(u64),
+pub(super) enum Awaited {
+    Input,
+    /// Room in the sink, or a connection to the broker.
+    Sink,
+    /// Progress in the other direction, or the admission of the client.
+    Gate,
+    /// Its rate, while it keeps reading.
+    Rate,
+    /// Its rate, with a full read-ahead.
+    RateAndMemory,
 }
 
-/// The gate's answer to a request for a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum StepStart {
-    /// A step has begun.
-    Taken,
-    /// The gate needs more bytes.
-    Short,
-    /// The gate waits for progress in the other direction.
-    Waits,
+/// What the two directions share while their task runs.
+pub(super) struct Round<'a, 'b> {
+    pub(super) cx: &'a mut Context<'b>,
+    pub(super) gate: &'a mut dyn Gate,
+    pub(super) meter: &'a mut Meter,
+    pub(super) closing: &'a mut Closing,
 }
 
-/// Why a forwarder stopped for now.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ForwarderHalt {
-    /// A socket is not ready; the task will be woken.
-    Blocked,
-    /// The gate needs more input; the task will be woken.
-    Idle,
-    /// The gate waits for progress in the other direction.
-    Waiting,
-    /// There are bytes for a sink that is not connected yet.
-    NeedsSink,
-    /// The forwarder has ended.
-    Finished,
-}
-
-impl Forwarder {
-    /// A forwarder for the bytes that `from` sends.
-    pub(super) fn new(from: Side) -> Self {
+impl<S: Socket> Forwarder<S> {
+    /// A forwarder for the bytes that `from` sends. The source may already hold some.
+    pub(super) fn new(from: Side, source: Source) -> Self {
         Self {
-            from,
-            memory: None,
-            pacer: None,
-            outlives_sink: false,
-            allowance: Allowance::default(),
-            buffer: None,
-            run: RunningStep::Idle,
-            splicing: SpliceState::default(),
-            dropping: Dropping::No,
-            awaits_batch: false,
-            inject: Vec::new(),
-            injected: 0,
-            state: ForwarderState::Open,
-            sink: SinkState::Open,
-            window: None,
+            source,
+            core: Core::new(from),
+            sink: Sink::new(),
+            awaits: Awaited::Input,
             carried: 0,
             discarded: 0,
-            has_received: false,
-            fault: None,
-            is_parked: false,
-            made_progress: false,
         }
     }
 
-    /// Received bytes on which the gate has not decided.
-    pub(super) fn undecided(&self) -> &[u8] {
-        self.buffer.as_ref().map_or(&[], ReceiveBuffer::bytes)
+    /// Continues until it has to wait; returns whether anything has happened.
+    #[inline]
+    pub(super) fn run(
+        &mut self,
+        round: &mut Round<'_, '_>,
+        mut sender: Option<&mut S>,
+        mut receiver: Option<&mut S>,
+    ) -> bool {
+        let (from, mut has_moved) = (self.core.from(), false);
+        loop {
+            if self.sink.has_failed() != round.closing.is_unreachable(from.other()) {
+                self.sink.fail();
+                round.closing.handle(
+                    ClosingEvent::HungUp(from.other(), Reason::Reset),
+                    round.gate,
+                );
+                has_moved = true;
+            }
+            if self.is_idle(round)
+                && sender
+                    .as_ref()
+                    .is_some_and(|it| it.poll_input(round.cx).is_pending())
+            {
+                return has_moved;
+            }
+            self.awaits = Awaited::Input;
+            let (sender, receiver) = (sender.as_deref_mut(), receiver.as_deref_mut());
+            let moved = match round.closing.stream(from) {
+                StreamState::Open | StreamState::Settling => {
+                    self.poll_relay(round, sender, receiver)
+                }
+                StreamState::Flushing | StreamState::Sent => self.poll_end(round, sender, receiver),
+            };
+            if moved.is_ready() {
+                has_moved = true;
+            } else if self.sink.has_failed() == round.closing.is_unreachable(from.other()) {
+                if self.sink.is_blocked() {
+                    self.awaits = Awaited::Sink;
+                }
+                return has_moved;
+            }
+        }
     }
 
-    /// Whether a step or a partly received frame is unfinished.
-    pub(super) fn has_pending_data(&self) -> bool {
-        self.run != RunningStep::Idle
-            || !self.inject.is_empty()
-            || !self.undecided().is_empty()
-            || self.splicing.holds_bytes()
+    /// Whether only new input can give it something to do.
+    #[inline]
+    fn is_idle(&self, round: &Round<'_, '_>) -> bool {
+        let from = self.core.from();
+        self.awaits == Awaited::Input
+            && self.source.is_dry()
+            && self.is_between_steps()
+            && round.closing.stream(from) == StreamState::Open
+            && !round.gate.pending(from)
     }
 
-    /// Whether the gate can be asked for a step now.
-    pub(super) fn can_take_step(&self) -> bool {
-        !self.has_ended()
-            && self.run == RunningStep::Idle
-            && self.inject.is_empty()
-            && !self.splicing.holds_bytes()
-            && !self.pacer.as_ref().is_some_and(|pacer| pacer.blocks_gate())
+    /// Begins a step, or moves some of its bytes.
+    #[inline(always)]
+    fn poll_relay(
+        &mut self,
+        round: &mut Round<'_, '_>,
+        sender: Option<&mut S>,
+        mut receiver: Option<&mut S>,
+    ) -> Poll<()> {
+        let (from, input) = (self.core.from(), self.source.input());
+        let need = match self.core.run() {
+            Run::Forward(left) if input.is_empty() => Need::Forward(left),
+            Run::Withhold(left) if input.is_empty() => Need::Drop(left),
+            Run::Forward(left) => {
+                let len = ready!(
+                    self.sink
+                        .poll_write(round.cx, receiver, input, at_most(left))
+                );
+                self.source.consume(len);
+                self.advance(len);
+                return Poll::Ready(());
+            }
+            Run::Withhold(left) => {
+                let len = input.len().min(at_most(left));
+                self.source.consume(len);
+                self.advance(len);
+                return Poll::Ready(());
+            }
+            Run::Undecided => {
+                if self.sink.is_full() {
+                    ready!(self.sink.poll_flush(round.cx, receiver.as_deref_mut()));
+                }
+                let mut inject = Vec::new();
+                let ruling =
+                    self.core
+                        .decide(round.cx, input, round.gate, round.meter, &mut inject);
+                let Ruling::Step(step) = ruling else {
+                    return self.poll_delayed(round, sender, receiver);
+                };
+                self.source.answered(step);
+                match step {
+                    Step::Forward(_) | Step::Withhold(_) => return Poll::Ready(()),
+                    Step::Inject => {
+                        self.sink.inject(&inject);
+                        return Poll::Ready(());
+                    }
+                    Step::End(ending) => {
+                        round
+                            .closing
+                            .handle(ClosingEvent::StreamEnded(from, ending), round.gate);
+                        return Poll::Ready(());
+                    }
+                    Step::More(_) if !round.closing.is_exhausted(from) => {
+                        match round.gate.drop_unseen(from, 0) {
+                            0 => Need::Input,
+                            left => Need::Drop(left),
+                        }
+                    }
+                    Step::More(_) | Step::Wait => {
+                        self.awaits = Awaited::Gate;
+                        ready!(self.sink.poll_flush(round.cx, receiver));
+                        return Poll::Pending;
+                    }
+                }
+            }
+        };
+        let Some(sender) = sender else {
+            ready!(self.sink.poll_flush(round.cx, receiver));
+            return Poll::Pending;
+        };
+        match ready!(
+            self.source
+                .poll_receive(round.cx, need, sender, &mut self.sink, receiver)
+        ) {
+            Arrival::Input => {}
+            Arrival::Passed(len) if self.core.run() == Run::Undecided => {
+                _ = round.gate.drop_unseen(from, len as u64)
+            }
+            Arrival::Passed(len) => self.advance(len),
+            Arrival::End(reason) => {
+                let event = match need {
+                    Need::Forward(_) => ClosingEvent::CutOff(from, reason),
+                    Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
+                };
+                self.discard();
+                round.closing.handle(event, round.gate);
+            }
+        }
+        Poll::Ready(())
     }
 
-    /// Whether the gate took a step during the last [`Forwarder::poll`].
-    pub(super) fn made_progress(&self) -> bool {
-        self.made_progress
+    /// Reads ahead while the next message waits for its rate.
+    #[cold]
+    fn poll_delayed(
+        &mut self,
+        round: &mut Round<'_, '_>,
+        sender: Option<&mut S>,
+        receiver: Option<&mut S>,
+    ) -> Poll<()> {
+        let (Some(sender), Some(pacer)) = (sender, self.core.pacer()) else {
+            unreachable!("only a client with a pacer is delayed");
+        };
+        self.source.answered(Step::Wait);
+        let lookout =
+            self.source
+                .read_ahead(round.cx, sender, receiver.as_deref(), paced(round.gate));
+        if pacer.looked_ahead(lookout, paced(round.gate)) {
+            return Poll::Ready(());
+        }
+        self.awaits = if lookout.is_full {
+            Awaited::RateAndMemory
+        } else {
+            Awaited::Rate
+        };
+        ready!(self.sink.poll_flush(round.cx, receiver));
+        Poll::Pending
     }
 
-    /// Bytes discarded since the forwarder ended.
-    pub(super) fn discarded(&self) -> u64 {
-        self.discarded
+    /// Sends the last output, shuts the sink, and discards input.
+    fn poll_end(
+        &mut self,
+        round: &mut Round<'_, '_>,
+        sender: Option<&mut S>,
+        mut receiver: Option<&mut S>,
+    ) -> Poll<()> {
+        let from = self.core.from();
+        self.discard();
+        if round.closing.stream(from) == StreamState::Flushing
+            && self
+                .sink
+                .poll_flush(round.cx, receiver.as_deref_mut())
+                .is_ready()
+        {
+            round
+                .closing
+                .handle(ClosingEvent::Flushed(from), round.gate);
+            return Poll::Ready(());
+        }
+        if round.closing.shuts(from) {
+            let _ = self.sink.poll_shut(round.cx, receiver);
+        }
+        if round.closing.is_exhausted(from) {
+            return Poll::Pending;
+        }
+        // Without a broker there is no further input.
+        let read = sender.map_or(Poll::Pending, |it| {
+            self.source.poll_read(round.cx, it, LARGE)
+        });
+        if let Err(reason) = ready!(read) {
+            round
+                .closing
+                .handle(ClosingEvent::Exhausted(from, reason), round.gate);
+        }
+        Poll::Ready(())
     }
 
-    /// Whether the source has sent any bytes.
-    pub(super) fn has_received(&self) -> bool {
-        self.has_received
+    #[inline]
+    fn advance(&mut self, len: usize) {
+        if matches!(self.core.run(), Run::Forward(_)) && !self.sink.has_failed() {
+            self.carried += len as u64;
+        }
+        self.core.advance(len);
     }
 
-    /// The TLS error of the source; returned once.
-    pub(super) fn take_fault(&mut self) -> Option<io::Error> {
-        self.fault.take()
+    fn discard(&mut self) {
+        self.core.abandon();
+        self.discarded += self.source.clear() as u64;
+    }
+
+    /// Sends what TLS or WebSocket have to say on their own; returns whether the forwarder has to run again.
+    #[inline]
+    pub(super) fn flush(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) -> bool {
+        let may_hold =
+            receiver.as_ref().is_some_and(|it| !it.is_plain()) && self.awaits != Awaited::Sink;
+        may_hold
+            && !self.sink.has_failed()
+            && self.sink.poll_flush(cx, receiver).is_ready()
+            && self.sink.has_failed()
+    }
+
+    /// Ends the stream to the receiver, as far as its socket takes that at once.
+    pub(super) fn shut(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) {
+        let _ = self.sink.poll_shut(cx, receiver);
+    }
+
+    /// Prepares for the sleep of the task. Returns whether only a batch of refused bytes wakes it.
+    #[inline]
+    pub(super) fn end_turn(&mut self, sender: Option<&S>, gate: &mut dyn Gate) -> bool {
+        self.source.shrink();
+        self.sink.shrink();
+        // At the end of a time slice, a socket is pending although it has input.
+        if let (Some(pacer), Awaited::Input) = (self.core.pacer(), self.awaits)
+            && has_budget_remaining()
+        {
+            pacer.caught_up();
+        }
+        let from = self.core.from();
+        let refused = || {
+            gate.drop_unseen(from, 0)
+                .saturating_add(gate.refused_ahead(from))
+        };
+        sender.is_some_and(|sender| self.source.await_batch(sender, refused))
+    }
+
+    #[inline]
+    pub(super) fn source(&mut self) -> &mut Source {
+        &mut self.source
+    }
+
+    /// The pacer, if quotas may apply to the sender.
+    #[inline]
+    pub(super) fn pacer(&mut self) -> &mut Option<Box<Pacer>> {
+        self.core.pacer()
+    }
+
+    #[inline]
+    pub(super) fn awaits(&self) -> Awaited {
+        self.awaits
+    }
+
+    /// Whether no step is unfinished, and all output is in the socket.
+    #[inline]
+    pub(super) fn is_between_steps(&self) -> bool {
+        self.core.run() == Run::Undecided && self.sink.held() == 0
+    }
+
+    /// Whether no frame is in flight.
+    pub(super) fn is_quiet(&self) -> bool {
+        self.is_between_steps() && self.source.held() == 0
     }
 
     /// Bytes forwarded since the last call.
+    #[inline]
     pub(super) fn take_carried(&mut self) -> u64 {
         std::mem::take(&mut self.carried)
     }
 
-    /// Reads once; 0 is the end of the stream.
-    pub(super) fn poll_fill<R: Duplex>(
-        &mut self,
-        cx: &mut Context<'_>,
-        source: &mut R,
-    ) -> Poll<io::Result<usize>> {
-        self.poll_fill_for(cx, source, None::<&R>)
+    pub(super) fn discarded(&self) -> u64 {
+        self.discarded
     }
 
-    /// Reads once, and no more than the sink has room for; 0 is the end of the stream.
-    #[inline(always)]
-    fn poll_fill_for<R: Duplex, W: Duplex>(
-        &mut self,
-        cx: &mut Context<'_>,
-        source: &mut R,
-        sink: Option<&W>,
-    ) -> Poll<io::Result<usize>> {
-        if let (Some(pacer), ForwarderState::Open) = (&mut self.pacer, self.state)
-            && let Some(end) = pacer.backlog.catch_up()
-        {
-            return Poll::Ready(end);
-        }
-        self.is_parked = false;
-        let held = self.undecided().len();
-        let most = match &mut self.memory {
-            Some(memory) => ready!(memory.poll_capacity(cx, held)),
-            None => usize::MAX,
-        };
-        // Most calls return here, without a buffer.
-        if held == 0 && source.poll_readable(cx).is_pending() {
-            self.buffer = None;
-            // At the end of a time slice, a socket is pending without noting the task.
-            self.is_parked = self.run == RunningStep::Idle && has_budget_remaining();
-            return Poll::Pending;
-        }
-        let allowed = ready!(self.poll_allowed(cx, source, sink));
-        let room = self.room().min(most).min(held + allowed);
-        let buffer = self.buffer.get_or_insert_with(ReceiveBuffer::pooled);
-        let read = buffer.poll_read(cx, source, room);
-        match read {
-            Poll::Ready(Ok(len @ 1..)) => self.record_read(len),
-            Poll::Ready(_) => {}
-            Poll::Pending => self.buffer = self.buffer.take().and_then(ReceiveBuffer::shrink),
-        }
-        read
-    }
-
-    /// Whether [`Forwarder::poll`] would find nothing to do, as in one direction of most turns.
-    #[inline(always)]
-    pub(super) fn stays_parked(&mut self, source: Option<&impl Duplex>, gate: &dyn Gate) -> bool {
-        self.made_progress = false;
-        self.is_parked = self.is_parked
-            && self.state == ForwarderState::Open
-            && self.sink == SinkState::Open
-            && source
-                .and_then(Duplex::plain)
-                .is_some_and(|it| !is_readable(it))
-            && !gate.pending(self.from);
-        self.is_parked
-    }
-
-    /// Continues until a socket or the gate has to wait.
-    pub(super) fn poll<R, W>(
-        &mut self,
-        cx: &mut Context<'_>,
-        mut source: Option<&mut R>,
-        mut sink: Option<&mut W>,
-        gate: &mut dyn Gate,
-        meter: &mut Meter,
-        sink_shutdown: SinkShutdown,
-    ) -> ForwarderHalt
-    where
-        R: Duplex,
-        W: Duplex,
-    {
-        // Whether the gate may have output that it has not returned yet.
-        let mut ask = !self.undecided().is_empty()
-            || self.state != ForwarderState::Open
-            || gate.pending(self.from);
-        loop {
-            // Bytes in the pipe precede all others.
-            if self.splicing.holds_bytes() && self.poll_empty_pipe(cx, sink.as_deref()).is_pending()
-            {
-                return ForwarderHalt::Blocked;
-            }
-            if let Some(halt) = self.poll_carry_out(cx, sink.as_deref_mut()) {
-                return halt;
-            }
-            if self.sink == SinkState::Failed {
-                self.handle_sink_failure(gate);
-            }
-            match (self.state, self.run) {
-                (ForwarderState::Open | ForwarderState::Settling(_), RunningStep::Idle) if ask => {
-                    let start = match &self.pacer {
-                        Some(pacer) if !self.undecided().is_empty() || pacer.blocks_gate() => {
-                            self.paced_step(cx, source.as_deref_mut(), gate, meter)
-                        }
-                        _ => self.step(gate, meter),
-                    };
-                    match start {
-                        StepStart::Taken => {}
-                        StepStart::Short => ask = false,
-                        StepStart::Waits => return ForwarderHalt::Waiting,
-                    }
-                    continue;
-                }
-                (ForwarderState::Settling(_), RunningStep::Idle) => {
-                    return ForwarderHalt::Waiting;
-                }
-                (ForwarderState::Open, RunningStep::Idle) => {
-                    // After a pause, the bytes are read rather than peeked at, so that the first of
-                    // them are forwarded at once.
-                    if let Some(source) = source.as_deref()
-                        && self.made_progress
-                        && self.peek_and_step(cx, source, gate, meter) == StepStart::Taken
-                    {
-                        continue;
-                    }
-                }
-                (ForwarderState::Open | ForwarderState::Settling(_), _) => {
-                    if let Some(source) = source.as_deref() {
-                        match self.poll_splice(cx, source, sink.as_deref(), gate, meter) {
-                            SpliceResult::Nothing => {}
-                            SpliceResult::Done => {
-                                ask = true;
-                                continue;
-                            }
-                            SpliceResult::Halted(halt) => return halt,
-                        }
-                    }
-                }
-                (ForwarderState::Draining(_), _) => {
-                    self.discard();
-                    if self
-                        .poll_shut(cx, sink.as_deref_mut(), sink_shutdown)
-                        .is_pending()
-                    {
-                        return ForwarderHalt::Blocked;
-                    }
-                }
-                (ForwarderState::Finished(_), _) => {
-                    let sink_shutdown = if self.is_half_closed() {
-                        SinkShutdown::Now
-                    } else {
-                        sink_shutdown
-                    };
-                    return match self.poll_shut(cx, sink, sink_shutdown) {
-                        Poll::Ready(()) => ForwarderHalt::Finished,
-                        Poll::Pending => ForwarderHalt::Blocked,
-                    };
-                }
-            }
-            let Some(source) = source.as_deref_mut() else {
-                // Without a broker there is no further input.
-                if let ForwarderState::Draining(ending) = self.state {
-                    self.finish(ending);
-                    continue;
-                }
-                return ForwarderHalt::Idle;
-            };
-            let discarded = match self.dropping {
-                Dropping::No => Poll::Ready(None),
-                _ => self.poll_discard(cx, source, sink.as_deref(), gate),
-            };
-            let read = match discarded {
-                Poll::Ready(None) => self.poll_fill_for(cx, source, sink.as_deref()),
-                Poll::Ready(Some(Ok(1..))) => {
-                    (ask, self.made_progress) = (true, true);
-                    continue;
-                }
-                Poll::Ready(Some(end)) => Poll::Ready(end),
-                Poll::Pending => Poll::Pending,
-            };
-            match read {
-                Poll::Ready(Ok(0)) => ask = self.handle_source_end(Reason::Closed, gate),
-                Poll::Ready(Ok(len)) => {
-                    ask = true;
-                    // A shorter read may hold only the end of a frame, or a part of a head.
-                    if len >= PEEK_LEN {
-                        self.dropping = Dropping::No;
-                    }
-                    charge_time_slice(cx, len);
-                    if len >= MEASURED {
-                        self.measure_window(sink.as_deref());
-                    }
-                }
-                Poll::Ready(Err(error)) if transport::fault(&error).is_some() => {
-                    self.fault = Some(error);
-                    ask = self.handle_source_end(Reason::Tls, gate);
-                }
-                Poll::Ready(Err(error)) if transport::is_websocket_fault(&error) => {
-                    let (side, what) = (self.from, error.to_string());
-                    meter.reports.push(Report::Malformed { side, what });
-                    ask = self.handle_source_end(Reason::WebSocket, gate);
-                }
-                Poll::Ready(Err(_)) => ask = self.handle_source_end(Reason::Reset, gate),
-                Poll::Pending => return ForwarderHalt::Idle,
-            }
-        }
-    }
-
-    fn record_read(&mut self, len: usize) {
-        self.has_received = true;
-        self.allowance.count(len);
-    }
-
-    /// Limits the held bytes to whole segments of the sink.
-    fn measure_window<W: Duplex>(&mut self, sink: Option<&W>) {
-        if self.window.is_none()
-            && let Some(sink) = sink
-        {
-            // TLS splits its input into records, and these into segments.
-            self.window = NonZeroU32::new(window(sink.plain().and_then(segment_len)) as u32);
-        }
-    }
-
-    /// Peeks at the next bytes, where that is worthwhile, and asks the gate about them.
-    fn peek_and_step<R: Duplex>(
-        &mut self,
-        cx: &mut Context<'_>,
-        source: &R,
-        gate: &mut dyn Gate,
-        meter: &mut Meter,
-    ) -> StepStart {
-        if !self.should_peek() {
-            return StepStart::Short;
-        }
-        let mut room = [0; PEEK_LEN];
-        let Some(len) = self.peek(cx, source, &mut room) else {
-            return StepStart::Short;
-        };
-        let input = room.get(..len).unwrap_or_default();
-        let mut ask = |meter: &mut Meter| gate.step(self.from, input, meter, &mut self.inject);
-        let step = match self.pacer.as_mut().map(|pacer| (pacer.tenant.now(), pacer)) {
-            None => ask(meter),
-            Some((now, pacer)) if pacer.tenant.safe_len(now) >= len => {
-                pacer.charged(now, meter, ask)
-            }
-            Some(_) => return StepStart::Short,
-        };
-        let taken = self.take(step);
-        self.update_peeks();
-        taken
-    }
-
-    /// Asks the gate about all received bytes.
-    fn step(&mut self, gate: &mut dyn Gate, meter: &mut Meter) -> StepStart {
-        let input = self.buffer.as_ref().map_or(&[][..], ReceiveBuffer::bytes);
-        let step = gate.step(self.from, input, meter, &mut self.inject);
-        debug_assert!(
-            !matches!(step, Step::More(bytes) if bytes <= input.len()),
-            "no wait without need"
-        );
-        self.take(step)
-    }
-
-    /// Starts a step.
-    fn take(&mut self, step: Step) -> StepStart {
-        match step {
-            Step::More(_) => return StepStart::Short,
-            Step::Wait => return StepStart::Waits,
-            Step::Forward(bytes) => {
-                self.run = RunningStep::Forward(bytes);
-                self.dropping = Dropping::No;
-            }
-            Step::Withhold(bytes) => {
-                self.run = RunningStep::Withhold(bytes);
-                self.dropping = self.dropping.after(bytes);
-            }
-            Step::Inject => {}
-            Step::End(ending) => self.end_after_pipe(ending),
-        }
-        self.made_progress = true;
-        StepStart::Taken
-    }
-
-    /// Discards the held bytes after the forwarder has ended.
-    fn discard(&mut self) {
-        self.discarded += self.undecided().len() as u64;
-        self.buffer = None;
+    /// The received bytes that will not reach the receiver's socket if the connection ends now.
+    pub(super) fn lost(&self) -> u64 {
+        self.discarded + self.source.held() as u64 + self.sink.lost()
     }
 }
-
-/// The size of a read from which on the segment size of the sink matters.
-const MEASURED: usize = 16 * 1024;

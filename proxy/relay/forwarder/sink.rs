@@ -1,190 +1,210 @@
-//! The sending side of a forwarder: writing, flushing, and shutting the sink.
+//! The sending side of a direction: gathering, writing, flushing and shutting.
 //!
-//! TLS keeps back data when the socket below is full. So the sink is flushed before the task sleeps.
+//! Frames that were read together are written together, also around the gate's own bytes. Some clients close
+//! if a frame arrives without the next one, and one write costs less than several.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use gate::{Ending, Gate, Reason, Side};
-use tokio::io::AsyncWrite;
+use crate::relay::buffers::Buffer;
+use crate::transport::Socket;
 
-use super::{Forwarder, ForwarderHalt, ForwarderState, RunningStep};
-use crate::transport::Duplex;
+/// The output of one direction. Its calls are pending without a socket, and drop their bytes after a failure.
+pub(super) struct Sink<S: Socket> {
+    /// Bytes that precede all others, with their number.
+    pipe: Option<(S::Pipe, u32)>,
+    /// Bytes that are written next.
+    gathered: Buffer,
+    state: SinkState,
+    /// Whether the last call had to wait for the socket.
+    is_blocked: bool,
+    /// Bytes that were dropped because the receiver had left.
+    lost: u64,
+}
 
-/// The state of the sink's sending side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SinkState {
+enum SinkState {
     Open,
-    /// Writing has failed, and the forwarder has not been ended for that yet.
-    Failed,
-    /// Writing has failed, but the gate still sees the source's bytes, which are then discarded.
-    Discarding,
     Shut,
+    Failed,
 }
 
-/// When to shut the sink's sending side after the forwarder has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::relay) enum SinkShutdown {
-    /// Leave it open until the other direction has ended.
-    Later,
-    /// Shut it.
-    Now,
-}
-
-impl Forwarder {
-    /// Writes and discards the available bytes; `None` when they are used up or the step is complete,
-    /// so that the gate or the source is next.
-    pub(super) fn poll_carry_out<W>(
-        &mut self,
-        cx: &mut Context<'_>,
-        mut sink: Option<&mut W>,
-    ) -> Option<ForwarderHalt>
-    where
-        W: AsyncWrite + Unpin,
-    {
-        if self.sink == SinkState::Discarding {
-            self.inject.clear();
-            if let RunningStep::Forward(bytes) = self.run {
-                self.run = RunningStep::Withhold(bytes);
-            }
-        }
-        loop {
-            let own = self
-                .inject
-                .get(self.injected as usize..)
-                .unwrap_or_default();
-            let (bytes, limit) = if own.is_empty() {
-                match (self.run, &mut self.buffer) {
-                    (RunningStep::Forward(left), Some(buffer)) => (buffer.bytes(), left),
-                    (RunningStep::Withhold(left), Some(buffer)) => {
-                        let len = clamp(left, buffer.bytes().len());
-                        buffer.consume(len);
-                        self.advance(len);
-                        return None;
-                    }
-                    _ => return None,
-                }
-            } else {
-                (own, u64::MAX)
-            };
-            let len = clamp(limit, bytes.len());
-            let bytes = bytes.get(..len).unwrap_or_default();
-            if bytes.is_empty() {
-                return None;
-            }
-            let Some(sink) = sink.as_deref_mut() else {
-                return Some(ForwarderHalt::NeedsSink);
-            };
-            match Pin::new(sink).poll_write(cx, bytes) {
-                Poll::Ready(Ok(written @ 1..)) => self.record_written(written),
-                Poll::Ready(_) => {
-                    self.sink = SinkState::Failed;
-                    return None;
-                }
-                Poll::Pending => return Some(ForwarderHalt::Blocked),
-            }
+impl<S: Socket> Sink<S> {
+    pub(super) fn new() -> Self {
+        Self {
+            pipe: None,
+            gathered: Buffer::default(),
+            state: SinkState::Open,
+            is_blocked: false,
+            lost: 0,
         }
     }
 
-    /// Flushes the sink; returns whether that failed.
-    ///
-    /// Call this before the task sleeps: TLS does not send on its own what a full socket refused, nor
-    /// its answers to what it read, such as a key update or an alert.
+    /// The bytes that wait for the socket.
     #[inline]
-    pub(in crate::relay) fn flush<W>(&mut self, cx: &mut Context<'_>, sink: Option<&mut W>) -> bool
-    where
-        W: Duplex,
-    {
-        if self.sink == SinkState::Open
-            && let Some(sink) = sink
-            && sink.plain().is_none()
-            && let Poll::Ready(Err(_)) = Pin::new(sink).poll_flush(cx)
-        {
-            self.sink = SinkState::Failed;
-            return true;
-        }
-        false
+    pub(super) fn held(&self) -> usize {
+        self.gathered.len() + self.pipe.as_ref().map_or(0, |(_, len)| *len as usize)
     }
 
-    /// Ends the forwarder after its sink has failed, unless the gate still closes the connection with
-    /// the broker.
-    pub(super) fn handle_sink_failure(&mut self, gate: &mut dyn Gate) {
-        self.sink = SinkState::Shut;
-        if self.state == ForwarderState::Open
-            && self.from == Side::Broker
-            && (self.outlives_sink || gate.client_left())
-        {
-            self.sink = SinkState::Discarding;
-        } else {
-            self.end(Ending::by(self.from.other(), Reason::Reset));
-        }
+    /// Whether the gathered bytes have to be written before the next step.
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.gathered.len() >= MAX_GATHERED
     }
 
-    /// Puts off the handling of a failed sink.
-    pub(in crate::relay) fn outlive_sink(&mut self) {
-        self.outlives_sink = true;
+    pub(super) fn is_blocked(&self) -> bool {
+        self.is_blocked
     }
 
-    /// Stops doing so; returns whether a failure is now to be handled.
-    pub(in crate::relay) fn stop_outliving_sink(&mut self) -> bool {
-        let has_failed =
-            std::mem::take(&mut self.outlives_sink) && self.sink == SinkState::Discarding;
-        if has_failed {
-            self.sink = SinkState::Failed;
-        }
-        has_failed
+    #[inline]
+    pub(super) fn has_failed(&self) -> bool {
+        self.state == SinkState::Failed
     }
 
-    /// Records `len` written bytes.
-    pub(super) fn record_written(&mut self, len: usize) {
-        if self.inject.is_empty() {
-            self.carried += len as u64;
-            if let Some(buffer) = &mut self.buffer {
-                buffer.consume(len);
-            }
-            self.advance(len);
-        } else {
-            self.injected += len as u32;
-            if self.injected as usize >= self.inject.len() {
-                self.inject = Vec::new();
-                self.injected = 0;
-            }
+    /// The bytes that were dropped, or would be if the socket were closed now.
+    pub(super) fn lost(&self) -> u64 {
+        self.lost + self.held() as u64
+    }
+
+    /// Adds the gate's own bytes.
+    pub(super) fn inject(&mut self, bytes: &[u8]) {
+        if self.state == SinkState::Open {
+            self.gathered.append(bytes);
         }
     }
 
-    /// Records that `len` bytes of the step are complete.
-    fn advance(&mut self, len: usize) {
-        let len = len as u64;
-        self.run = match self.run {
-            RunningStep::Forward(left) if left > len => RunningStep::Forward(left - len),
-            RunningStep::Withhold(left) if left > len => RunningStep::Withhold(left - len),
-            _ => RunningStep::Idle,
-        };
-    }
-
-    /// Shuts the sink's sending side if requested and not done yet.
-    pub(in crate::relay) fn poll_shut<W>(
+    /// Takes the first of the `wanted` bytes of `input`, and returns their number.
+    #[inline]
+    pub(super) fn poll_write(
         &mut self,
         cx: &mut Context<'_>,
-        sink: Option<&mut W>,
-        sink_shutdown: SinkShutdown,
-    ) -> Poll<()>
-    where
-        W: AsyncWrite + Unpin,
-    {
-        if self.sink == SinkState::Open && sink_shutdown == SinkShutdown::Now {
-            if let Some(sink) = sink
-                && Pin::new(sink).poll_shutdown(cx).is_pending()
-            {
-                return Poll::Pending;
-            }
-            self.sink = SinkState::Shut;
+        mut socket: Option<&mut S>,
+        input: &[u8],
+        wanted: usize,
+    ) -> Poll<usize> {
+        let bytes = input.get(..wanted).unwrap_or(input);
+        let has_company = bytes.len() < input.len() || !self.gathered.is_empty();
+        if self.state != SinkState::Open {
+            self.lost += bytes.len() as u64;
+        } else if has_company && self.gathered.len() + bytes.len() <= MAX_GATHERED {
+            self.gathered.append(bytes);
+        } else {
+            ready!(self.poll_drain(cx, socket.as_deref_mut()));
+            return self.poll_call(socket, |socket, _| Pin::new(socket).poll_write(cx, bytes));
+        }
+        Poll::Ready(bytes.len())
+    }
+
+    /// Lets `fill` add bytes to the pipe. None if they cannot be spliced now.
+    pub(super) fn poll_splice(
+        &mut self,
+        socket: &S,
+        fill: impl FnOnce(&mut S::Pipe) -> Poll<std::io::Result<usize>>,
+    ) -> Option<Poll<std::io::Result<usize>>> {
+        if self.state != SinkState::Open || !self.gathered.is_empty() || !socket.is_plain() {
+            return None;
+        }
+        let (mut pipe, mut len) = self.pipe.take().or_else(|| Some((socket.pipe()?, 0)))?;
+        let filled = fill(&mut pipe).map_ok(|more| {
+            len += more as u32;
+            more
+        });
+        self.pipe = (len > 0).then_some((pipe, len));
+        Some(filled)
+    }
+
+    /// Hands all bytes to the kernel.
+    ///
+    /// Call this before the task sleeps: TLS does not send on its own what a full socket refused, nor its answers
+    /// to what it read, such as a key update or an alert.
+    #[inline]
+    pub(super) fn poll_flush(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut socket: Option<&mut S>,
+    ) -> Poll<()> {
+        ready!(self.poll_drain(cx, socket.as_deref_mut()));
+        if socket.as_ref().is_some_and(|it| !it.is_plain()) {
+            ready!(self.poll_call(socket, |socket, _| {
+                Pin::new(socket).poll_flush(cx).map_ok(|()| 1)
+            }));
         }
         Poll::Ready(())
     }
+
+    /// Waits until the socket has room for another batch.
+    pub(super) fn poll_room(&mut self, cx: &mut Context<'_>, socket: &mut S) -> Poll<()> {
+        self.poll_call(Some(socket), |socket, _| {
+            socket.poll_room(cx).map(|()| Ok(1))
+        })
+        .map(drop)
+    }
+
+    /// Ends the stream to the receiver. Bytes that still wait are not sent.
+    pub(super) fn poll_shut(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> Poll<()> {
+        if let (SinkState::Open, Some(socket)) = (self.state, socket) {
+            let _ = ready!(Pin::new(socket).poll_shutdown(cx));
+            self.state = SinkState::Shut;
+        }
+        Poll::Ready(())
+    }
+
+    /// Drops all output from now on.
+    pub(super) fn fail(&mut self) {
+        self.lost = self.lost();
+        (self.pipe, self.gathered) = Default::default();
+        (self.state, self.is_blocked) = (SinkState::Failed, false);
+    }
+
+    /// Frees unused memory before the task sleeps.
+    #[inline]
+    pub(super) fn shrink(&mut self) {
+        self.gathered.shrink();
+    }
+
+    /// Writes the bytes in the pipe and the gathered ones.
+    #[inline]
+    fn poll_drain(&mut self, cx: &mut Context<'_>, mut socket: Option<&mut S>) -> Poll<()> {
+        self.is_blocked = false;
+        while self.held() > 0 && self.state == SinkState::Open {
+            ready!(
+                self.poll_call(socket.as_deref_mut(), |socket, sink| match &mut sink.pipe {
+                    Some((pipe, len)) => {
+                        let sent = ready!(socket.poll_empty(cx, pipe))?;
+                        *len -= sent as u32;
+                        sink.pipe.take_if(|(_, len)| *len == 0);
+                        Poll::Ready(Ok(sent))
+                    }
+                    None => {
+                        let sent = ready!(Pin::new(socket).poll_write(cx, sink.gathered.bytes()))?;
+                        sink.gathered.consume(sent);
+                        Poll::Ready(Ok(sent))
+                    }
+                })
+            );
+        }
+        Poll::Ready(())
+    }
+
+    /// Makes a call that returns at least 1 unless the socket has failed.
+    #[inline]
+    fn poll_call(
+        &mut self,
+        socket: Option<&mut S>,
+        call: impl FnOnce(&mut S, &mut Self) -> Poll<std::io::Result<usize>>,
+    ) -> Poll<usize> {
+        if self.state != SinkState::Open {
+            return Poll::Ready(0);
+        }
+        let result = socket.map_or(Poll::Pending, |socket| call(socket, self));
+        self.is_blocked = result.is_pending();
+        let len = ready!(result).unwrap_or(0);
+        if len == 0 {
+            self.fail();
+        }
+        Poll::Ready(len)
+    }
 }
 
-/// The smaller of a step's remaining bytes and the available bytes.
-fn clamp(left: u64, there: usize) -> usize {
-    usize::try_from(left).map_or(there, |left| left.min(there))
-}
+/// The most bytes that are copied for one write: a TLS record.
+const MAX_GATHERED: usize = 16 << 10;

@@ -18,6 +18,8 @@ pub(super) type Nanos = u64;
 #[derive(Debug)]
 pub(super) struct Bucket {
     full_at: AtomicU64,
+    /// When the messages that have passed without their delay are paid for.
+    paid_at: AtomicU64,
     period: Nanos,
     /// The nanoseconds that a byte or a message costs.
     cost: f64,
@@ -30,6 +32,7 @@ impl Bucket {
         let period = quota.period.as_nanos() as Nanos;
         Self {
             full_at: AtomicU64::new(0),
+            paid_at: AtomicU64::new(0),
             period,
             cost: period as f64 / quota.amount as f64,
             turn: Arc::new(Semaphore::new(1)),
@@ -54,19 +57,61 @@ impl Bucket {
 
     #[inline]
     pub(super) fn charge(&self, now: Nanos, amount: u64) {
-        let cost = (amount as f64 * self.cost) as Nanos;
-        let later = |full_at: Nanos| Some(full_at.max(now).saturating_add(cost));
-        let _ = self.full_at.fetch_update(Relaxed, Relaxed, later);
+        postpone(&self.full_at, now, self.time(amount), Nanos::MAX);
     }
 
-    /// Forgets all debt beyond a further period, because nothing was really delayed.
-    pub(super) fn forgive(&self, now: Nanos) {
-        self.full_at.fetch_min(now + 2 * self.period, Relaxed);
+    /// Charges the backlog of a client that has left. What exceeds the credit is debt, up to [`MAX_DEBT`].
+    pub(super) fn charge_backlog(&self, now: Nanos, amount: u64) {
+        let paid = amount.min(self.credit(now));
+        let debt = postpone(&self.paid_at, now, self.time(amount - paid), MAX_DEBT);
+        postpone(&self.full_at, now, self.time(paid) + debt, Nanos::MAX);
+    }
+
+    /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.
+    pub(super) fn is_indebted(&self, now: Nanos) -> bool {
+        self.paid_at.load(Relaxed) > now + MAX_DEBT / 2
+    }
+
+    /// Charges in a dry run. Nothing was really delayed, so the allowance owes at most one further period.
+    pub(super) fn charge_dry(&self, now: Nanos, amount: u64) {
+        postpone(&self.full_at, now, self.time(amount), 2 * self.period);
+        postpone(&self.paid_at, now, self.time(amount), Nanos::MAX);
+    }
+
+    /// The bytes or messages that would wait if this were no dry run.
+    pub(super) fn dry_backlog(&self, now: Nanos) -> u64 {
+        (self.paid_at.load(Relaxed).saturating_sub(now + self.period) as f64 / self.cost) as u64
+    }
+
+    /// The amount and the whole seconds of the same rate with a burst that holds this backlog.
+    pub(super) fn burst_for(&self, backlog: u64) -> (u64, u64) {
+        let seconds = (self.period + self.time(backlog)).div_ceil(SECOND);
+        (
+            (seconds as f64 * SECOND as f64 / self.cost).round() as u64,
+            seconds,
+        )
+    }
+
+    #[inline]
+    fn time(&self, amount: u64) -> Nanos {
+        (amount as f64 * self.cost) as Nanos
     }
 
     pub(super) fn turn(&self) -> Arc<Semaphore> {
         Arc::clone(&self.turn)
     }
+}
+
+/// Moves a time that is not in the past by `cost`, but no further than `most` from now. Returns by how much.
+#[inline]
+fn postpone(time: &AtomicU64, now: Nanos, cost: Nanos, most: Nanos) -> Nanos {
+    let mut moved = 0;
+    let _ = time.fetch_update(Relaxed, Relaxed, |time| {
+        let time = time.max(now);
+        moved = cost.min(now.saturating_add(most).saturating_sub(time));
+        Some(time + moved)
+    });
+    moved
 }
 
 /// All buckets that are in use or not full.
@@ -81,14 +126,24 @@ struct BucketTable {
 }
 
 impl Buckets {
+    /// Whether the bucket with this key, if there is one, [holds new logins](Bucket::is_indebted).
+    pub(super) fn is_indebted(&self, key: u64, now: Nanos) -> bool {
+        let table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        table
+            .buckets
+            .get(&key)
+            .is_some_and(|it| it.is_indebted(now))
+    }
+
     /// The bucket with the key `own`. If the table is full, new owners share the one with the key `common`.
     pub(super) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
         let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if now >= table.next_sweep {
             table.next_sweep = now + SWEEP;
-            table
-                .buckets
-                .retain(|_, it| Arc::strong_count(it) > 1 || it.full_at.load(Relaxed) > now);
+            table.buckets.retain(|_, it| {
+                Arc::strong_count(it) > 1
+                    || it.full_at.load(Relaxed).max(it.paid_at.load(Relaxed)) > now
+            });
         }
         let has_room = table.buckets.len() < MAX_BUCKETS || table.buckets.contains_key(&own);
         let entry = table.buckets.entry(if has_room { own } else { common });
@@ -99,7 +154,10 @@ impl Buckets {
 /// About 20 MiB.
 const MAX_BUCKETS: usize = 100_000;
 /// The time between two searches for unused buckets.
-const SWEEP: Nanos = 1_000_000_000;
+const SWEEP: Nanos = SECOND;
+/// One burst must not lock a user out for long.
+const MAX_DEBT: Nanos = 120 * SECOND;
+const SECOND: Nanos = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {

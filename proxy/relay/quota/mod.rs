@@ -1,6 +1,6 @@
 //! Rates and connection limits (`--rate`, `--connections`).
 //!
-//! A [`Tenant`] decides whether its client is held, and whether its next message waits. The forwarder does the
+//! A [`Tenant`] decides whether its client is held, and whether its next message waits. The pacer does the
 //! waiting. A connection to which no such rule applies has no tenant, and pays nothing.
 
 mod buckets;
@@ -16,7 +16,7 @@ use gate::contract::{Paced, Standing};
 use gate::policy::{Mode, Policy, Quota, QuotaKind, Selector};
 use tokio::time::Instant;
 
-use self::buckets::{Buckets, Nanos};
+use self::buckets::{Bucket, Buckets, Nanos};
 use self::places::{Place, Places, Request, Shortage};
 use self::rates::{Rate, Rates};
 use crate::telemetry::{QuotaEvent, Restraint};
@@ -41,6 +41,13 @@ impl Default for Usage {
     }
 }
 
+#[cfg(test)]
+impl Usage {
+    pub(super) fn has_no_places(&self) -> bool {
+        self.places.lock().is_empty()
+    }
+}
+
 /// One client under the quotas.
 #[derive(Debug)]
 pub(super) struct Tenant {
@@ -56,12 +63,16 @@ pub(super) struct Tenant {
     /// Whether a rate applies, or will once the broker has accepted the client.
     has_rate: bool,
     rates: Rates,
+    /// Whether messages pass without their delay, because the connection ends.
+    is_hurried: bool,
     /// Whether the delay of the next message has been reported.
     is_reported: bool,
     /// What has happened since [`Tenant::take_events`].
     events: Vec<QuotaEvent>,
-    /// When the next delay is logged; further ones are only counted.
-    next_log: Nanos,
+    /// When the next delay and the next overflow are logged; further ones are only counted.
+    next_log: [Nanos; 2],
+    /// The backlog in bytes that the burst of the last prediction holds.
+    predicted: u64,
 }
 
 /// A client that waits for a place.
@@ -70,8 +81,8 @@ struct Hold {
     since: Instant,
     /// When all places were last seen taken, and not merely claimed.
     last_taken: Instant,
-    /// The rule, once it has been reported.
-    rule: Option<Arc<str>>,
+    rule: Arc<str>,
+    is_reported: bool,
 }
 
 impl Tenant {
@@ -91,9 +102,11 @@ impl Tenant {
             places: Vec::new(),
             has_rate: false,
             rates: Rates::default(),
+            is_hurried: false,
             is_reported: false,
             events: Vec::new(),
-            next_log: 0,
+            next_log: [0; 2],
+            predicted: 0,
         }
     }
 
@@ -131,11 +144,13 @@ impl Tenant {
             let hold = self.hold.get_or_insert(Hold {
                 since: now,
                 last_taken: now,
-                rule: None,
+                rule: Arc::clone(&rule),
+                is_reported: false,
             });
             if shortage == Shortage::Taken {
                 hold.last_taken = now;
-                is_new = hold.rule.replace(Arc::clone(&rule)).is_none();
+                hold.rule = Arc::clone(&rule);
+                is_new = !std::mem::replace(&mut hold.is_reported, true);
             }
         }
         if is_new {
@@ -180,6 +195,18 @@ impl Tenant {
                 }
             }
         }
+        let key =
+            |quota: &Quota, owner: Option<u64>| hasher.hash_one((quota, owner, self.is_dry_run()));
+        if standing == Standing::Claimed
+            && overrides < Some(Shortage::Taken)
+            && let Some((quota, _)) = (shares.iter()).find(|(quota, owner)| {
+                self.usage
+                    .buckets
+                    .is_indebted(key(quota, Some(*owner)), self.now())
+            })
+        {
+            return Some((Shortage::Taken, Arc::clone(&quota.rule)));
+        }
         let (mut places, mut found) = (Vec::new(), None);
         for (quota, owner) in
             shares.extract_if(.., |(quota, _)| quota.kind == QuotaKind::Connections)
@@ -201,8 +228,7 @@ impl Tenant {
         // A name that the broker has not accepted is charged nothing.
         let accepted = shares.iter().filter(|_| standing == Standing::Accepted);
         let rates = accepted.map(|&(quota, owner)| {
-            let keys =
-                [Some(owner), None].map(|it| hasher.hash_one((quota, it, self.is_dry_run())));
+            let keys = [Some(owner), None].map(|it| key(quota, it));
             Rate {
                 kind: quota.kind,
                 rule: Arc::clone(&quota.rule),
@@ -220,18 +246,18 @@ impl Tenant {
         self.hold.is_some()
     }
 
-    /// Whether the client has been held for too long, which is then reported.
-    pub(super) fn is_turned_away(&mut self) -> bool {
-        let Some(hold) = self
+    /// Ends a hold that has lasted too long, reports that, and returns its rule.
+    #[inline]
+    pub(super) fn turn_away(&mut self) -> Option<Arc<str>> {
+        let hold = self
             .hold
-            .take_if(|hold| hold.since.elapsed() >= self.max_hold)
-        else {
-            return false;
-        };
-        hold.rule
-            .into_iter()
-            .for_each(|rule| self.report(Restraint::TurnedAway, rule));
-        true
+            .take_if(|hold| hold.since.elapsed() >= self.max_hold)?;
+        if hold.is_reported {
+            self.report(Restraint::TurnedAway, Arc::clone(&hold.rule));
+        }
+        // The client does not ask again.
+        self.admitted = Standing::Accepted;
+        Some(hold.rule)
     }
 
     /// Whether no rule applies to the client.
@@ -239,13 +265,9 @@ impl Tenant {
         self.admitted == Standing::Accepted && self.places.is_empty() && self.rates.is_empty()
     }
 
-    /// Whether the client is within all its quotas, and has nothing to report.
     #[inline]
-    pub(super) fn is_calm(&self) -> bool {
-        self.admitted == Standing::Accepted
-            && self.events.is_empty()
-            && !self.rates.takes_turns()
-            && !self.is_exempt()
+    pub(super) fn counts_bytes(&self) -> bool {
+        self.rates.counts_bytes()
     }
 
     /// The time for the calls of one step.
@@ -269,16 +291,42 @@ impl Tenant {
         self.has_rate && self.admitted < Standing::Accepted && !self.is_dry_run()
     }
 
-    /// The rule for which the next message has to wait, if any.
-    pub(super) fn poll_delay(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<Arc<str>> {
+    /// The rule for which the next message has to wait, if any. At most `max_ahead` bytes can wait behind it.
+    pub(super) fn poll_delay(
+        &mut self,
+        cx: &mut Context<'_>,
+        now: Nanos,
+        max_ahead: usize,
+    ) -> Option<Arc<str>> {
         let rule = Arc::clone(match self.is_dry_run() {
+            _ if self.is_hurried => None,
             true => self.rates.exhausted(now),
             false => self.rates.poll_blocking(cx, now),
         }?);
         if !std::mem::replace(&mut self.is_reported, true) {
             self.report(Restraint::Delayed, Arc::clone(&rule));
         }
-        (!self.is_dry_run()).then_some(rule)
+        if !self.is_dry_run() {
+            return Some(rule);
+        }
+        if let Some((rule, burst, bytes)) = self
+            .rates
+            .overflowing(now, self.predicted.max(max_ahead as u64))
+        {
+            (self.predicted, self.next_log[1]) = (bytes, 0);
+            self.report(Restraint::Overflow(Some(burst)), rule);
+        }
+        None
+    }
+
+    /// Lets all further messages pass at once, as debt. Returns whether they did not before.
+    pub(super) fn hurry(&mut self) -> bool {
+        self.rates.stand_back();
+        !std::mem::replace(&mut self.is_hurried, true)
+    }
+
+    pub(super) fn is_hurried(&self) -> bool {
+        self.is_hurried
     }
 
     /// Records that the gate has begun the next message.
@@ -287,15 +335,20 @@ impl Tenant {
         self.rates.begun();
     }
 
-    /// Charges messages that have passed.
+    /// Charges messages and bytes that have passed.
     #[inline]
-    pub(super) fn charge(&mut self, now: Nanos, messages: u64, bytes: u64) {
-        self.rates.charge(now, messages, bytes);
-    }
-
-    /// Records bytes that have passed, which may belong to an unfinished message.
-    pub(super) fn forwarded(&mut self, bytes: u64) {
-        self.rates.forwarded(bytes);
+    pub(super) fn charge(&mut self, messages: u64, bytes: u64) {
+        if messages + bytes > 0 && !self.rates.is_empty() {
+            let charge = match (self.is_dry_run(), self.is_hurried) {
+                (true, _) => Bucket::charge_dry,
+                (false, true) => Bucket::charge_backlog,
+                (false, false) => Bucket::charge,
+            };
+            let now = self.now();
+            self.rates.charge([messages, bytes], |bucket, amount| {
+                charge(bucket, now, amount)
+            });
+        }
     }
 
     /// Lets the owner's other connections go first, because this one cannot send now.
@@ -315,10 +368,9 @@ impl Tenant {
         Some(start + Duration::from_nanos(deadline))
     }
 
-    /// Frees the places and ends all delays and holds, because the connection or the program ends.
-    pub(super) fn release(&mut self) {
-        (self.has_rate, self.admitted, self.max_hold) = (false, Standing::Accepted, Duration::ZERO);
-        (self.places, self.rates) = Default::default();
+    /// Frees the places and ends a hold, because the connection or the program ends.
+    pub(super) fn leave_places(&mut self) {
+        (self.places, self.max_hold) = Default::default();
     }
 
     /// What has happened since the last call.
@@ -326,10 +378,16 @@ impl Tenant {
         std::mem::take(&mut self.events)
     }
 
-    fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
-        let is_logged = restraint != Restraint::Delayed || self.now() >= self.next_log;
-        if is_logged && restraint == Restraint::Delayed {
-            self.next_log = self.now() + LOG_INTERVAL;
+    pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+        let (now, [delay, overflow]) = (self.now(), &mut self.next_log);
+        let next_log = match restraint {
+            Restraint::Delayed => delay,
+            Restraint::Overflow(_) => overflow,
+            _ => &mut 0,
+        };
+        let is_logged = now >= *next_log;
+        if is_logged {
+            *next_log = now + LOG_INTERVAL;
         }
         self.events.push(QuotaEvent {
             restraint,

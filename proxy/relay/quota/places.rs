@@ -14,7 +14,7 @@ pub(super) struct Places(Mutex<HashMap<u64, OwnerPlaces>>);
 
 /// The number of connections of each holder. A holder has several during a take-over.
 #[derive(Debug, Default)]
-struct OwnerPlaces {
+pub(super) struct OwnerPlaces {
     taken: HashMap<u64, u32>,
     claimed: HashMap<u64, u32>,
 }
@@ -78,7 +78,7 @@ impl Places {
         (place, shortage)
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -23,8 +23,8 @@ pub(super) struct Rates {
     rates: Vec<Rate>,
     /// The number of rates that the next message has passed.
     passed: usize,
-    /// At least the bytes that have passed of a message that is charged only at its end.
-    uncharged: u64,
+    /// The messages and the bytes that were charged.
+    charged: [u64; 2],
     turn: Turn,
 }
 
@@ -58,8 +58,13 @@ impl Rates {
         self.rates.is_empty()
     }
 
+    #[inline]
+    pub(super) fn counts_bytes(&self) -> bool {
+        self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
+    }
+
     /// Whether the connection waits for a bucket, or others wait for it.
-    pub(super) fn takes_turns(&self) -> bool {
+    fn takes_turns(&self) -> bool {
         !matches!(self.turn, Turn::None)
     }
 
@@ -71,7 +76,7 @@ impl Rates {
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
             QuotaKind::Messages => rate.bucket.credit(now).saturating_mul(MIN_MESSAGE),
-            _ => rate.bucket.credit(now).saturating_sub(self.uncharged),
+            _ => rate.bucket.credit(now),
         });
         lens.min()
             .and_then(|len| len.try_into().ok())
@@ -131,34 +136,54 @@ impl Rates {
         }
     }
 
-    /// Charges messages that have passed.
+    /// Charges messages and bytes that have passed, with one of the methods of a bucket.
     #[inline]
-    pub(super) fn charge(&mut self, now: Nanos, messages: u64, bytes: u64) {
-        self.uncharged = 0;
+    pub(super) fn charge(&mut self, [messages, bytes]: [u64; 2], charge: impl Fn(&Bucket, u64)) {
+        self.charged = [self.charged[0] + messages, self.charged[1] + bytes];
         for rate in &self.rates {
-            let is_bytes = rate.kind == QuotaKind::Bytes;
-            rate.bucket
-                .charge(now, if is_bytes { bytes } else { messages });
+            match if rate.kind == QuotaKind::Bytes {
+                bytes
+            } else {
+                messages
+            } {
+                0 => {}
+                amount => charge(&rate.bucket, amount),
+            }
         }
-        if let Turn::Passing { .. } = self.turn {
+        let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);
+        if is_charged && matches!(self.turn, Turn::Passing { .. }) {
             self.turn = Turn::None;
         }
     }
 
-    /// Records bytes that have passed, which may belong to an unfinished message.
-    pub(super) fn forwarded(&mut self, bytes: u64) {
-        self.uncharged = self.uncharged.saturating_add(bytes);
-    }
-
     /// The rule that would delay the next message, in a dry run.
     pub(super) fn exhausted(&self, now: Nanos) -> Option<&Arc<str>> {
-        self.rates.iter().for_each(|rate| rate.bucket.forgive(now));
         let rate = self.rates.iter().find(|rate| rate.bucket.credit(now) == 0);
         rate.map(|rate| &rate.rule)
+    }
+
+    /// A rule under which more than `most` bytes would wait, in a dry run. Also returns the same rate with a burst
+    /// that holds twice as much, and the bytes of that.
+    pub(super) fn overflowing(&self, now: Nanos, most: u64) -> Option<(Arc<str>, String, u64)> {
+        let [messages, bytes] = self.charged;
+        self.rates.iter().find_map(|rate| {
+            let (size, unit) = match rate.kind {
+                QuotaKind::Bytes => (1, "B"),
+                _ => (bytes / messages.max(1), "msg"),
+            };
+            let backlog = rate.bucket.dry_backlog(now);
+            let bytes = Some(backlog.saturating_mul(size)).filter(|bytes| *bytes > most)?;
+            let (amount, seconds) = rate.bucket.burst_for(backlog.saturating_mul(2));
+            Some((
+                Arc::clone(&rate.rule),
+                format!("{amount}{unit}/{seconds}s"),
+                bytes.saturating_mul(2),
+            ))
+        })
     }
 }
 
 /// The shortest message of any protocol, in bytes.
 const MIN_MESSAGE: u64 = 4;
-/// How long the others wait for a message whose size is known only at its end.
+/// How long the others wait for a message that is counted only at its end.
 const MAX_PASSING: Nanos = 250_000_000;

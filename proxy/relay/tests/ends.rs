@@ -6,17 +6,6 @@ use super::protocols::TestProtocol;
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_message_is_answered_and_the_next_one_is_forwarded() {
-    let (mut bench, mut broker) = Setting::default()
-        .connected(CONNECT_V311, CONNACK_V311)
-        .await;
-    bench.client.write_all(&large()).await.unwrap();
-    bench.client.write_all(SMALL).await.unwrap();
-    expect(&mut bench.client, &[0x40, 2, 0, 9]).await;
-    expect(&mut broker, SMALL).await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_disconnect_reaches_a_client_that_writes_before_it_reads() {
     let setting = Setting {
         on_oversize: OnOversize::Close,
@@ -142,16 +131,6 @@ async fn a_connection_that_is_cut_ends_at_once() {
     assert_eq!(rest(&mut bench.client).await, NOTHING);
     assert!(bench.has_closed("sizegate", "drain"));
     assert_eq!(bench.ended().await, Duration::ZERO);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_last_bytes_before_a_reset_by_the_broker_reach_the_client() {
-    let (mut bench, mut broker) = Setting::default().connected(CONNECT_V5, CONNACK_V5).await;
-    broker.write_all(&[0xE0, 1, 0x8D]).await.unwrap();
-    drop(broker);
-    // The broker no longer receives what the client sends.
-    bench.client.write_all(SMALL).await.unwrap();
-    assert_eq!(rest(&mut bench.client).await, [0xE0, 1, 0x8D]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@ mod outage;
 mod protocols;
 mod rates;
 mod relay;
+mod simulation;
 mod splice;
 mod stalls;
 mod tls;
@@ -27,6 +28,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use self::relay::relay;
+use self::simulation::TestStream;
 use super::buffers::LARGE;
 use super::*;
 
@@ -54,10 +56,6 @@ struct Bench {
     relay: JoinHandle<()>,
     shared: Arc<RelayContext>,
 }
-
-impl Duplex for DuplexStream {}
-
-impl Duplex for transport::TlsSocket<DuplexStream> {}
 
 /// The settings of a bench.
 #[derive(Clone, Copy)]
@@ -138,7 +136,7 @@ impl Setting {
                     let (broker, near_broker) = duplex(self.pipe);
                     brokers.send(broker).expect("the bench exists");
                     Ok(BrokerConnection {
-                        broker: near_broker,
+                        broker: TestStream::new(near_broker),
                         entry: None,
                     })
                 };
@@ -150,7 +148,15 @@ impl Setting {
                     subject: None,
                 };
                 let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-                relay(&shared, near_client, dial, record, &opening, handshake).await;
+                relay(
+                    &shared,
+                    TestStream::new(near_client),
+                    dial,
+                    record,
+                    &opening,
+                    handshake,
+                )
+                .await;
             }
         });
         Bench {
@@ -195,7 +201,7 @@ fn has_closed(shared: &RelayContext, protocol: &str, side: &str, reason: &str) -
     ))
 }
 
-async fn expect(from: &mut DuplexStream, bytes: &[u8]) {
+async fn expect(from: &mut (impl AsyncRead + Unpin), bytes: &[u8]) {
     let mut read = vec![0; bytes.len()];
     from.read_exact(&mut read).await.unwrap();
     assert_eq!(read, bytes);

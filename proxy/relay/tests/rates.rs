@@ -4,38 +4,60 @@ use gate::policy::{Quota, QuotaKind, Quotas};
 
 use super::*;
 
-/// Clients with a Keep Alive of 4 s that share a number of messages in a period, and the ends of their broker.
-async fn tenants(count: usize, amount: u64, period: Duration) -> Vec<(Bench, DuplexStream)> {
+/// A sizegate whose clients share this amount in a period.
+fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<RelayContext> {
     let quota = Quota {
-        kind: QuotaKind::Messages,
+        kind,
         selectors: Vec::new(),
         amount,
         period,
         rule: "--rate".into(),
     };
     let none = || Limit::new(ByteSize(0), "");
-    let policy = Policy::new(none(), none(), OnOversize::Reject, Mode::Enforce);
+    let policy = Policy::new(none(), none(), OnOversize::Reject, mode);
     let shared = Setting::default().shared();
     shared.settings.replace(Settings::new(
         policy.with_quotas(Quotas::new(vec![quota], &[])),
     ));
-    let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x04\0\0";
-    let mut all = Vec::new();
-    for _ in 0..count {
-        let mut bench = Setting::default().join(Arc::clone(&shared));
-        bench.client.write_all(connect).await.unwrap();
-        let mut broker = bench.broker.recv().await.unwrap();
-        expect(&mut broker, connect).await;
-        broker.write_all(CONNACK_V311).await.unwrap();
-        expect(&mut bench.client, CONNACK_V311).await;
-        all.push((bench, broker));
-    }
-    all
+    shared
 }
+
+/// A client with a Keep Alive of 60 s, and the end of its broker.
+async fn tenant(shared: &Arc<RelayContext>) -> (Bench, DuplexStream) {
+    let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
+    let mut bench = Setting::default().join(Arc::clone(shared));
+    bench.client.write_all(connect).await.unwrap();
+    let mut broker = bench.broker.recv().await.unwrap();
+    expect(&mut broker, connect).await;
+    broker.write_all(CONNACK_V311).await.unwrap();
+    expect(&mut bench.client, CONNACK_V311).await;
+    (bench, broker)
+}
+
+/// The whole seconds that a new client needs for its login, and for its first message.
+async fn waits(shared: &Arc<RelayContext>) -> [u64; 2] {
+    let start = Instant::now();
+    let (mut bench, mut broker) = tenant(shared).await;
+    let login = start.elapsed().as_secs();
+    bench.client.write_all(SMALL).await.unwrap();
+    while broker.read_u16().await.unwrap() == 0xC000 {}
+    [login, start.elapsed().as_secs() - login]
+}
+
+fn events(shared: &RelayContext, event: &str) -> u64 {
+    let counts = shared.metrics.throttled_by_rule();
+    counts["--rate"].get(event).copied().unwrap_or(0)
+}
+
+const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn ten_connections_share_one_rate_evenly() {
-    let mut all = tenants(10, 10, Duration::from_millis(100)).await;
+    let shared = with_rate(QuotaKind::Messages, 10, SECOND / 10, Mode::Enforce);
+    let mut all = Vec::new();
+    for _ in 0..10 {
+        all.push(tenant(&shared).await);
+    }
     for (bench, _) in &mut all {
         bench.client.write_all(&SMALL.repeat(1_000)).await.unwrap();
     }
@@ -53,14 +75,88 @@ async fn ten_connections_share_one_rate_evenly() {
 
 #[tokio::test(start_paused = true)]
 async fn both_sides_get_signs_of_life_when_the_read_ahead_is_full() {
-    let (mut bench, mut broker) = tenants(1, 1, Duration::from_secs(60)).await.remove(0);
-    let taken = fill(&mut bench.client, &large(), 4 << 20).await;
-    assert!(taken < 2 << 20, "{taken} bytes were read");
+    let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
+    let (bench, mut broker) = tenant(&shared).await;
+    crate::memory::budget().set_size(2 << 20);
+    let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
+    tokio::spawn(async move { to_relay.write_all(&large().repeat(4_000)).await });
     expect(&mut broker, &large()).await;
     for _ in 0..3 {
         let start = Instant::now();
         expect(&mut broker, &[0xC0, 0]).await;
-        expect(&mut bench.client, &[0xD0, 0]).await;
-        assert!(start.elapsed() < Duration::from_secs(4));
+        expect(&mut from_relay, &[0xD0, 0]).await;
+        assert!(start.elapsed() < 60 * SECOND);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_is_debt_which_holds_logins_beyond_a_minute_and_ends_at_two() {
+    for (messages, expected) in [(41, [0, 40]), (81, [20, 60])] {
+        let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);
+        let (mut bench, mut broker) = tenant(&shared).await;
+        bench
+            .client
+            .write_all(&SMALL.repeat(messages))
+            .await
+            .unwrap();
+        drop(bench.client);
+        let start = Instant::now();
+        assert_eq!(rest(&mut broker).await, SMALL.repeat(messages));
+        assert_eq!(start.elapsed(), Duration::ZERO);
+        assert_eq!(waits(&shared).await, [expected[0], expected[1] + 1]);
+        assert_eq!(events(&shared, "ended-delayed"), 0);
+    }
+    let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);
+    let (mut bench, mut broker) = tenant(&shared).await;
+    // A DISCONNECT shows that the client has left, although its socket is open.
+    let backlog = [&SMALL.repeat(1_000)[..], &[0xE0, 0]].concat();
+    bench.client.write_all(&backlog).await.unwrap();
+    expect(&mut broker, &backlog).await;
+    sleep(50 * SECOND).await;
+    assert_eq!(waits(&shared).await, [10, 61]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_bytes_of_messages_that_have_passed_are_charged() {
+    let shared = with_rate(QuotaKind::Bytes, 2_000, SECOND, Mode::Enforce);
+    let (mut bench, mut broker) = tenant(&shared).await;
+    let abandoned = [b"\x30\x80\x80\x7F\0\x01t", &[0; 1_000][..]].concat();
+    let input = [[0xC0, 0].repeat(10_000), abandoned].concat();
+    bench.client.write_all(&input).await.unwrap();
+    drop(bench.client);
+    assert_eq!(rest(&mut broker).await, input);
+    assert_eq!(waits(&shared).await, [0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
+    crate::memory::budget().set_size(1 << 20);
+    for (amount, period) in [(20, SECOND), (1, 600 * SECOND)] {
+        let shared = with_rate(QuotaKind::Messages, amount, period, Mode::Enforce);
+        let (mut bench, mut broker) = tenant(&shared).await;
+        tokio::spawn(async move { rest(&mut broker).await });
+        let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
+        let stream = message.repeat(4_000);
+        let mut taken = fill(&mut bench.client, &stream, stream.len()).await;
+        assert_eq!(events(&shared, "full"), 1);
+        // Under the low rate, only the last quarter of the budget makes room.
+        for _ in 0..if amount == 1 { 3 } else { 30 } {
+            sleep(SECOND * 3 / 4).await;
+            let more = fill(&mut bench.client, &stream[taken..], stream.len()).await;
+            assert!(more >= 10_000, "{more} bytes at {amount} messages");
+            taken += more;
+        }
+        drop(bench.client);
+        bench.relay.await.unwrap();
+        assert_eq!(events(&shared, "ended-delayed"), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_may_wait_for_its_delayed_message_in_silence() {
+    let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
+    assert_eq!(
+        [waits(&shared).await, waits(&shared).await],
+        [[0, 0], [0, 600]]
+    );
 }

@@ -6,21 +6,20 @@ use crate::relay::handshake::Handshake;
 use crate::relay::record::ConnectionRecord;
 use crate::relay::start::start_relay;
 use crate::relay::{BrokerConnection, RelayContext, dial_again, establish, run_relay};
-use crate::transport::Duplex;
+use crate::transport::Socket;
 use crate::upstream::ConnectError;
 
 /// Relays between a client and the broker that `dial` connects to.
-pub(super) async fn relay<C, B, D>(
+pub(super) async fn relay<S, D>(
     shared: &std::sync::Arc<RelayContext>,
-    client: C,
+    client: S,
     dial: impl Fn() -> D + Send,
     record: Box<ConnectionRecord>,
     opening: &Opening<'_>,
     handshake: Handshake,
 ) where
-    C: Duplex,
-    B: Duplex + Send,
-    D: Future<Output = Result<BrokerConnection<B>, ConnectError>> + Send,
+    S: Socket + Send,
+    D: Future<Output = Result<BrokerConnection<S>, ConnectError>> + Send,
 {
     let dial = Box::pin(dial_again(shared, "broker", dial));
     if let Some(started) = start_relay(shared, client, record, opening, handshake, dial).await {

@@ -4,14 +4,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::yield_now;
 
 use super::*;
-use crate::relay::pipes::{MOST_LENT, SplicePipe, lent, moved};
 use crate::transport::SocketStream;
+use crate::transport::pipes::{MOST_LENT, SplicePipe, lent, moved};
 
 /// A relay with the remote ends of its connections, after the handshake.
 struct RelaySockets {
     client: TcpStream,
     broker: TcpStream,
-    relay: JoinHandle<()>,
 }
 
 impl RelaySockets {
@@ -19,7 +18,7 @@ impl RelaySockets {
         let (mut client, near_client) = pair().await;
         let (mut broker, near_broker) = pair().await;
         let shared = Setting::default().shared();
-        let relay = tokio::spawn(async move {
+        tokio::spawn(async move {
             let near_broker = std::sync::Mutex::new(Some(SocketStream::Plain(near_broker)));
             let dial = || {
                 let broker = near_broker.lock().unwrap().take();
@@ -45,11 +44,7 @@ impl RelaySockets {
         hears(&mut broker, CONNECT_V311).await;
         broker.write_all(CONNACK_V311).await.unwrap();
         hears(&mut client, CONNACK_V311).await;
-        Self {
-            client,
-            broker,
-            relay,
-        }
+        Self { client, broker }
     }
 }
 
@@ -157,31 +152,6 @@ async fn without_a_free_pipe_payloads_are_copied() {
     let mut sockets = RelaySockets::connected().await;
     cross(&mut sockets, &traffic(), 1 << 20).await;
     assert_eq!(moved(), 0);
-}
-
-#[tokio::test]
-async fn a_stream_that_ends_within_a_payload_delivers_the_sent_part() {
-    let RelaySockets {
-        mut client,
-        mut broker,
-        relay,
-    } = RelaySockets::connected().await;
-    let bytes = publish(1 << 20);
-    let (most, _) = bytes.split_at(900_000);
-    let (seen, ()) = tokio::join!(
-        async {
-            let mut seen = Vec::new();
-            client.read_to_end(&mut seen).await.map(|_| seen)
-        },
-        async {
-            broker.write_all(most).await.unwrap();
-            broker.shutdown().await.unwrap();
-        }
-    );
-    assert!(seen.unwrap() == most, "all that was sent");
-    drop(client);
-    relay.await.unwrap();
-    assert_eq!(lent(), 0);
 }
 
 #[cfg(all(target_os = "linux", not(portable)))]

@@ -179,9 +179,8 @@ async fn half_close_is_forwarded_in_both_directions() {
     for protocol in TestProtocol::all() {
         let (mut bench, mut broker) = protocol.greeted(Setting::default()).await;
         bench.client.shutdown().await.unwrap();
-        if let [close, answer] = &protocol.close
-            && !close.is_empty()
-        {
+        let [close, answer] = &protocol.close;
+        if !close.is_empty() {
             // Without a close, RabbitMQ drops unprocessed messages.
             expect(&mut broker, close).await;
             let early = timeout(LINGER / 2, broker.read(&mut [0])).await;
@@ -267,6 +266,31 @@ async fn a_client_that_never_reads_its_refusals_is_cut() {
         bench.relay.await.unwrap();
         assert_eq!(before.elapsed(), LINGER, "{}", protocol.protocol);
         assert!(bench.shared.lifecycle.was_cut());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn returns_are_omitted_only_while_their_client_does_not_read() {
+    let [_, amqp] = TestProtocol::with_refusals();
+    let input = [amqp.refused.repeat(2_000), amqp.traffic.clone()].concat();
+    for reads in [false, true] {
+        let (bench, mut broker) = amqp.greeted(Setting::default()).await;
+        let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
+        let reader = reads.then(|| {
+            tokio::spawn(async move {
+                let mut bytes = Vec::new();
+                let _ = timeout(LINGER, from_relay.read_to_end(&mut bytes)).await;
+                bytes.windows(4).filter(|it| it == &[0, 60, 0, 50]).count()
+            })
+        });
+        timeout(LINGER, to_relay.write_all(&input))
+            .await
+            .expect("the input waits")
+            .unwrap();
+        expect(&mut broker, &amqp.traffic).await;
+        if let Some(reader) = reader {
+            assert_eq!(reader.await.unwrap(), 2_000);
+        }
     }
 }
 

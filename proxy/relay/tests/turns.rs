@@ -1,4 +1,4 @@
-//! Fairness between connections.
+//! What a connection does in one turn, and what it leaves to others.
 
 use tokio::task::yield_now;
 
@@ -34,5 +34,45 @@ async fn many_tiny_frames_do_not_block_other_clients() {
             }
         }
         assert!(turns >= FLOOD >> 20, "{}: {turns} turns", protocol.protocol);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn frames_that_were_read_together_are_written_together() {
+    let (mut bench, mut broker) = Setting::default().connected(CONNECT_V5, CONNACK_V5).await;
+    let refused = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
+    simulation::WRITES.set(0);
+    bench
+        .client
+        .write_all(&[SMALL, &refused, SMALL].concat())
+        .await
+        .unwrap();
+    expect(&mut broker, &SMALL.repeat(2)).await;
+    assert_eq!(simulation::WRITES.get(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_connection_does_not_keep_old_rules_in_memory() {
+    for protocol in TestProtocol::all() {
+        let (bench, _broker) = protocol.greeted(Setting::default()).await;
+        let mut policies = Vec::new();
+        for _ in 0..3 {
+            let next = Arc::into_inner(Setting::default().shared())
+                .unwrap()
+                .settings;
+            policies.push(Arc::downgrade(&next.policy));
+            bench
+                .shared
+                .settings
+                .replace(Arc::into_inner(next).unwrap());
+            bench.shared.lifecycle.notify_connections();
+            yield_now().await;
+        }
+        let holders: Vec<_> = policies.iter().map(|it| it.strong_count()).collect();
+        assert!(
+            matches!(holders[..], [0, 0, (2..)]),
+            "{}: {holders:?}",
+            protocol.protocol
+        );
     }
 }

@@ -4,8 +4,8 @@ use gate::contract::Ceiling;
 use gate::protocols::Opaque;
 
 use super::*;
-use crate::relay::buffers::SMALL;
 use crate::relay::handshake::MOST_UNIDENTIFIED;
+use crate::relay::handshake::SMALL;
 
 /// The first part of a CONNECT of 100,000 bytes, which is more than a small buffer holds.
 fn unfinished_connect() -> Vec<u8> {

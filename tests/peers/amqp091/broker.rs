@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use parsers::amqp091::Method;
 
 use super::words::*;
-use super::{Assembler, Item, Outcome, PROPERTIES, Sent, Wire, body, number};
+use super::{Assembler, FRAME_MAX, Item, Outcome, PROPERTIES, Sent, Wire, body, number};
 
 #[derive(Debug, Default)]
 pub struct StrictBroker {
@@ -253,7 +253,8 @@ impl StrictBroker {
                 size: item.body.len() + PROPERTIES,
                 no_ack: true,
             };
-            self.wire.begin(returned, number, &sent, 2);
+            let pieces = item.body.len().div_ceil(FRAME_MAX - 8).max(2);
+            self.wire.begin(returned, number, &sent, pieces);
         }
     }
 }

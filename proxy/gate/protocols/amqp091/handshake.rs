@@ -119,7 +119,7 @@ impl Connection {
         for peer in [&mut self.sides.client, &mut self.sides.broker] {
             peer.stream
                 .keep_alive
-                .set_delay(u32::from(tune.heartbeat) * 500);
+                .set_period(u32::from(tune.heartbeat) * 1_000, 2);
         }
     }
 

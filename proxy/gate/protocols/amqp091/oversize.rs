@@ -12,6 +12,7 @@ use crate::contract::{Meter, Reason, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize};
 use crate::settings::repeats::{Attempt, PublisherKey};
+use crate::walk::MAX_TO_SEND;
 
 impl Connection {
     /// Refuses a message and drops it.
@@ -52,7 +53,10 @@ impl Connection {
                 self.refuse_channel(incoming.channel, refused);
             }
             (Action::Reject, ContentMethod::Publish(publish)) => {
-                if !self.nack(incoming, &mut replies) {
+                // Some clients never read a return. Their permitted messages must not wait for that.
+                let owed = &self.sides.client.stream;
+                let is_omitted = owed.is_stalled && owed.to_send.len() > MAX_TO_SEND;
+                if !self.nack(incoming, &mut replies) && !is_omitted {
                     let returned = Return {
                         reply_code: CONTENT_TOO_LARGE,
                         reply_text: text.as_bytes(),

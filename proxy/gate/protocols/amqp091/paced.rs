@@ -4,7 +4,9 @@ use parsers::Parsed;
 use parsers::amqp091::{FrameType, frame_header};
 
 use super::connection::{Connection, Layer};
-use crate::contract::{FrameRole, Outline};
+use super::refuse::{CONNECTION_FORCED, CloseReason};
+use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason, Side};
+use crate::guard::cut;
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
@@ -25,6 +27,38 @@ impl PacedHandler for Connection {
         }
     }
 
+    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+        let Ok(Parsed::Value(header)) = frame_header(input) else {
+            return None;
+        };
+        let kind = match header.frame_type {
+            FrameType::Header | FrameType::Body => FrameKind::Payload,
+            FrameType::Method => match input.get(METHOD_ID)? {
+                BASIC_PUBLISH => FrameKind::Payload,
+                CONNECTION_CLOSE if header.channel.0 == 0 => FrameKind::Close,
+                _ => FrameKind::Control,
+            },
+            _ => FrameKind::Control,
+        };
+        Some((header.frame_len(), kind))
+    }
+
+    /// After a silent close, a Celery worker exits. After this code, it logs the text and tries again.
+    fn turn_away(&mut self, rule: &str) -> bool {
+        let rule = cut(rule, 128);
+        let text =
+            format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
+        let why = CloseReason::Fault {
+            side: Side::Client,
+            code: CONNECTION_FORCED,
+            text,
+        };
+        // The broker has not seen the open.
+        self.sides.broker.is_cut = true;
+        self.end(Ending::ours(Reason::TooManyConnections), &why);
+        true
+    }
+
     fn hold_client(&mut self) {
         self.was_held = true;
     }
@@ -33,3 +67,4 @@ impl PacedHandler for Connection {
 /// Where a method frame has its class and its method.
 const METHOD_ID: std::ops::Range<usize> = 7..11;
 const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];
+const CONNECTION_CLOSE: &[u8] = &[0, 10, 0, 50];

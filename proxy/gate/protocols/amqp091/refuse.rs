@@ -65,7 +65,7 @@ pub(super) const REPLY_SUCCESS: u16 = 200;
 /// content-too-large: a returned message.
 pub(super) const CONTENT_TOO_LARGE: u16 = 311;
 /// connection-forced: closed by an operator. The client may connect again.
-const CONNECTION_FORCED: u16 = 320;
+pub(super) const CONNECTION_FORCED: u16 = 320;
 /// access-refused: a refused login.
 pub(super) const ACCESS_REFUSED: u16 = 403;
 /// precondition-failed: a channel closed because of a message, as RabbitMQ does it.

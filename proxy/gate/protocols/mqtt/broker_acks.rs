@@ -57,6 +57,7 @@ impl BrokerAcks {
                 self.pubrecs.push(id, acknowledged_by);
             }
             Answer::Pubcomp { id } => self.pubcomps.push_back(id),
+            Answer::Close => unreachable!("the broker is sent no last packet"),
         }
     }
 

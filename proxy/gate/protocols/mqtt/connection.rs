@@ -107,7 +107,9 @@ impl Connection {
     /// may be late by a quarter.
     pub(super) fn set_keep_alive(&mut self, seconds: u16) {
         for peer in [&mut self.from_client, &mut self.from_broker] {
-            peer.walk.keep_alive.set_delay(u32::from(seconds) * 250);
+            peer.walk
+                .keep_alive
+                .set_period(u32::from(seconds) * 1_000, 4);
         }
     }
 
@@ -209,7 +211,8 @@ impl Connection {
 
     fn close_is_due(&self) -> bool {
         self.pending_close.as_ref().is_some_and(|pending_close| {
-            pending_close.when == SendClose::Now || self.guard.phase() == Phase::Accepted
+            pending_close.when == SendClose::Now
+                || self.guard.phase() == Phase::Accepted && self.answers.is_empty()
         })
     }
 }

@@ -4,7 +4,7 @@ use parsers::mqtt::{Version, reason_name};
 
 use super::connection::{Connection, Stage};
 use super::fault::Fault;
-use super::refuse::{ClosePacket, PendingClose, SendClose};
+use super::refuse::{Answer, ClosePacket, PendingClose, SendClose};
 use crate::contract::{Ending, Meter, Reason, Side};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::FrameHandler;
@@ -31,7 +31,9 @@ impl Connection {
         };
         // There is no CONNACK to wait for if the CONNECT is dropped, or if the broker is at fault.
         let when = match (self.stage, ending.side) {
-            (Stage::Connecting, Some(Side::Client)) => SendClose::OnceAccepted,
+            (Stage::Connecting | Stage::Connected { .. }, Some(Side::Client)) => {
+                SendClose::OnceAnswered
+            }
             _ => SendClose::Now,
         };
         self.end(ending, when, packet);
@@ -51,6 +53,9 @@ impl Connection {
             Some(pending_close) if when == SendClose::Now => pending_close.when = when,
             Some(_) => {}
             None => {
+                if when == SendClose::OnceAnswered && self.stage != Stage::Disconnected {
+                    self.answers.push(Answer::Close);
+                }
                 self.pending_close = Some(Box::new(PendingClose {
                     ending,
                     when,

@@ -4,7 +4,7 @@ use parsers::Parsed;
 use parsers::mqtt::{PacketType, fixed_header};
 
 use super::connection::{Connection, Stage};
-use crate::contract::{FrameRole, Outline};
+use crate::contract::{FrameKind, FrameRole, Outline};
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
@@ -27,6 +27,18 @@ impl PacedHandler for Connection {
             }
             _ => Outline::UNKNOWN,
         }
+    }
+
+    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+        let Ok(Parsed::Value(header)) = fixed_header(input) else {
+            return None;
+        };
+        let kind = match header.packet_type {
+            PacketType::Publish => FrameKind::Payload,
+            PacketType::Disconnect => FrameKind::Close,
+            _ => FrameKind::Control,
+        };
+        Some((header.packet_len(), kind))
     }
 
     fn reassure_client(&mut self) {

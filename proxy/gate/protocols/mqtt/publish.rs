@@ -251,7 +251,7 @@ impl Connection {
 /// When a client may be sent the reason that its connection ends, by the side that caused it.
 fn when_to_close(from: Side) -> SendClose {
     match from {
-        Side::Client => SendClose::OnceAccepted,
+        Side::Client => SendClose::OnceAnswered,
         Side::Broker => SendClose::Now,
     }
 }

@@ -30,6 +30,8 @@ pub(super) enum Answer {
     },
     /// PUBCOMP for the PUBREL of a refused PUBLISH.
     Pubcomp { id: u16 },
+    /// Nothing. It keeps the last packet waiting until all earlier packets are answered.
+    Close,
 }
 
 /// The answers that wait to be sent, in order.
@@ -113,6 +115,10 @@ impl Answers {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.as_ref().is_none_or(|it| it.queue.is_empty())
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.waiting
             .as_ref()
@@ -139,6 +145,7 @@ impl Answers {
             && let Some((_, answer)) = waiting.queue.pop_front()
         {
             let (packet_type, packet_id, reason_code, text) = match answer {
+                Answer::Close => continue,
                 Answer::Puback { id, oversize } => (
                     PacketType::Puback,
                     id,
@@ -219,8 +226,9 @@ pub(super) struct PendingClose {
 pub(super) enum SendClose {
     /// At the next packet boundary.
     Now,
-    /// After the broker has accepted the client; never, if it does not.
-    OnceAccepted,
+    /// After the broker has accepted the client and answered its earlier packets; never, if it does not accept it.
+    /// RabbitMQ drops the messages that it has not acknowledged when a connection ends.
+    OnceAnswered,
 }
 
 /// The last packet to a client.

@@ -168,7 +168,7 @@ impl Connection {
         // Peers send frames after half of the time-out (AMQP 1.0 §2.4.5), so one may be late by a third.
         peer.stream
             .keep_alive
-            .set_delay(open.idle_time_out.unwrap_or(0).div_ceil(3));
+            .set_period(open.idle_time_out.unwrap_or(0), 3);
         if from == Side::Client {
             if let Some(hostname) = open.hostname.filter(|name| !name.is_empty()) {
                 let vhost = hostname.strip_prefix("vhost:");

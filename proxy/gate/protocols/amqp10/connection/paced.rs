@@ -4,7 +4,7 @@ use parsers::Parsed;
 use parsers::amqp10::{Descriptor, FrameHeader, frame_header, performative};
 
 use super::{Connection, Layer};
-use crate::contract::{FrameRole, Outline, Side};
+use crate::contract::{FrameKind, FrameRole, Outline, Side};
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
@@ -21,6 +21,22 @@ impl PacedHandler for Connection {
             }
             _ => Outline::UNKNOWN,
         }
+    }
+
+    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+        let Ok(Parsed::Value(header)) = frame_header(input) else {
+            return None;
+        };
+        let kind = match performative(&header, input, self.guard.ceiling()) {
+            _ if header.is_empty() => FrameKind::Control,
+            Ok(Parsed::Value(body)) => match body.descriptor {
+                Descriptor::Transfer => FrameKind::Payload,
+                Descriptor::Close => FrameKind::Close,
+                _ => FrameKind::Control,
+            },
+            _ => return None,
+        };
+        Some((header.frame_len(), kind))
     }
 }
 

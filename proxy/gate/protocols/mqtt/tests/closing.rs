@@ -46,6 +46,27 @@ fn close_and_detach_disconnect_the_client_at_the_first_bytes_of_the_message() {
 }
 
 #[test]
+fn a_disconnect_waits_for_earlier_acknowledgements_but_not_for_ever() {
+    for is_answered in [true, false] {
+        let mut gate = connected(CLOSE, V5);
+        gate.forwards(
+            Client,
+            [publish(V5, 1, 1, 50), publish(V5, 1, 2, 50)].concat(),
+        );
+        gate.drops(Client, publish(V5, 1, 3, 101));
+        gate.forwards(Broker, ack(0x40, 1));
+        assert_eq!(gate.ending(Broker), None);
+        if is_answered {
+            gate.adds(Broker, ack(0x40, 2), disconnect(&reason(101)));
+        } else {
+            assert!(gate.tick());
+            gate.sends(Client, disconnect(&reason(101)));
+        }
+        gate.has_ended(Ending::by(Client, Reason::Oversize));
+    }
+}
+
+#[test]
 fn a_disconnect_waits_for_the_end_of_a_packet_and_for_the_connack() {
     let mut gate = connected(CLOSE, V5);
     let message = publish(V5, 0, 0, 90);

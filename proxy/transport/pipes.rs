@@ -16,7 +16,7 @@ use self::system::{open, splice};
 
 /// A borrowed pipe.
 #[derive(Debug)]
-pub(super) struct SplicePipe {
+pub(crate) struct SplicePipe {
     /// None once the pipe has been returned.
     ends: Option<PipeEnds>,
     /// The number of bytes in the pipe; at most [`CAPACITY`].
@@ -31,7 +31,7 @@ struct PipeEnds {
 
 impl SplicePipe {
     /// An empty pipe; none if this thread or the process has too many.
-    pub(super) fn borrow() -> Option<Self> {
+    pub(crate) fn borrow() -> Option<Self> {
         POOL.with_borrow_mut(|pool| {
             if pool.lent >= MOST_LENT {
                 return None;
@@ -45,20 +45,13 @@ impl SplicePipe {
         })
     }
 
-    /// The number of bytes in the pipe.
-    pub(super) fn held(&self) -> usize {
-        self.held as usize
-    }
-
-    /// Moves up to `len` bytes from a socket into the pipe; 0 is the end of the stream. If the pipe holds bytes,
-    /// pending means that it is to be emptied, and wakes no task.
-    pub(super) fn poll_fill(
+    /// See [`Socket::poll_fill`](super::Socket::poll_fill).
+    pub(crate) fn poll_fill(
         &mut self,
         cx: &mut Context<'_>,
         source: &TcpStream,
-        len: u64,
+        len: usize,
     ) -> Poll<io::Result<usize>> {
-        let len = usize::try_from(len).map_or(CAPACITY, |len| len.min(CAPACITY));
         let Some(PipeEnds { into, .. }) = &self.ends else {
             return Poll::Ready(Ok(0));
         };
@@ -83,12 +76,12 @@ impl SplicePipe {
     }
 
     /// Moves bytes from the pipe to a socket.
-    pub(super) fn poll_empty(
+    pub(crate) fn poll_empty(
         &mut self,
         cx: &mut Context<'_>,
         sink: &TcpStream,
     ) -> Poll<io::Result<usize>> {
-        let held = self.held();
+        let held = self.held as usize;
         let Some(PipeEnds { out_of, .. }) = &self.ends else {
             return Poll::Ready(Ok(0));
         };
@@ -157,7 +150,13 @@ mod system {
     /// Moves bytes between a socket and a pipe.
     pub(super) fn splice(from: impl AsFd, to: impl AsFd, len: usize) -> io::Result<usize> {
         let flags = SpliceFlags::NONBLOCK;
-        Ok(rustix::pipe::splice(from, None, to, None, len, flags)?)
+        rustix::pipe::splice(from, None, to, None, len, flags).map_err(|error| match error {
+            // A sandbox or a seccomp profile may forbid the call.
+            Errno::INVAL | Errno::NOSYS | Errno::PERM | Errno::ACCESS | Errno::OPNOTSUPP => {
+                io::ErrorKind::Unsupported.into()
+            }
+            _ => error.into(),
+        })
     }
 }
 
@@ -187,13 +186,13 @@ fn should_retry(error: &io::Error) -> bool {
 
 /// The number of pipes in use on this thread.
 #[cfg(test)]
-pub(super) fn lent() -> usize {
+pub(crate) fn lent() -> usize {
     POOL.with_borrow(|pool| pool.lent)
 }
 
 /// The number of bytes that pipes have moved on this thread.
 #[cfg(test)]
-pub(super) fn moved() -> u64 {
+pub(crate) fn moved() -> u64 {
     MOVED.get()
 }
 
@@ -242,4 +241,4 @@ const MOST_SPARE: usize = 16;
 
 /// The maximum number of pipes in use. Each takes two descriptors, which clients may need more
 /// urgently, until a slow reader has received the bytes.
-pub(super) const MOST_LENT: usize = 64;
+pub(crate) const MOST_LENT: usize = 64;

@@ -1,0 +1,173 @@
+//! Keeps sizegate below the memory limit of its container, also with more clients than fit.
+//!
+//! The kernel would kill the process, and with it all connections. So sizegate first stops lending, then lets new
+//! clients wait, and at last closes the stalled connections that hold most.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use super::Container;
+
+/// What sizegate does about its memory. Each level includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Pressure {
+    None,
+    NoLoans,
+    NoClients,
+    Closing,
+}
+
+impl Pressure {
+    const ALL: [Self; 4] = [Self::None, Self::NoLoans, Self::NoClients, Self::Closing];
+
+    pub(crate) fn now() -> Self {
+        *Self::ALL
+            .get(usize::from(LEVEL.load(Relaxed)))
+            .expect("a level")
+    }
+
+    fn at(used: usize, limit: usize) -> Self {
+        let begun = |level: &Self| used >= level.begins_at(limit);
+        Self::ALL.into_iter().rfind(begun).unwrap_or(Self::None)
+    }
+
+    fn begins_at(self, limit: usize) -> usize {
+        let percent = match self {
+            Self::None => 0,
+            Self::NoLoans => 70,
+            Self::NoClients => 80,
+            Self::Closing => 88,
+        };
+        limit / 100 * percent
+    }
+}
+
+/// Sets the pressure until the program ends. `connections` returns the number of clients.
+pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize) {
+    let limit = container.limit();
+    let (mut logged, mut logged_at) = (Pressure::None, Instant::now());
+    loop {
+        let stalled = stalls().bytes;
+        let used = container.used(stalled) + KERNEL_MEMORY * connections();
+        let level = Pressure::at(used, limit);
+        LEVEL.store(level as u8, Relaxed);
+        stalls().close(used.saturating_sub(Pressure::Closing.begins_at(limit)));
+        if level > logged || level < logged && logged_at.elapsed() > LOG_INTERVAL {
+            match level {
+                Pressure::None => info!(used_bytes = used, limit, "memory sufficient"),
+                _ => warn!(
+                    level = level as u8,
+                    used_bytes = used,
+                    limit,
+                    "memory short"
+                ),
+            }
+            (logged, logged_at) = (level, Instant::now());
+        }
+        sleep(if used > limit / 2 { PAUSE } else { 4 * PAUSE }).await;
+    }
+}
+
+/// Lists a connection whose receiver does not read, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Stall {
+    key: StallKey,
+    closed: oneshot::Receiver<()>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct StallKey {
+    bytes: usize,
+    connection: u64,
+}
+
+impl Stall {
+    pub(crate) fn new(connection: u64, bytes: usize) -> Self {
+        let (key, (sender, closed)) = (StallKey { bytes, connection }, oneshot::channel());
+        let mut stalls = stalls();
+        stalls.bytes += stalls.all.insert(key, sender).map_or(bytes, |_| 0);
+        Self { key, closed }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.key.bytes
+    }
+
+    /// Ready when the connection has to be closed.
+    pub(crate) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        Pin::new(&mut self.closed).poll(cx).map(drop)
+    }
+}
+
+impl Drop for Stall {
+    fn drop(&mut self) {
+        let mut stalls = stalls();
+        stalls.bytes -= stalls.all.remove(&self.key).map_or(0, |_| self.key.bytes);
+    }
+}
+
+struct Stalls {
+    /// At most one for each connection.
+    all: BTreeMap<StallKey, oneshot::Sender<()>>,
+    /// The sum of all keys.
+    bytes: usize,
+}
+
+impl Stalls {
+    /// Closes the largest, until they have freed this many bytes.
+    fn close(&mut self, mut excess: usize) {
+        while excess > 0
+            && let Some((key, _closes)) = self.all.pop_last()
+        {
+            self.bytes -= key.bytes;
+            excess = excess.saturating_sub(key.bytes + KERNEL_MEMORY);
+        }
+    }
+}
+
+fn stalls() -> MutexGuard<'static, Stalls> {
+    static STALLS: Mutex<Stalls> = Mutex::new(Stalls {
+        all: BTreeMap::new(),
+        bytes: 0,
+    });
+    STALLS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+static LEVEL: AtomicU8 = AtomicU8::new(0);
+
+/// What the kernel needs for the two sockets of a connection, without their bytes.
+const KERNEL_MEMORY: usize = 8 << 10;
+const PAUSE: Duration = Duration::from_millis(25);
+/// The shortest time before a lower level is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_largest_stalls_are_closed_and_only_as_many_as_needed() {
+        let mut stalls = Stalls {
+            all: BTreeMap::new(),
+            bytes: 0,
+        };
+        for (connection, kib) in (0..).zip([20, 900, 20, 300]) {
+            let bytes = kib << 10;
+            stalls
+                .all
+                .insert(StallKey { bytes, connection }, oneshot::channel().0);
+            stalls.bytes += bytes;
+        }
+        stalls.close(1 << 20);
+        let left: Vec<_> = stalls.all.keys().map(|key| key.connection).collect();
+        assert_eq!((left, stalls.bytes), (vec![0, 2], 40 << 10));
+    }
+}

@@ -1,0 +1,279 @@
+//! How much one direction of a connection may read, and how large the receive buffer of its source is.
+//!
+//! Bytes are read in batches. A batch begins only when the sink has room for it, so the bytes for a
+//! stalled receiver stay with their sender:
+//!
+//! ```text
+//! sender -> source's receive buffer -> one batch -> unsent in the sink -> in flight -> receiver
+//!                                      \____ two batches in total ___/
+//! ```
+//!
+//! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
+//! receive buffer never does, because its window has been promised to the sender.
+//!
+//! Empty buffers take no memory, and idle clients must not slow down all later ones. So a quiet direction keeps the
+//! usual sizes without a loan, and a distant sender's window too.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::budget::{Loan, Priority};
+use crate::transport::{Socket, SocketOption};
+
+/// The sizes of one direction.
+#[derive(Debug, Default)]
+pub(crate) struct BufferSizes {
+    /// Bytes read in the current batch.
+    read: u32,
+    /// None during the first batch.
+    growth: Option<Box<Growth>>,
+}
+
+/// The speed and the sizes of a direction.
+#[derive(Debug)]
+struct Growth {
+    /// Two batches.
+    batches: LentSize,
+    /// None if the kernel sizes the buffer.
+    receive: Option<LentSize>,
+    /// None for a sender nearby.
+    flight: Option<Flight>,
+    /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
+    recent: usize,
+    halved: Instant,
+}
+
+/// A size that grows only as far as a loan covers it.
+#[derive(Debug)]
+struct LentSize {
+    /// `first <= size`.
+    first: usize,
+    size: usize,
+    /// At most `size - first`.
+    loan: Loan,
+}
+
+/// The bytes of a distant sender in its last round trips.
+#[derive(Debug)]
+struct Flight {
+    round_trip: Duration,
+    since: Instant,
+    bytes: usize,
+}
+
+impl BufferSizes {
+    #[inline]
+    pub(crate) fn batch(&self) -> usize {
+        self.growth.as_ref().map_or(MIN_BATCH, |it| it.batch())
+    }
+
+    /// The bytes that may be read now; 0 if the next batch has to begin first.
+    #[inline]
+    pub(crate) fn left(&self) -> usize {
+        match self.batch().saturating_sub(self.read as usize) {
+            0 => 0,
+            // Small messages are not cut at the end of a batch.
+            left => left.max(MIN_BATCH / 2),
+        }
+    }
+
+    /// Counts bytes from the source.
+    #[inline]
+    pub(crate) fn count(&mut self, bytes: usize) {
+        self.read = self
+            .read
+            .saturating_add(u32::try_from(bytes).unwrap_or(u32::MAX));
+    }
+
+    /// Takes over the sizes of both sockets from the kernel, unless that has happened.
+    pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
+        self.growth.get_or_insert_with(|| {
+            sink.set(SocketOption::MaxUnsent(2 * MIN_BATCH));
+            let (status, now) = (source.status(), Instant::now());
+            Box::new(Growth {
+                batches: LentSize::new(2 * MIN_BATCH),
+                receive: source.fix_receive_size().map(LentSize::new),
+                flight: status.is_distant().then_some(Flight {
+                    round_trip: status.round_trip,
+                    since: now,
+                    bytes: 0,
+                }),
+                recent: 0,
+                halved: now,
+            })
+        });
+    }
+
+    /// Begins the next batch, because the sink has taken the last one. Before there is a sink, nothing grows.
+    pub(crate) fn next_batch<S: Socket>(&mut self, source: &S, sink: Option<&S>) {
+        let read = std::mem::take(&mut self.read) as usize;
+        if let (Some(growth), Some(sink)) = (&mut self.growth, sink) {
+            growth.grow(read, source, sink);
+        }
+    }
+
+    /// The most that the direction holds while its receiver does not read.
+    pub(crate) fn held(&self) -> usize {
+        let receive = self.growth.as_ref().and_then(|it| it.receive.as_ref());
+        2 * self.batch() + receive.map_or(USUAL_RECEIVE_SIZE, |it| it.size)
+    }
+
+    /// Whether [`BufferSizes::repay`] may have something to return.
+    #[inline]
+    pub(crate) fn has_loan(&self) -> bool {
+        self.growth.as_ref().is_some_and(|growth| {
+            let lent = growth.receive.as_ref().map_or(0, |it| it.loan.bytes());
+            growth.batches.loan.bytes() > 0 || lent > growth.lasting()
+        })
+    }
+
+    /// Returns the loans that a slower or quiet connection does not need. The source must be empty.
+    pub(crate) fn repay(&mut self, sink: &impl Socket) {
+        let Some(growth) = &mut self.growth else {
+            return;
+        };
+        let now = growth.decay();
+        let is_slower =
+            growth.recent < USUAL_BATCH || growth.wanted_batch().max(USUAL_BATCH) < growth.batch();
+        if !is_slower || sink.status().unsent > 0 {
+            return;
+        }
+        // Small writes after large ones can overrun a receiver on loopback, which has sized its window by the latter.
+        let needed = 2 * growth.wanted_batch().max(USUAL_BATCH);
+        if growth.batches.shrink(needed) {
+            sink.set(SocketOption::MaxUnsent(needed));
+        }
+        if growth.recent < USUAL_BATCH && growth.flight.as_ref().is_none_or(|it| it.is_over(now)) {
+            let lasting = growth.lasting();
+            growth.batches.loan.lower(0);
+            growth
+                .receive
+                .iter_mut()
+                .for_each(|it| it.loan.lower(lasting));
+        }
+    }
+}
+
+impl Growth {
+    #[inline]
+    fn batch(&self) -> usize {
+        self.batches.size / 2
+    }
+
+    fn wanted_batch(&self) -> usize {
+        1 << (self.recent / 4).clamp(MIN_BATCH, MAX_BATCH).ilog2()
+    }
+
+    /// The loan that a quiet direction keeps, because a broker nearby can fill all its buffers at once.
+    fn lasting(&self) -> usize {
+        let nearby = self.receive.as_ref().filter(|_| self.flight.is_none());
+        nearby.map_or(0, |it| {
+            it.size.saturating_sub(USUAL_RECEIVE_SIZE.max(it.first))
+        })
+    }
+
+    /// Lets earlier bytes count less, and returns the time.
+    fn decay(&mut self) -> Instant {
+        let now = Instant::now();
+        let halvings = (now - self.halved).as_millis() / HALF_LIFE.as_millis();
+        if halvings > 0 {
+            (self.recent, self.halved) = (self.recent >> halvings.min(31), now);
+        }
+        now
+    }
+
+    fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S) {
+        let now = self.decay();
+        self.recent = self.recent.saturating_add(read);
+        // The buffers of a receiver that never reads take the first bytes just as fast.
+        let priority = match self.recent {
+            READING.. => Priority::High,
+            _ => Priority::Low,
+        };
+        let wanted = 2 * self.wanted_batch();
+        if self.batches.enlarge(wanted, priority) {
+            sink.set(SocketOption::MaxUnsent(self.batches.size));
+        }
+        let Some(receive) = &mut self.receive else {
+            return;
+        };
+        let has_grown = match (&mut self.flight, self.recent) {
+            (Some(flight), _) => receive.enlarge(flight.wanted_size(read, now), Priority::High),
+            (None, ..USUAL_RECEIVE_SIZE) => false,
+            (None, _) if 2 * receive.size <= USUAL_RECEIVE_SIZE => {
+                receive.enlarge(wanted.min(USUAL_RECEIVE_SIZE), priority)
+            }
+            (None, _) => receive.enlarge(wanted, Priority::Low),
+        };
+        if has_grown {
+            source.set(SocketOption::ReceiveSize(receive.size));
+        }
+    }
+}
+
+impl LentSize {
+    fn new(size: usize) -> Self {
+        Self {
+            first: size,
+            size,
+            loan: Loan::default(),
+        }
+    }
+
+    /// Also renews the loan for the present size. Returns whether the size has changed.
+    fn enlarge(&mut self, wanted: usize, priority: Priority) -> bool {
+        self.loan
+            .raise(wanted.max(self.size) - self.first, priority);
+        let covered = self.first + self.loan.bytes();
+        let is_worthwhile = covered > self.size + self.size / 8;
+        if is_worthwhile {
+            self.size = covered;
+        }
+        self.loan.lower(self.size - self.first);
+        is_worthwhile
+    }
+
+    /// Returns whether the size has changed.
+    fn shrink(&mut self, needed: usize) -> bool {
+        let is_worthwhile = needed < self.size;
+        if is_worthwhile {
+            self.size = needed;
+            self.loan.lower(needed - self.first);
+        }
+        is_worthwhile
+    }
+}
+
+impl Flight {
+    fn is_over(&self, now: Instant) -> bool {
+        now >= self.since + 2 * self.round_trip
+    }
+
+    /// A sender may double its flight with each round trip, and half of a buffer may be the kernel's overhead. The
+    /// kernel opens a window only while bytes arrive, so a small buffer has to be two more round trips ahead.
+    fn wanted_size(&mut self, read: usize, now: Instant) -> usize {
+        if self.is_over(now) {
+            (self.since, self.bytes) = (now, 0);
+        }
+        self.bytes += read;
+        (16 * self.bytes)
+            .min(2 << 20)
+            .max(4 * self.bytes)
+            .min(MAX_RECEIVE_SIZE)
+    }
+}
+
+/// The batch of a connection without a loan.
+const MIN_BATCH: usize = 4 << 10;
+/// Larger batches are only for a while.
+const USUAL_BATCH: usize = 32 << 10;
+/// The largest batch: the size of a pipe.
+const MAX_BATCH: usize = 1 << 20;
+/// Linux's default.
+const USUAL_RECEIVE_SIZE: usize = 128 << 10;
+/// Holds all that a Linux sender keeps in flight by default.
+const MAX_RECEIVE_SIZE: usize = 8 << 20;
+/// A receiver that has recently taken this much is reading.
+const READING: usize = 512 << 10;
+const HALF_LIFE: Duration = Duration::from_millis(100);

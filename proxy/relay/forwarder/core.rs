@@ -1,0 +1,133 @@
+//! The part of a direction that decides. It has no socket.
+//!
+//! It asks the gate for a step, and for the next one only when this one is complete.
+
+use std::task::Context;
+
+use gate::{Gate, Meter, Side, Step};
+
+use super::pacer::{Pacer, Permit};
+
+/// The current step of one direction.
+#[derive(Debug)]
+pub(super) struct Core {
+    from: Side,
+    run: Run,
+    /// Delays or holds the client; none unless a quota may apply to it.
+    pacer: Option<Box<Pacer>>,
+}
+
+/// What happens to the next bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Run {
+    /// The gate has not decided on them.
+    Undecided,
+    /// This many are forwarded; at least 1.
+    Forward(u64),
+    /// This many are dropped; at least 1.
+    Withhold(u64),
+}
+
+/// The answer to a request for a step.
+#[derive(Debug)]
+pub(super) enum Ruling {
+    Step(Step),
+    /// The next message waits for a rate.
+    Delayed,
+}
+
+impl Core {
+    pub(super) fn new(from: Side) -> Self {
+        Self {
+            from,
+            run: Run::Undecided,
+            pacer: None,
+        }
+    }
+
+    #[inline]
+    pub(super) fn from(&self) -> Side {
+        self.from
+    }
+
+    #[inline]
+    pub(super) fn run(&self) -> Run {
+        self.run
+    }
+
+    #[inline]
+    pub(super) fn pacer(&mut self) -> &mut Option<Box<Pacer>> {
+        &mut self.pacer
+    }
+
+    /// Begins the next step. The gate's own bytes are appended to `inject`. The task is woken for its turn under
+    /// a rate.
+    #[inline]
+    pub(super) fn decide(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: &[u8],
+        gate: &mut dyn Gate,
+        meter: &mut Meter,
+        inject: &mut Vec<u8>,
+    ) -> Ruling {
+        assert_eq!(self.run, Run::Undecided, "one step at a time");
+        let mut needed = 0;
+        let step = loop {
+            let permit = match &mut self.pacer {
+                Some(pacer) => pacer.permit(cx, input, gate, meter, inject),
+                None => Permit::Bytes(input.len()),
+            };
+            let shown = match permit {
+                Permit::Bytes(len) => input.get(..len.max(needed)).unwrap_or(input),
+                // The gate may have frames of its own, or end the connection.
+                Permit::Delay | Permit::Await => &[],
+                Permit::Step(step) => break step,
+            };
+            let step = match (gate.step(self.from, shown, meter, inject), permit) {
+                (Step::More(_), Permit::Delay) => return Ruling::Delayed,
+                (Step::More(_), Permit::Await) => Step::Wait,
+                (Step::More(len), _) if len <= input.len() => {
+                    assert!(
+                        len > shown.len(),
+                        "the gate waits only for bytes that it lacks"
+                    );
+                    needed = len;
+                    continue;
+                }
+                (step, _) => step,
+            };
+            break match &mut self.pacer {
+                Some(pacer) => pacer.review(step, shown, gate, meter, inject),
+                None => step,
+            };
+        };
+        self.run = match step {
+            Step::Forward(bytes @ 1..) => Run::Forward(bytes),
+            Step::Withhold(bytes @ 1..) => Run::Withhold(bytes),
+            _ => Run::Undecided,
+        };
+        Ruling::Step(step)
+    }
+
+    /// Records that `len` bytes of the step are complete.
+    #[inline]
+    pub(super) fn advance(&mut self, len: usize) {
+        let (Run::Forward(left) | Run::Withhold(left)) = &mut self.run else {
+            unreachable!("bytes move only in a step");
+        };
+        *left = left.checked_sub(len as u64).expect("a step is not overrun");
+        let is_complete = *left == 0;
+        if let (Run::Forward(_), Some(pacer)) = (self.run, &mut self.pacer) {
+            pacer.forwarded(len as u64);
+        }
+        if is_complete {
+            self.run = Run::Undecided;
+        }
+    }
+
+    /// Gives up the current step, because its bytes will not arrive or have no receiver.
+    pub(super) fn abandon(&mut self) {
+        self.run = Run::Undecided;
+    }
+}

@@ -1,0 +1,320 @@
+//! The steps of a client under a rate or a connection limit. Like the core, this has no socket.
+//!
+//! Close to its rate, the gate is shown one frame at a time, so that the direction can stop before any message.
+
+use std::sync::Arc;
+use std::task::Context;
+
+use gate::contract::{FrameKind, FrameRole, Outline, Paced};
+use gate::{Ending, Gate, Meter, Reason, Side, Step};
+use tokio::time::Instant;
+
+use super::Awaited;
+use super::read_ahead::{Lookout, ReadAhead};
+use crate::relay::RelayContext;
+use crate::relay::closing::{Closing, ClosingEvent, StreamState};
+use crate::relay::quota::Tenant;
+use crate::telemetry::{QuotaEvent, Restraint};
+
+/// A client to which quotas may apply.
+#[derive(Debug)]
+pub(in crate::relay) struct Pacer {
+    tenant: Tenant,
+    /// The step that forwards the names of a held client, and the gate's bytes for it.
+    held_step: Option<(Step, Vec<u8>)>,
+    asked: Question,
+    /// The bytes of the current step that belong to no message, and are not charged.
+    free: u64,
+    /// The rule by which the client is behind, or was when it left.
+    lag: Option<Arc<str>>,
+    /// Whether the read-ahead has been full since then.
+    has_overflowed: bool,
+    /// The client's bytes at the last call of [`Pacer::is_arriving`].
+    received: u64,
+}
+
+/// What was known when the gate was asked for a step.
+#[derive(Debug, Default)]
+struct Question {
+    /// The role of the first frame, if the input began with a frame and that mattered.
+    role: Option<FrameRole>,
+    /// The [`passed`] messages and bytes.
+    passed: [u64; 2],
+}
+
+/// What the gate may be shown.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Permit {
+    /// This many bytes, and then as many as it asks for.
+    Bytes(usize),
+    /// Nothing, because the next message waits for a rate.
+    Delay,
+    /// Nothing, because the next message waits for the broker to accept the client.
+    Await,
+    /// The gate is not asked, because its last step was held back.
+    Step(Step),
+}
+
+/// What follows from the end of a turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::relay) enum Settlement {
+    Stays,
+    /// The directions have to run again.
+    Moves,
+    /// The client needs no pacer any more.
+    Exempt,
+    /// The connection is to be closed without a word.
+    TurnedAway,
+}
+
+impl Pacer {
+    /// Applies the rules in force. A client gets its pacer when a quota may apply to it.
+    pub(in crate::relay) fn apply_rules(
+        pacer: &mut Option<Box<Self>>,
+        shared: &RelayContext,
+        connection: u64,
+        gate: &mut dyn Gate,
+    ) {
+        let policy = &shared.settings().policy;
+        if let Some(gate) = gate
+            .paced()
+            .filter(|_| pacer.is_some() || policy.quotas().is_some())
+        {
+            let (usage, max_hold) = (&shared.client_counts.usage, shared.connect_timeout);
+            let new = || Self::new(Tenant::new(usage, Arc::clone(policy), connection, max_hold));
+            pacer
+                .get_or_insert_with(new)
+                .tenant
+                .apply(Arc::clone(policy), gate);
+        }
+    }
+
+    fn new(tenant: Tenant) -> Box<Self> {
+        Box::new(Self {
+            tenant,
+            held_step: None,
+            asked: Question::default(),
+            free: 0,
+            lag: None,
+            has_overflowed: false,
+            received: 0,
+        })
+    }
+
+    /// When the task has to run again.
+    pub(in crate::relay) fn deadline(&mut self) -> Option<Instant> {
+        self.tenant.deadline()
+    }
+
+    pub(in crate::relay) fn take_events(&mut self) -> Vec<QuotaEvent> {
+        self.tenant.take_events()
+    }
+
+    /// Whether the client's names have not reached the broker.
+    pub(in crate::relay) fn holds_names(&self) -> bool {
+        self.held_step.is_some()
+    }
+
+    /// Whether messages have waited, and more of them may be on their way.
+    pub(in crate::relay) fn is_behind(&self) -> bool {
+        self.lag.is_some()
+    }
+
+    /// Whether the client is behind, and further bytes have been received since the last call.
+    pub(in crate::relay) fn is_arriving(&mut self, received: u64) -> bool {
+        std::mem::replace(&mut self.received, received) < received && self.is_behind()
+    }
+
+    pub(super) fn permit(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: &[u8],
+        gate: &mut dyn Gate,
+        meter: &Meter,
+        inject: &mut Vec<u8>,
+    ) -> Permit {
+        let gate = paced(gate);
+        self.tenant.update(gate);
+        if self.tenant.is_held() {
+            return Permit::Step(Step::Wait);
+        }
+        if let Some((step, own)) = self.held_step.take() {
+            *inject = own;
+            return Permit::Step(step);
+        }
+        self.asked = Question {
+            role: None,
+            passed: passed(meter),
+        };
+        if input.is_empty() {
+            return Permit::Bytes(0);
+        }
+        let now = self.tenant.now();
+        let safe = self.tenant.safe_len(now);
+        if safe >= input.len() && !self.tenant.counts_bytes() {
+            return Permit::Bytes(safe);
+        }
+        let (len, role) = match gate.outline(input) {
+            Outline::Frame(len, role) => (len, Some(role)),
+            Outline::Part(len) => (len, None),
+        };
+        if role == Some(FrameRole::Message) && safe < input.len() {
+            if self.tenant.awaits_acceptance() {
+                return Permit::Await;
+            }
+            if let Some(rule) = self.tenant.poll_delay(cx, now, ReadAhead::max_len()) {
+                self.lag = Some(rule);
+                gate.message_waits();
+                return Permit::Delay;
+            }
+        }
+        self.asked.role = role;
+        Permit::Bytes(len.max(safe))
+    }
+
+    /// Charges the messages that a step lets pass, and returns the step to take now.
+    pub(super) fn review(
+        &mut self,
+        step: Step,
+        shown: &[u8],
+        gate: &mut dyn Gate,
+        meter: &Meter,
+        inject: &mut Vec<u8>,
+    ) -> Step {
+        let (
+            gate,
+            Question {
+                role,
+                passed: [messages, released],
+            },
+        ) = (paced(gate), &self.asked);
+        let [now_messages, now_released] = passed(meter);
+        self.tenant
+            .charge(now_messages - messages, now_released - released);
+        self.free = match step {
+            Step::Forward(len) if role.is_some() && self.tenant.counts_bytes() => {
+                control_len(gate, shown, len)
+            }
+            _ => 0,
+        };
+        match step {
+            Step::More(_) | Step::Wait | Step::End(_) => return step,
+            _ if *role == Some(FrameRole::Message) => self.tenant.begun(),
+            _ => {}
+        }
+        // The step may forward the client's names.
+        self.tenant.update(gate);
+        if self.tenant.is_held() {
+            self.held_step = Some((step, std::mem::take(inject)));
+            return Step::Wait;
+        }
+        step
+    }
+
+    /// Charges bytes of the current step that have passed.
+    #[inline]
+    pub(super) fn forwarded(&mut self, len: u64) {
+        let free = self.free.min(len);
+        self.free -= free;
+        self.tenant.charge(0, len - free);
+    }
+
+    /// Acts on what reading ahead has found; returns whether the next step may be possible now.
+    pub(super) fn looked_ahead(&mut self, lookout: Lookout, gate: &mut dyn Paced) -> bool {
+        if let (true, Some(rule)) = (lookout.is_full, &self.lag) {
+            gate.client_unheard();
+            if !std::mem::replace(&mut self.has_overflowed, true) {
+                self.tenant
+                    .report(Restraint::Overflow(None), Arc::clone(rule));
+            }
+        }
+        (lookout.has_left && self.tenant.hurry()) | lookout.has_overtaken
+    }
+
+    /// Records that all bytes of the client have been read and processed.
+    pub(super) fn caught_up(&mut self) {
+        if !self.tenant.is_hurried() {
+            (self.lag, self.has_overflowed) = (None, false);
+        }
+    }
+
+    /// Reports a connection that ends while it is behind, if that has cost it messages or may have. `lost` bytes
+    /// were received and not forwarded.
+    pub(in crate::relay) fn end(&mut self, lost: u64, ending: Ending, gate: &dyn Gate) {
+        let has_given_up = ending.side == Some(Side::Client) && gate.closed_by().is_none();
+        if let Some(rule) = self
+            .lag
+            .take()
+            .filter(|_| lost > 0 || self.has_overflowed && has_given_up)
+        {
+            let lost = (!self.has_overflowed).then_some(lost);
+            self.tenant.report(Restraint::Ended(lost), rule);
+        }
+    }
+
+    /// Ends a turn, and with it the delays and holds that the state of the connection no longer allows.
+    pub(in crate::relay) fn settle(
+        &mut self,
+        awaits: Awaited,
+        is_ending: bool,
+        closing: &mut Closing,
+        gate: &mut dyn Gate,
+    ) -> Settlement {
+        let is_delayed = matches!(awaits, Awaited::Rate | Awaited::RateAndMemory);
+        self.tenant.update(paced(gate));
+        if !is_delayed {
+            self.tenant.stand_back();
+        }
+        if is_ending {
+            self.tenant.leave_places();
+        }
+        if let Some(rule) = self.tenant.turn_away() {
+            self.held_step = None;
+            return match paced(gate).client_turned_away(&rule) {
+                true => Settlement::Moves,
+                false => Settlement::TurnedAway,
+            };
+        }
+        if is_delayed && closing.has_left(Side::Broker) {
+            // The backlog has no receiver, and must not be counted as if it had.
+            closing.handle(ClosingEvent::HungUp(Side::Broker, Reason::Reset), gate);
+            return Settlement::Moves;
+        }
+        let is_admitted = self.holds_names()
+            && !self.tenant.is_held()
+            && closing.stream(Side::Client) == StreamState::Open
+            && awaits == Awaited::Gate;
+        if (is_ending || closing.has_left(Side::Client)) && self.tenant.hurry() || is_admitted {
+            Settlement::Moves
+        } else if self.tenant.is_exempt() && !self.is_behind() && !self.holds_names() {
+            Settlement::Exempt
+        } else {
+            Settlement::Stays
+        }
+    }
+}
+
+pub(super) fn paced(gate: &mut dyn Gate) -> &mut dyn Paced {
+    gate.paced()
+        .expect("only a gate that can be paced gets a pacer")
+}
+
+/// The client's messages that have passed in this turn, and its bytes that the gate has forwarded as its own.
+fn passed(meter: &Meter) -> [u64; 2] {
+    let ([[allowed, _, would_deny], _], [released, _]) = (meter.messages, meter.released);
+    [allowed + would_deny, released]
+}
+
+/// How many of the first `len` bytes belong to no message. The input begins with a frame.
+fn control_len(gate: &dyn Paced, input: &[u8], len: u64) -> u64 {
+    let (mut at, mut control) = (0, 0);
+    while (at as u64) < len
+        && let Some((frame_len, kind)) = input.get(at..).and_then(|rest| gate.frame_kind(rest))
+    {
+        if kind != FrameKind::Payload {
+            control += (frame_len as u64).min(len - at as u64);
+        }
+        at += frame_len;
+    }
+    control
+}

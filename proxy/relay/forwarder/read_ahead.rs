@@ -1,0 +1,162 @@
+//! The bytes behind a delayed message.
+//!
+//! sizegate keeps reading while a message waits. Many libraries lose what they have not sent when their ping gets
+//! no answer, when their window stays closed, or when they close. The memory comes from the common budget. When
+//! that is spent, sizegate reads as much as it has forwarded.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use gate::contract::{FrameKind, FrameRole, Outline, Paced};
+use tokio::io::AsyncRead;
+use tokio::time::Instant;
+
+use crate::memory::{Loan, Priority, budget};
+use crate::relay::buffers::Buffer;
+
+/// The bytes that were read ahead.
+#[derive(Debug, Default)]
+pub(super) struct ReadAhead {
+    buffer: Buffer,
+    /// Covers the buffer beyond [`MIN_CAPACITY`].
+    loan: Loan,
+    /// The start of the first frame that was not looked at. It may be beyond the bytes.
+    scanned: usize,
+    /// Since when there is no room.
+    full_since: Option<Instant>,
+}
+
+/// What reading ahead has found.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Lookout {
+    /// Whether frames were moved in front of the waiting message.
+    pub(super) has_overtaken: bool,
+    /// Whether the client has closed its connection, by its protocol or its socket.
+    pub(super) has_left: bool,
+    pub(super) is_full: bool,
+}
+
+impl ReadAhead {
+    /// The most that one connection can read ahead.
+    pub(super) fn max_len() -> usize {
+        max_len(MIN_CAPACITY + budget().size() * 3 / 8)
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        self.buffer.bytes()
+    }
+
+    pub(super) fn consume(&mut self, len: usize) {
+        self.buffer.consume(len);
+        self.scanned = self.scanned.saturating_sub(len);
+        if self.buffer.capacity() > MIN_CAPACITY.max(4 * self.buffer.len()) {
+            self.resize(2 * self.buffer.len());
+        }
+    }
+
+    /// Takes over the bytes that begin with the first waiting message.
+    pub(super) fn adopt(&mut self, first: &mut Buffer) {
+        if !first.is_empty() {
+            assert!(
+                self.buffer.is_empty(),
+                "frames that overtake are no messages"
+            );
+            first.shrink();
+            self.buffer = std::mem::take(first);
+            self.loan.raise(
+                self.buffer.capacity().saturating_sub(MIN_CAPACITY),
+                Priority::High,
+            );
+        }
+    }
+
+    /// Reads once. Pending without a wake-up if there is no room.
+    pub(super) fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        source: &mut (impl AsyncRead + Unpin),
+    ) -> Poll<io::Result<usize>> {
+        if self.room() == 0 {
+            let capacity = self.buffer.capacity();
+            let quickly = (capacity / 4).max(STEP.min(capacity + 512));
+            self.grow(quickly, Priority::Normal);
+        }
+        if self.room() == 0 && self.full_since.is_some_and(|it| it.elapsed() >= MAX_CLOSED) {
+            self.grow(STEP, Priority::High);
+        }
+        let most = self.room();
+        if most == 0 {
+            self.full_since.get_or_insert_with(Instant::now);
+            return Poll::Pending;
+        }
+        self.full_since = None;
+        self.buffer
+            .poll_add(most, |room| Pin::new(source).poll_read(cx, room))
+    }
+
+    /// Looks at the new frames, and moves pings and acknowledgements to `front`.
+    pub(super) fn scan(&mut self, gate: &dyn Paced, front: &mut Buffer) -> Lookout {
+        let (bytes, mut at) = (self.buffer.bytes(), self.scanned);
+        let (mut frames, mut has_left) = (Vec::new(), false);
+        while let Some(rest) = bytes.get(at..)
+            && let Outline::Frame(len, role) = gate.outline(rest)
+            && let Some((_, kind)) = gate.frame_kind(rest)
+        {
+            has_left |= kind == FrameKind::Close;
+            if role == FrameRole::Overtakes {
+                if len > rest.len() || frames.len() == MAX_OVERTAKING {
+                    break;
+                }
+                frames.push(at..at + len);
+            }
+            at += len;
+        }
+        self.buffer.extract(&frames, front);
+        self.scanned = at - front.len();
+        Lookout {
+            has_overtaken: !frames.is_empty(),
+            has_left,
+            is_full: self.full_since.is_some(),
+        }
+    }
+
+    fn room(&self) -> usize {
+        max_len(self.buffer.capacity()).saturating_sub(self.buffer.len())
+    }
+
+    /// Adds up to `more` bytes. Growing copies all bytes, so it has to be worthwhile.
+    fn grow(&mut self, more: usize, priority: Priority) {
+        let capacity = self.buffer.capacity();
+        let wanted = MAX_CAPACITY.min(capacity + more);
+        self.loan
+            .raise(wanted.saturating_sub(MIN_CAPACITY), priority);
+        match wanted.min(MIN_CAPACITY + self.loan.bytes()) {
+            granted if granted >= capacity + more.div_ceil(4).max(more.min(STEP)) => {
+                self.resize(granted)
+            }
+            _ => self.loan.lower(capacity.saturating_sub(MIN_CAPACITY)),
+        }
+    }
+
+    fn resize(&mut self, capacity: usize) {
+        self.buffer.resize(capacity);
+        self.loan.lower(capacity.saturating_sub(MIN_CAPACITY));
+    }
+}
+
+/// The most bytes in a buffer. Making space at its end moves all of them, so a sixteenth stays free.
+fn max_len(capacity: usize) -> usize {
+    capacity - capacity / 16
+}
+
+/// The capacity that needs no loan.
+const MIN_CAPACITY: usize = 32 << 10;
+/// py-amqp gives up on a window that stays closed for a second. So the last quarter of the budget is spent slowly:
+/// one step, which reopens the window, whenever it has been closed for this time.
+const MAX_CLOSED: Duration = Duration::from_millis(300);
+const STEP: usize = 12 << 10;
+const MAX_CAPACITY: usize = 1 << 30;
+/// The most frames that are moved at once.
+const MAX_OVERTAKING: usize = 4_096;

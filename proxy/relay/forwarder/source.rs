@@ -1,0 +1,426 @@
+//! The receiving side of a direction. It chooses the cheapest way to take the next bytes.
+//!
+//! | way | when | why |
+//! | --- | --- | --- |
+//! | read | by default | |
+//! | splice | for the rest of a large payload | the kernel moves it without a copy |
+//! | peek | at the heads after a large payload | bytes that were read cannot be spliced |
+//! | discard | for the rest of a large refused frame | the kernel drops it without a copy |
+//! | read ahead | while a message waits for a rate | see `read_ahead` |
+//!
+//! Splicing, peeking and discarding need plain TCP.
+
+use std::io::{self, ErrorKind};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use gate::contract::Paced;
+use gate::{Reason, Step};
+use tokio::task::coop;
+
+use super::read_ahead::{Lookout, ReadAhead};
+use super::sink::Sink;
+use crate::memory::BufferSizes;
+use crate::relay::buffers::{Buffer, LARGE};
+use crate::relay::handshake::HandshakeMemory;
+use crate::transport::{self, Socket, SocketOption};
+
+/// The input of one direction.
+#[derive(Debug, Default)]
+pub(in crate::relay) struct Source {
+    /// Bytes that are not processed yet.
+    buffer: Buffer,
+    /// Further bytes after those.
+    ahead: Option<Box<ReadAhead>>,
+    sizes: BufferSizes,
+    /// Limits the buffer until the broker has accepted the client.
+    handshake: Option<Box<HandshakeMemory>>,
+    habit: Habit,
+    /// All bytes that were taken from the socket.
+    received: u64,
+    /// Why the socket has no further bytes.
+    end: Option<Reason>,
+    /// The error of TLS or WebSocket, until it is reported.
+    fault: Option<io::Error>,
+}
+
+/// What the last steps suggest about the next bytes.
+#[derive(Debug, Default)]
+struct Habit {
+    /// How many more heads are peeked at.
+    peeks: u8,
+    /// Whether the buffer's bytes are still in the socket.
+    has_peeked: bool,
+    /// Whether the peeked bytes were not enough for a step.
+    must_read: bool,
+    /// Whether the system has refused to splice.
+    must_copy: bool,
+    /// Whether large frames were dropped. The next read then takes little more than a head.
+    drops: bool,
+    /// Whether the socket wakes the task only for [`DROPPED_BATCH`] bytes.
+    awaits_batch: bool,
+}
+
+/// What the next bytes are for.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Need {
+    /// The gate has to see them.
+    Input,
+    /// This many go to the sink.
+    Forward(u64),
+    /// This many are dropped unseen.
+    Drop(u64),
+}
+
+/// The result of [`Source::poll_receive`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Arrival {
+    /// There may be more input.
+    Input,
+    /// This many bytes have been forwarded or dropped, without becoming input.
+    Passed(usize),
+    /// No further bytes will arrive.
+    End(Reason),
+}
+
+impl Source {
+    /// A source whose buffer is limited until [`Source::accept`].
+    pub(in crate::relay) fn with_memory(memory: HandshakeMemory) -> Self {
+        Self {
+            handshake: Some(Box::new(memory)),
+            ..Self::default()
+        }
+    }
+
+    /// Removes that limit; returns whether there was one.
+    pub(in crate::relay) fn accept(&mut self) -> bool {
+        self.handshake.take().is_some()
+    }
+
+    /// The next unprocessed bytes.
+    #[inline]
+    pub(in crate::relay) fn input(&self) -> &[u8] {
+        match &self.ahead {
+            Some(ahead) if self.buffer.is_empty() => ahead.bytes(),
+            _ => self.buffer.bytes(),
+        }
+    }
+
+    /// Marks the first `len` bytes of the input as processed.
+    #[inline]
+    pub(super) fn consume(&mut self, len: usize) {
+        match &mut self.ahead {
+            Some(ahead) if self.buffer.is_empty() => ahead.consume(len),
+            _ => self.buffer.consume(len),
+        }
+    }
+
+    /// The number of all unprocessed bytes.
+    pub(super) fn held(&self) -> usize {
+        self.buffer.len() + self.ahead.as_ref().map_or(0, |it| it.bytes().len())
+    }
+
+    /// Whether the next thing to happen has to come from the socket.
+    #[inline]
+    pub(super) fn is_dry(&self) -> bool {
+        self.buffer.is_empty() && self.ahead.is_none() && self.end.is_none()
+    }
+
+    /// Drops all unprocessed bytes, and returns their number.
+    pub(super) fn clear(&mut self) -> usize {
+        let held = self.held();
+        self.buffer.consume(self.buffer.len());
+        (self.ahead, self.habit.peeks, self.habit.drops) = (None, 0, false);
+        held
+    }
+
+    pub(in crate::relay) fn received(&self) -> u64 {
+        self.received
+    }
+
+    #[inline]
+    pub(in crate::relay) fn sizes(&mut self) -> &mut BufferSizes {
+        &mut self.sizes
+    }
+
+    /// The error of TLS or WebSocket; returned once.
+    #[inline]
+    pub(in crate::relay) fn take_fault(&mut self) -> Option<io::Error> {
+        self.fault.take()
+    }
+
+    /// Takes no further bytes from the socket, as if it had broken.
+    pub(in crate::relay) fn abandon(&mut self) {
+        self.end.get_or_insert(Reason::Reset);
+    }
+
+    /// Learns from the gate's answer to the input. Call this after each one.
+    #[inline]
+    pub(super) fn answered(&mut self, step: Step) {
+        let habit = &mut self.habit;
+        if std::mem::take(&mut habit.has_peeked) {
+            self.buffer.consume(self.buffer.len());
+            habit.must_read = matches!(step, Step::More(_));
+            habit.peeks = match step {
+                Step::Forward(MIN_SPLICED..) => PEEKS,
+                Step::Forward(_) | Step::More(_) => habit.peeks - 1,
+                _ => 0,
+            };
+        }
+        match step {
+            Step::Forward(_) => habit.drops = false,
+            Step::Withhold(MIN_DISCARDED..) => habit.drops = true,
+            _ => {}
+        }
+    }
+
+    /// Takes further bytes from the socket, and no more than the sink has room for.
+    #[inline]
+    pub(super) fn poll_receive<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        need: Need,
+        socket: &mut S,
+        sink: &mut Sink<S>,
+        mut receiver: Option<&mut S>,
+    ) -> Poll<Arrival> {
+        if let Some(ahead) = self.ahead.take() {
+            self.buffer.append(ahead.bytes());
+        }
+        if let Some(reason) = self.end {
+            return Poll::Ready(Arrival::End(reason));
+        }
+        // One write for all frames that have arrived costs much less than one for each.
+        if sink.held() > 0
+            && !sink.is_blocked()
+            && let Some(Poll::Ready(arrival)) =
+                self.poll_bypass(cx, need, socket, sink, receiver.as_deref())
+        {
+            return Poll::Ready(arrival);
+        }
+        ready!(sink.poll_flush(cx, receiver.as_deref_mut()));
+        // Most calls return here, without a buffer.
+        ready!(socket.poll_input(cx));
+        if self.sizes.left() == 0 {
+            if let Some(receiver) = receiver.as_deref_mut() {
+                self.sizes.limit(socket, receiver);
+                ready!(sink.poll_room(cx, receiver));
+            }
+            self.sizes.next_batch(socket, receiver.as_deref());
+        }
+        if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref()) {
+            return arrival;
+        }
+        let wanted = match need {
+            Need::Forward(left) if self.habit.peeks > 0 => at_most(left),
+            _ if self.habit.peeks > 0 || self.habit.drops && socket.is_plain() => {
+                HEAD_LEN.max(self.buffer.len())
+            }
+            _ => LARGE,
+        };
+        self.poll_read(cx, socket, wanted.min(self.sizes.left()))
+            .map(|read| read.map_or_else(Arrival::End, |()| Arrival::Input))
+    }
+
+    /// Reads up to `most` bytes into the buffer.
+    #[inline]
+    pub(in crate::relay) fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut impl Socket,
+        most: usize,
+    ) -> Poll<Result<(), Reason>> {
+        if let Some(reason) = self.end {
+            return Poll::Ready(Err(reason));
+        }
+        let held = self.buffer.len();
+        let room = match &mut self.handshake {
+            Some(memory) => ready!(memory.poll_capacity(cx, held)) - held,
+            None => usize::MAX,
+        };
+        let most = most.min(room).min(LARGE - held % LARGE);
+        self.buffer.reserve(most);
+        let read = ready!(
+            self.buffer
+                .poll_add(most, |room| Pin::new(socket).poll_read(cx, room))
+        );
+        let len = self.count(read)?;
+        // A shorter read may hold only the end of a frame, or a part of a head.
+        self.habit.drops &= len < HEAD_LEN;
+        self.habit.must_read = false;
+        charge_time_slice(cx, len);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Splices, peeks or discards; none if the bytes are to be read.
+    #[inline]
+    fn poll_bypass<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        need: Need,
+        socket: &S,
+        sink: &mut Sink<S>,
+        receiver: Option<&S>,
+    ) -> Option<Poll<Arrival>> {
+        let (habit, most) = (&mut self.habit, self.sizes.left());
+        if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
+            return None;
+        }
+        let min_spliced = if habit.peeks > 0 {
+            MIN_SPLICED / 8
+        } else {
+            MIN_SPLICED
+        };
+        let passed = match need {
+            Need::Input if habit.peeks > 0 && !habit.must_read => {
+                self.buffer.reserve(HEAD_LEN);
+                let peeked = self
+                    .buffer
+                    .poll_add(HEAD_LEN, |room| socket.poll_peek(cx, room));
+                habit.has_peeked = !self.buffer.is_empty();
+                match peeked {
+                    Poll::Ready(Ok(1..)) => return Some(Poll::Ready(Arrival::Input)),
+                    end => end,
+                }
+            }
+            Need::Forward(left) if left >= min_spliced && !habit.must_copy => {
+                let fill = |pipe: &mut _| socket.poll_fill(cx, pipe, most.min(at_most(left)));
+                let filled = sink.poll_splice(receiver?, fill)?;
+                if matches!(&filled, Poll::Ready(Err(error)) if error.kind() == ErrorKind::Unsupported)
+                {
+                    (habit.must_copy, habit.peeks) = (true, 0);
+                    return None;
+                }
+                habit.peeks = if left >= MIN_SPLICED {
+                    PEEKS
+                } else {
+                    habit.peeks
+                };
+                filled
+            }
+            Need::Drop(left) if left >= MIN_DISCARDED || habit.drops => {
+                habit.drops = true;
+                let discarded = socket.poll_discard(cx, most.min(at_most(left)));
+                if let Poll::Ready(Ok(len)) = discarded {
+                    charge_time_slice(cx, len / 4);
+                }
+                discarded
+            }
+            _ => return None,
+        };
+        Some(passed.map(|passed| {
+            self.count(passed)
+                .map_or_else(Arrival::End, Arrival::Passed)
+        }))
+    }
+
+    /// Reads what has arrived behind a message that waits, and puts frames that may overtake it first.
+    pub(super) fn read_ahead<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut S,
+        receiver: Option<&S>,
+        gate: &dyn Paced,
+    ) -> Lookout {
+        let mut ahead = self.ahead.take().unwrap_or_default();
+        ahead.adopt(&mut self.buffer);
+        while self.end.is_none()
+            && let Poll::Ready(read) = ahead.poll_read(cx, socket)
+        {
+            charge_time_slice(cx, self.count(read).unwrap_or(0));
+        }
+        if let Some(receiver) = receiver.filter(|_| self.sizes.left() == 0) {
+            // A large window would hide the end of the client, and would stay closed for long.
+            self.sizes.limit(socket, receiver);
+            self.sizes.next_batch(socket, None);
+        }
+        let mut lookout = ahead.scan(gate, &mut self.buffer);
+        lookout.has_left |= self.end.is_some();
+        self.ahead = Some(ahead);
+        lookout
+    }
+
+    /// Lets a fast sender's refused bytes collect in the socket, if at least a batch of them is still to come.
+    /// Waking for each segment costs more than discarding it. Returns whether they collect.
+    #[inline]
+    pub(super) fn await_batch(
+        &mut self,
+        socket: &impl Socket,
+        refused: impl FnOnce() -> u64,
+    ) -> bool {
+        let is_due = self.habit.drops
+            && socket.is_plain()
+            && self.sizes.batch() >= DROPPED_BATCH / 2
+            && refused() >= (DROPPED_BATCH + self.buffer.len()) as u64;
+        if is_due != std::mem::replace(&mut self.habit.awaits_batch, is_due) {
+            socket.set(SocketOption::WakeAfter(if is_due {
+                DROPPED_BATCH
+            } else {
+                1
+            }));
+        }
+        is_due
+    }
+
+    /// Lets any byte wake the task again, because the sender has slowed down.
+    pub(in crate::relay) fn end_batch(&mut self, socket: &impl Socket) {
+        self.habit.drops = false;
+        self.await_batch(socket, || 0);
+    }
+
+    /// Frees unused memory before the task sleeps.
+    #[inline]
+    pub(in crate::relay) fn shrink(&mut self) {
+        self.buffer.shrink();
+        if let Some(memory) = &mut self.handshake {
+            memory.release_unneeded(self.buffer.len());
+        }
+    }
+
+    /// Counts the result of a call that takes bytes from the socket.
+    #[inline]
+    fn count(&mut self, result: io::Result<usize>) -> Result<usize, Reason> {
+        let reason = match result {
+            Ok(len @ 1..) => {
+                self.received += len as u64;
+                self.sizes.count(len);
+                return Ok(len);
+            }
+            Ok(_) => Reason::Closed,
+            Err(ref error) if transport::fault(error).is_some() => Reason::Tls,
+            Err(ref error) if transport::is_websocket_fault(error) => Reason::WebSocket,
+            Err(_) => Reason::Reset,
+        };
+        self.fault = result.err().filter(|_| reason != Reason::Reset);
+        Err(*self.end.insert(reason))
+    }
+}
+
+#[inline]
+pub(super) fn at_most(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+/// Charges the bytes that a gate will process to this task's time slice.
+///
+/// The runtime counts only socket calls, and one call may return a hundred thousand frames. It allows 128 calls, so
+/// after half a MiB the sockets report that they are not ready, and other connections can run.
+#[inline]
+fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
+    for _ in 0..bytes / 4_096 {
+        match coop::poll_proceed(cx) {
+            Poll::Ready(call) => call.made_progress(),
+            Poll::Pending => return,
+        }
+    }
+}
+
+/// The smallest payload that is worth splicing.
+const MIN_SPLICED: u64 = 32 << 10;
+/// How many heads are peeked at after a large payload. A large message in several frames ends with a small frame.
+const PEEKS: u8 = 4;
+/// The heads of most messages are shorter.
+const HEAD_LEN: usize = 512;
+/// Fewer bytes are cheaper to read together with the next head.
+const MIN_DISCARDED: u64 = 24 << 10;
+const DROPPED_BATCH: usize = 1 << 20;

@@ -1,0 +1,178 @@
+//! A simulated client or broker: a speaker on a socket, with the habits of a program.
+
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use peers::Side;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Instant;
+
+use super::network::SimSocket;
+use super::scene::{Dice, Scene, Transport};
+use super::speakers::{Speaker, speaker};
+use super::stream::Io;
+
+pub(super) struct Actor {
+    pub(super) speaker: Box<dyn Speaker>,
+    pub(super) socket: SimSocket,
+    stream: Box<dyn Io>,
+    dice: Dice,
+    /// The received part of a WebSocket frame; none without WebSocket.
+    frame: Option<Vec<u8>>,
+    output: Vec<u8>,
+    /// The sizes of the messages that are still to be sent, last first.
+    planned: Vec<usize>,
+    /// How many of them wait for the end of the scene to begin.
+    pub(super) reserved: usize,
+    /// For each sent message, the bytes up to its end in the socket. Those in `output` have no entry yet.
+    pub(super) ends: Vec<u64>,
+    sent: u32,
+    keep_alive: Duration,
+    last_sent: Instant,
+    pub(super) last_heard: Instant,
+    pub(super) reads: bool,
+    pub(super) sends: bool,
+    /// When it closed its socket.
+    pub(super) closed: Option<Instant>,
+}
+
+impl Actor {
+    pub(super) fn new(scene: &Scene, side: Side, socket: SimSocket, stream: Box<dyn Io>) -> Self {
+        let uses_websocket = scene.transport == Transport::WebSocket && side == Side::Client;
+        let mut planned = scene.messages[side as usize].clone();
+        planned.reverse();
+        Self {
+            speaker: speaker(scene, side),
+            socket,
+            stream,
+            dice: Dice(scene.seed << 1 | side as u64),
+            frame: uses_websocket.then(Vec::new),
+            output: Vec::new(),
+            reserved: if scene.reserves {
+                planned.len() * 2 / 3
+            } else {
+                0
+            },
+            planned,
+            ends: Vec::new(),
+            sent: 0,
+            keep_alive: scene.keep_alive,
+            last_sent: Instant::now(),
+            last_heard: Instant::now(),
+            reads: true,
+            sends: true,
+            closed: None,
+        }
+    }
+
+    /// Whether all planned messages are in the socket.
+    pub(super) fn has_sent_all(&self) -> bool {
+        self.planned.is_empty() && self.output.is_empty()
+    }
+
+    pub(super) fn close(&mut self) {
+        self.closed.get_or_insert_with(Instant::now);
+        self.socket.close();
+    }
+
+    /// Reads and writes a little; returns whether there is more to do at once.
+    pub(super) fn act(&mut self) -> bool {
+        let (most, burst) = (
+            self.dice.pick(&[0, 700, 1 << 17, 1 << 17]),
+            self.dice.pick(&[0, 1, 50]),
+        );
+        if self.closed.is_some() {
+            return false;
+        }
+        let calls = self.socket.with(|it| it.calls);
+        let cx = &mut Context::from_waker(Waker::noop());
+        let is_over =
+            self.reads && most > 0 && self.read(cx, most) || self.sends && self.write(cx, burst);
+        if is_over {
+            self.close();
+        }
+        self.socket
+            .with(|it| it.calls > calls || self.reads && !it.unread.is_empty())
+    }
+
+    /// Returns whether the stream has ended.
+    fn read(&mut self, cx: &mut Context<'_>, most: usize) -> bool {
+        let mut room = Box::new_uninit_slice(most);
+        let mut buffer = ReadBuf::uninit(&mut room);
+        match Pin::new(&mut self.stream).poll_read(cx, &mut buffer) {
+            Poll::Pending => return false,
+            Poll::Ready(Ok(())) if !buffer.filled().is_empty() => self.last_heard = Instant::now(),
+            Poll::Ready(_) => return true,
+        }
+        let Some(frame) = &mut self.frame else {
+            self.speaker.receive(buffer.filled());
+            return false;
+        };
+        frame.extend_from_slice(buffer.filled());
+        loop {
+            let (head, len) = match frame[..] {
+                [_, 126, a, b, ..] => (4, usize::from_be_bytes([0, 0, 0, 0, 0, 0, a, b])),
+                [_, 127, 0, 0, 0, 0, a, b, c, d, ..] => {
+                    (10, usize::from_be_bytes([0, 0, 0, 0, a, b, c, d]))
+                }
+                [_, len @ ..126, ..] => (2, len.into()),
+                _ => return false,
+            };
+            match frame.get(head..head + len) {
+                None => return false,
+                Some(_) if frame[0] == 0x88 => return true,
+                Some(payload) => self.speaker.receive(payload),
+            }
+            frame.drain(..head + len);
+        }
+    }
+
+    /// Returns whether the connection has ended.
+    fn write(&mut self, cx: &mut Context<'_>, burst: usize) -> bool {
+        let now = Instant::now();
+        let is_due = !self.keep_alive.is_zero() && now >= self.last_sent + self.keep_alive / 2;
+        if self.output.is_empty() {
+            for _ in 0..burst.min(self.planned.len().saturating_sub(self.reserved)) {
+                let (speaker, number) = (&mut self.speaker, self.sent);
+                self.sent += u32::from(
+                    self.planned
+                        .pop_if(|size| speaker.publish(number, *size))
+                        .is_some(),
+                );
+            }
+            if is_due {
+                self.speaker.heartbeat();
+            }
+            self.output = self.speaker.take();
+            if self.frame.is_some() && !self.output.is_empty() {
+                // A mask of zeros leaves the payload as it is.
+                let head = match self.output.len() {
+                    len @ ..126 => vec![0x80 | len as u8],
+                    len @ ..0x1_0000 => [&[0xFE][..], &(len as u16).to_be_bytes()].concat(),
+                    len => [&[0xFF][..], &len.to_be_bytes()].concat(),
+                };
+                self.output = [&[0x82][..], &head, &[0; 4], &self.output].concat();
+            }
+        }
+        while !self.output.is_empty() {
+            match Pin::new(&mut self.stream).poll_write(cx, &self.output) {
+                Poll::Ready(Ok(len)) => drop(self.output.drain(..len)),
+                // What has arrived is still read.
+                Poll::Ready(Err(_)) => return !self.reads,
+                Poll::Pending => return false,
+            }
+            self.last_sent = now;
+        }
+        let is_flushed = matches!(
+            Pin::new(&mut self.stream).poll_flush(cx),
+            Poll::Ready(Ok(()))
+        );
+        if is_flushed {
+            self.ends
+                .resize(self.sent as usize, self.socket.with(|it| it.written));
+        }
+        is_flushed && self.speaker.is_closed() && self.speaker.take().is_empty()
+            || !self.reads && self.socket.with(|it| it.reset.is_some())
+    }
+}

@@ -1,0 +1,259 @@
+//! Laws for whole connections: the real relay and gates between strict peers, on simulated sockets and time.
+//!
+//! A seed chooses the scene and replays it exactly. `SEEDS=17..18 cargo test --lib simulation` plays one, and
+//! `SEEDS=0..100000` many.
+
+mod actor;
+mod network;
+mod play;
+mod scene;
+mod speakers;
+mod stream;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use gate::policy::{Mode, QuotaKind};
+
+use self::network::TCP_TIMEOUT;
+use self::play::{Played, play};
+use self::scene::{Scene, SceneEnd};
+pub(super) use self::stream::{TestStream, WRITES};
+use super::LINGER;
+
+#[test]
+fn every_seed_keeps_the_laws() {
+    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..1000".into());
+    let (first, end) = seeds.split_once("..").expect("SEEDS=FIRST..END");
+    let seeds = first.parse().unwrap()..end.parse().unwrap();
+    let breaks_a_law = |scene: &Scene| catch_unwind(AssertUnwindSafe(|| check(scene))).is_err();
+    let failed = seeds.map(Scene::new).filter(breaks_a_law);
+    let failed: Vec<_> = failed
+        .inspect(|scene| println!("{scene:?}"))
+        .map(|it| it.seed)
+        .take(5)
+        .collect();
+    assert!(failed.is_empty(), "seeds {failed:?}");
+}
+
+#[test]
+fn a_seed_replays_exactly() {
+    for scene in (0..20).map(Scene::new) {
+        let [first, second] = [(); 2].map(|()| {
+            run(&scene, |it| {
+                (it.seen(), it.over.map(|over| over - it.start))
+            })
+        });
+        assert_eq!(first, second, "{scene:?}");
+    }
+}
+
+fn check(scene: &Scene) {
+    let seen = run(scene, |played| {
+        played.only_permitted_messages_arrive_once_and_in_order();
+        played.no_message_is_lost_in_silence();
+        played.the_counts_equal_what_the_broker_saw();
+        played.a_rate_is_kept_while_its_client_stays();
+        played.the_end_of_one_peer_soon_reaches_the_other();
+        played.everything_is_free();
+        played.seen()
+    });
+    // A dry run, and a rule that is not reached, change nothing that a peer can see.
+    if !scene.rules.is_empty() && !scene.delays() && scene.end == SceneEnd::Calm && !scene.closes()
+    {
+        let without_rules = Scene {
+            rules: Vec::new(),
+            ..scene.clone()
+        };
+        assert_eq!(
+            seen,
+            run(&without_rules, |played| played.seen()),
+            "an idle rule has an effect"
+        );
+    }
+}
+
+fn run<T>(scene: &Scene, judge: impl FnOnce(&Played<'_>) -> T) -> T {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_time().start_paused(true).build().unwrap();
+    judge(&runtime.block_on(play(scene)))
+}
+
+impl Played<'_> {
+    /// The messages that each actor has received, and whether it closed its socket soon after the end began.
+    fn seen(&self) -> [(Vec<u32>, bool); 2] {
+        let is_prompt = |at| self.end.is_some_and(|end| at < end + SLACK);
+        self.actors
+            .each_ref()
+            .map(|it| (it.speaker.received(), it.closed.is_some_and(is_prompt)))
+    }
+
+    /// The sum of all series of a metric with these labels.
+    fn metric(&self, name: &str, labels: &[&str]) -> usize {
+        let series = self
+            .metrics
+            .lines()
+            .filter(|it| it.starts_with(name) && labels.iter().all(|label| it.contains(label)));
+        series
+            .map(|it| it.rsplit(' ').next().unwrap().parse::<usize>().unwrap())
+            .sum()
+    }
+
+    fn only_permitted_messages_arrive_once_and_in_order(&self) {
+        for (from, receiver) in self.actors.iter().rev().enumerate() {
+            let (received, permitted) = (receiver.speaker.received(), self.scene.permitted(from));
+            assert!(
+                permitted.starts_with(&received),
+                "{received:?} of {permitted:?} from side {from}"
+            );
+            if self.scene.end == SceneEnd::Calm && !self.scene.closes() {
+                assert_eq!(received, permitted, "from side {from}");
+            }
+        }
+    }
+
+    /// A peer that stays and reads gets every permitted message that has reached sizegate whole.
+    fn no_message_is_lost_in_silence(&self) {
+        use SceneEnd::*;
+        let (from, must_arrive) = match self.scene.end {
+            _ if self.scene.closes() => return,
+            ClientCloses | ClientExits | ClientResets | ClientVanishes | ClientHangs => (0, true),
+            Alarm => (0, false),
+            BrokerExits => (1, true),
+            Calm | BrokerDrops | Shutdown => return,
+        };
+        let arrived = self.sockets[from].with(|it| it.arrived);
+        let whole = self.actors[from]
+            .ends
+            .iter()
+            .filter(|end| **end <= arrived)
+            .count();
+        let due = self
+            .scene
+            .permitted(from)
+            .iter()
+            .filter(|it| (**it as usize) < whole)
+            .count();
+        let receiver = &self.actors[1 - from];
+        let received = receiver.speaker.received().len();
+        let is_on_the_way = receiver.socket.with(|it| !it.unread.is_empty());
+        let is_reported =
+            self.metric("sizegate_lost_bytes_total", &[["send", "receive"][from]]) > 0;
+        assert!(
+            received >= due || !must_arrive && (is_reported || is_on_the_way),
+            "{received} of {due} messages from side {from} have arrived"
+        );
+    }
+
+    fn the_counts_equal_what_the_broker_saw(&self) {
+        let count = |verdict| self.metric("sizegate_messages_total", &["\"send\"", verdict]);
+        let (passed, denied) = (count("allowed") + count("would-deny"), count("denied"));
+        let received = self.actors[1].speaker.received().len();
+        assert!(passed >= received, "{passed} counted, {received} received");
+        match self.scene.end {
+            _ if self.scene.closes() => {}
+            SceneEnd::Calm => assert_eq!(
+                [passed, passed + denied],
+                [received, self.scene.messages[0].len()]
+            ),
+            SceneEnd::Alarm | SceneEnd::BrokerDrops | SceneEnd::BrokerExits => {}
+            // The last message may have been cut off.
+            _ => assert!(
+                passed <= received + 1,
+                "{passed} counted, {received} received"
+            ),
+        }
+    }
+
+    fn a_rate_is_kept_while_its_client_stays(&self) {
+        let scene = self.scene;
+        let Some(end) = self
+            .end
+            .filter(|_| scene.mode == Mode::Enforce && scene.reloads.is_empty() && !scene.closes())
+        else {
+            return;
+        };
+        // A message is charged after it has passed.
+        let passed = &scene.permitted(0)[..self.received_before_end.saturating_sub(1)];
+        for &(kind, amount) in &scene.rules {
+            let used = match kind {
+                QuotaKind::Connections => 0,
+                QuotaKind::Messages => passed.len(),
+                QuotaKind::Bytes => passed
+                    .iter()
+                    .map(|it| scene.messages[0][*it as usize])
+                    .sum(),
+            };
+            let allowed = amount as f64 * (1.0 + (end - self.start).as_secs_f64());
+            assert!(used as f64 <= allowed, "{used} of {allowed} for {kind:?}");
+        }
+    }
+
+    /// The times are those in the manual.
+    fn the_end_of_one_peer_soon_reaches_the_other(&self) {
+        let (scene, over) = (self.scene, self.over.expect("the relay has ended"));
+        let [client, broker] = self
+            .sockets
+            .each_ref()
+            .map(|it| it.with(|it| (it.fin, it.reset, it.last_read)));
+        let is_alarm = scene.end == SceneEnd::Alarm;
+        // A blocked broker sees no FIN, and sees the reset after it only with its next heartbeat.
+        let heartbeat = scene.keep_alive * u32::from(is_alarm && client.0.is_some()) / 2;
+        let signs = [
+            client.0.filter(|_| !is_alarm),
+            client.1.map(|it| it + heartbeat),
+            broker.0,
+            broker.1,
+        ];
+        let silence = (client.2)
+            .filter(|_| !scene.keep_alive.is_zero() && !is_alarm && !scene.delays())
+            .map(|it| it + 3 * scene.keep_alive);
+        let shutdown = self.end.filter(|_| scene.end == SceneEnd::Shutdown);
+        let known = signs.into_iter().chain([silence, shutdown]).flatten().min();
+        if let Some(known) = known {
+            assert!(
+                over <= known + LINGER + 2 * SLACK,
+                "the relay ends {:?} late",
+                over - known
+            );
+        }
+        // A delayed client may be silent because it waits for an answer, so it stays until its backlog has passed.
+        if let (SceneEnd::ClientVanishes, Some(end), false) = (scene.end, self.end, scene.delays())
+        {
+            assert!(
+                over <= end + TCP_TIMEOUT + LINGER + SLACK,
+                "a vanished client stays"
+            );
+        }
+        // A rate does not keep a client alive that has left.
+        if let (Some(left), Some(closed), false) =
+            (client.0.or(client.1), self.actors[1].closed, is_alarm)
+        {
+            assert!(
+                closed <= left + 2 * SLACK,
+                "the broker learns of it {:?} late",
+                closed - left
+            );
+        }
+        let is_dialled = self.is_dialled.load(Relaxed);
+        assert!(
+            self.actors[1].closed.is_some() || !is_dialled,
+            "the broker never learns of the end"
+        );
+    }
+
+    fn everything_is_free(&self) {
+        assert_eq!(crate::memory::budget().used(), 0);
+        assert!(self.shared.client_counts.usage.has_no_places());
+        assert!(self.sockets.iter().all(|it| it.with(|it| it.is_closed)));
+        assert_eq!(
+            self.metric("sizegate_connections_closed_total", &["\"panic\""]),
+            0
+        );
+        assert_eq!(self.metric("sizegate_connections_active", &[]), 0);
+    }
+}
+
+/// The time in which sizegate notices that a peer has hung up, and a little more for the actors.
+const SLACK: Duration = Duration::from_millis(1_500);

@@ -1,0 +1,195 @@
+//! The relay's streams in tests: a simulated socket or an in-memory pipe, under TLS or WebSocket or not.
+
+use std::io::{self, ErrorKind};
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker, ready};
+
+use gate::Reason;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::network::SimSocket;
+use super::scene::Splicing;
+use crate::transport::{Socket, SocketOption, TcpStatus};
+
+pub(in crate::relay::tests) trait Io:
+    AsyncRead + AsyncWrite + Unpin + Send
+{
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Io for S {}
+
+pub(in crate::relay::tests) struct TestStream {
+    io: Box<dyn Io>,
+    socket: Option<SimSocket>,
+    /// None unless the socket carries the bytes of the stream unchanged.
+    splicing: Option<Splicing>,
+}
+
+impl TestStream {
+    /// A stream without a socket.
+    pub(in crate::relay::tests) fn new(io: impl Io + 'static) -> Self {
+        Self {
+            io: Box::new(io),
+            socket: None,
+            splicing: None,
+        }
+    }
+
+    pub(super) fn over(io: Box<dyn Io>, socket: SimSocket, splicing: Option<Splicing>) -> Self {
+        Self {
+            io,
+            socket: Some(socket),
+            splicing,
+        }
+    }
+
+    fn plain(&self) -> &SimSocket {
+        assert!(self.splicing.is_some(), "the stream is not plain TCP");
+        self.socket.as_ref().unwrap()
+    }
+}
+
+impl Socket for TestStream {
+    type Pipe = Vec<u8>;
+
+    fn is_plain(&self) -> bool {
+        self.splicing.is_some()
+    }
+
+    fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()> {
+        match self.is_plain() {
+            true => self.plain().poll_input(cx),
+            false => Poll::Ready(()),
+        }
+    }
+
+    fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        (self.plain().poll_peek(cx, room.remaining())).map_ok(|bytes| room.put_slice(&bytes))
+    }
+
+    fn poll_discard(&self, cx: &mut Context<'_>, most: usize) -> Poll<io::Result<usize>> {
+        self.plain().poll_take(cx, most).map_ok(|bytes| bytes.len())
+    }
+
+    fn pipe(&self) -> Option<Vec<u8>> {
+        (self.splicing != Some(Splicing::NoPipe)).then(Vec::new)
+    }
+
+    fn poll_fill(
+        &self,
+        cx: &mut Context<'_>,
+        pipe: &mut Vec<u8>,
+        most: usize,
+    ) -> Poll<io::Result<usize>> {
+        if self.splicing == Some(Splicing::Forbidden) {
+            return Poll::Ready(Err(ErrorKind::Unsupported.into()));
+        }
+        let bytes = match pipe.len() {
+            0 => ready!(self.plain().poll_take(cx, most))?,
+            // A pipe may be full at any length.
+            len if len % 3 == 0 => return Poll::Pending,
+            _ => ready!(
+                self.plain()
+                    .poll_take(&mut Context::from_waker(Waker::noop()), most)
+            )?,
+        };
+        pipe.extend_from_slice(&bytes);
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn poll_empty(&self, cx: &mut Context<'_>, pipe: &mut Vec<u8>) -> Poll<io::Result<usize>> {
+        self.plain()
+            .poll_give(cx, pipe)
+            .map_ok(|len| pipe.drain(..len).len())
+    }
+
+    fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()> {
+        self.socket
+            .as_ref()
+            .map_or(Poll::Ready(()), |it| it.poll_room(cx))
+    }
+
+    fn hang_up(&self) -> Option<Reason> {
+        self.socket.as_ref()?.hang_up()
+    }
+
+    fn is_from_loopback(&self) -> bool {
+        false
+    }
+
+    fn status(&self) -> TcpStatus {
+        self.socket
+            .as_ref()
+            .map_or_else(TcpStatus::default, |socket| TcpStatus {
+                round_trip: socket.with(|it| it.round_trip),
+                acknowledged: socket.acknowledged(),
+                unsent: socket.with(|it| it.unsent.len() as u64),
+            })
+    }
+
+    fn fix_receive_size(&self) -> Option<usize> {
+        Some(self.socket.as_ref()?.with(|it| it.window))
+    }
+
+    fn set(&self, option: SocketOption) {
+        let Some(socket) = &self.socket else {
+            return;
+        };
+        socket.with(|end| {
+            match option {
+                SocketOption::ReceiveSize(size) => {
+                    assert!(size >= end.window, "a window is taken back");
+                    end.window = size;
+                }
+                SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
+                SocketOption::WakeAfter(bytes) => end.low_mark = bytes,
+                SocketOption::KeepAlive => end.has_keepalive = true,
+                SocketOption::Abort => end.aborts = true,
+            }
+            end.wake();
+        });
+    }
+}
+
+impl Drop for TestStream {
+    fn drop(&mut self) {
+        self.socket.iter().for_each(SimSocket::close);
+    }
+}
+
+impl AsyncRead for TestStream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for TestStream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        WRITES.set(WRITES.get() + 1);
+        Pin::new(&mut self.io).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}
+
+/// The most that a simulated socket ever accepts.
+const SEND_BUFFER: usize = 100_000;
+
+thread_local! {
+    /// The writes of all relays on this thread.
+    pub(in crate::relay::tests) static WRITES: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}

@@ -1,0 +1,126 @@
+//! Looks after a connection that is held up, because its sockets do not wake the task then.
+//!
+//! A direction that waits for its receiver or for a rate does not read to the end of its stream. Without a look from
+//! time to time, it would never notice that a peer has gone.
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use gate::{PerSide, Side};
+use tokio::time::Instant;
+
+use super::forwarder::Awaited;
+use crate::memory::Stall;
+
+/// What the last look has shown.
+#[derive(Debug)]
+pub(super) struct Watch {
+    last: PerSide<Sample>,
+    /// The last look that showed that the client is there, or could not show it.
+    client_seen: Instant,
+    pause: Duration,
+    /// None unless a receiver has stopped reading.
+    stall: Option<Stall>,
+}
+
+/// The state of one direction.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    pub(super) awaits: Awaited,
+    /// All bytes that were read from the sender.
+    pub(super) received: u64,
+    /// All bytes that the receiver's host has acknowledged.
+    pub(super) acknowledged: u64,
+    /// The memory that the direction may fill.
+    pub(super) held: usize,
+}
+
+/// The result of a look.
+#[derive(Debug)]
+pub(super) struct Findings {
+    /// Whether bytes from a side have moved.
+    pub(super) has_moved: PerSide<bool>,
+    /// How long the client has neither read nor sent, if the broker's bytes wait for it. A FIN of the broker
+    /// would wait behind them.
+    pub(super) client_silence: Duration,
+}
+
+impl Watch {
+    pub(super) fn new(first: PerSide<Sample>, now: Instant) -> Box<Self> {
+        Box::new(Self {
+            last: first,
+            client_seen: now,
+            pause: MIN_PAUSE,
+            stall: None,
+        })
+    }
+
+    /// The time until the next look.
+    pub(super) fn pause(&mut self, awaits: [Awaited; 2]) -> Duration {
+        match awaits {
+            [Awaited::Input, Awaited::Input] => {
+                self.pause = MIN_PAUSE;
+                MAX_PAUSE
+            }
+            // A full read-ahead grows only when its task runs.
+            [Awaited::RateAndMemory, _] => self.pause.min(MAX_PAUSE / 6),
+            _ => self.pause,
+        }
+    }
+
+    pub(super) fn look(
+        &mut self,
+        samples: &PerSide<Sample>,
+        connection: u64,
+        now: Instant,
+    ) -> Findings {
+        let last = std::mem::replace(&mut self.last, samples.clone());
+        self.pause = MAX_PAUSE.min(2 * self.pause);
+        let received = |side| samples.of(side).received - last.of(side).received;
+        let has_read = |side| samples.of(side).acknowledged != last.of(side).acknowledged;
+        let is_blocked = |side| samples.of(side).awaits == Awaited::Sink;
+        // The client's bytes may be waiting for a broker that does not read.
+        let is_unheard = matches!(
+            samples.client.awaits,
+            Awaited::Sink | Awaited::RateAndMemory
+        );
+        if is_unheard
+            || received(Side::Client) > 0
+            || is_blocked(Side::Broker) && has_read(Side::Broker)
+        {
+            self.client_seen = now;
+        }
+
+        let held = |side| samples.of(side).held;
+        let stalled = [Side::Client, Side::Broker].into_iter();
+        let stalled =
+            stalled.filter(|&side| is_blocked(side) && received(side) < held(side) as u64);
+        let bytes = stalled.map(held).sum();
+        if self.stall.as_ref().map_or(0, Stall::bytes) != bytes {
+            self.stall = (bytes > 0).then(|| Stall::new(connection, bytes));
+        }
+        let has_moved = |side| received(side) > 0 || has_read(side);
+        Findings {
+            has_moved: PerSide {
+                client: has_moved(Side::Client),
+                broker: has_moved(Side::Broker),
+            },
+            client_silence: if is_blocked(Side::Broker) {
+                now - self.client_seen
+            } else {
+                Duration::ZERO
+            },
+        }
+    }
+
+    /// Ready when the connection has to be closed because memory is short.
+    pub(super) fn poll_eviction(&mut self, cx: &mut Context<'_>, awaits: [Awaited; 2]) -> Poll<()> {
+        self.stall.take_if(|_| !awaits.contains(&Awaited::Sink));
+        self.stall
+            .as_mut()
+            .map_or(Poll::Pending, |stall| stall.poll_closed(cx))
+    }
+}
+
+const MIN_PAUSE: Duration = Duration::from_millis(50);
+const MAX_PAUSE: Duration = Duration::from_secs(1);

@@ -1,0 +1,150 @@
+//! The socket calls that only Linux has, and what other systems do instead.
+
+pub(super) use calls::*;
+
+#[cfg(all(target_os = "linux", not(portable)))]
+mod calls {
+    use std::cell::RefCell;
+    use std::io;
+    use std::mem::MaybeUninit;
+    use std::sync::LazyLock;
+    use std::time::Duration;
+
+    use nix::sys::socket::{getsockopt, setsockopt};
+    use rustix::event::PollFlags;
+    use socket2::SockRef;
+    use tokio::net::TcpStream;
+
+    use self::names::{BufferLock, ReceiveLowMark, TcpInfo, WindowClamp};
+    use crate::transport::TcpStatus;
+
+    pub(crate) const IS_LINUX: bool = true;
+    pub(crate) const PEER_CLOSED: PollFlags = PollFlags::RDHUP;
+
+    pub(crate) fn limit_unsent(socket: &TcpStream, bytes: usize) -> io::Result<()> {
+        SockRef::from(socket).set_tcp_notsent_lowat(i32::try_from(bytes).unwrap_or(i32::MAX) as u32)
+    }
+
+    /// Sets the receive buffer of a socket before its handshake. Linux doubles the value (socket(7)).
+    ///
+    /// A buffer that is locked during the handshake can never grow far, and unlocking needs Linux 5.14.
+    pub(crate) fn begin_with_receive_size(socket: &SockRef<'_>, size: usize) {
+        if *CAN_UNLOCK && socket.set_recv_buffer_size(size / 2).is_ok() {
+            let _ = setsockopt(&**socket, BufferLock, &0);
+        }
+    }
+
+    pub(crate) fn fix_receive_size(socket: &TcpStream) -> Option<usize> {
+        let size = SockRef::from(socket).recv_buffer_size().ok()?;
+        match *CAN_UNLOCK {
+            true => setsockopt(socket, BufferLock, &RECEIVE_LOCK).ok()?,
+            // A fixed buffer could not grow beyond `rmem_max`.
+            false if status(socket).is_distant() || size / 2 > *RMEM_MAX => return None,
+            false => SockRef::from(socket).set_recv_buffer_size(size / 2).ok()?,
+        }
+        Some(size)
+    }
+
+    /// SO_RCVBUF stops at `net.core.rmem_max`, often far below the sizes that the kernel itself chooses. Those
+    /// are reached by a low-water mark, for which the kernel enlarges an unlocked buffer to at most twice the mark.
+    pub(crate) fn enlarge_receive_buffer(socket: &TcpStream, size: usize) -> io::Result<()> {
+        if size / 2 <= *RMEM_MAX || !*CAN_UNLOCK {
+            SockRef::from(socket).set_recv_buffer_size(size / 2)?;
+        } else {
+            setsockopt(socket, BufferLock, &0)?;
+            setsockopt(socket, ReceiveLowMark, &(size / 2))?;
+            setsockopt(socket, ReceiveLowMark, &1)?;
+            setsockopt(socket, BufferLock, &RECEIVE_LOCK)?;
+        }
+        Ok(setsockopt(socket, WindowClamp, &size)?)
+    }
+
+    /// Discards up to `most` received bytes without copying them (tcp(7)).
+    pub(crate) fn discard(socket: &TcpStream, most: usize) -> io::Result<usize> {
+        thread_local! {
+            /// Only its length matters. Nothing is written into it, so it takes no memory.
+            static ROOM: RefCell<Box<[MaybeUninit<u8>]>> = RefCell::new(Box::new_uninit_slice(1 << 20));
+        }
+        ROOM.with_borrow_mut(|room| {
+            let room = room.get_mut(..most).expect("at most one batch");
+            SockRef::from(socket).recv_with_flags(room, nix::libc::MSG_TRUNC)
+        })
+    }
+
+    pub(crate) fn wake_after(socket: &TcpStream, bytes: usize) -> io::Result<()> {
+        Ok(setsockopt(socket, ReceiveLowMark, &bytes)?)
+    }
+
+    /// The last fields of `struct tcp_info` in linux/tcp.h are the unsent bytes and the shortest round trip.
+    pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
+        let Ok([.., acknowledged, _, _, last]) = getsockopt(socket, TcpInfo) else {
+            return TcpStatus::default();
+        };
+        let [a, b, c, d, e, f, g, h] = last.to_ne_bytes();
+        TcpStatus {
+            round_trip: Duration::from_micros(u32::from_ne_bytes([e, f, g, h]).into()),
+            acknowledged,
+            unsent: u32::from_ne_bytes([a, b, c, d]).into(),
+        }
+    }
+
+    static CAN_UNLOCK: LazyLock<bool> = LazyLock::new(|| {
+        let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None);
+        socket.is_ok_and(|socket| getsockopt(&socket, BufferLock).is_ok())
+    });
+
+    static RMEM_MAX: LazyLock<usize> = LazyLock::new(|| {
+        let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None);
+        let largest =
+            socket.and_then(|it| it.set_recv_buffer_size(1 << 29).and(it.recv_buffer_size()));
+        largest.map_or(0, |size| size / 2)
+    });
+
+    /// SOCK_RCVBUF_LOCK of linux/socket.h.
+    const RECEIVE_LOCK: usize = 2;
+
+    mod names {
+        use nix::libc::{
+            self, IPPROTO_TCP, SO_BUF_LOCK, SO_RCVLOWAT, SOL_SOCKET, TCP_INFO, TCP_WINDOW_CLAMP,
+        };
+        use nix::{getsockopt_impl, setsockopt_impl, sockopt_impl};
+
+        sockopt_impl!(BufferLock, Both, SOL_SOCKET, SO_BUF_LOCK, usize);
+        sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
+        sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 19]);
+        sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
+    }
+}
+
+/// The sizes of socket buffers are left to the system.
+#[cfg(not(all(target_os = "linux", not(portable))))]
+mod calls {
+    use std::io::{self, ErrorKind};
+
+    use rustix::event::PollFlags;
+    use socket2::SockRef;
+    use tokio::net::TcpStream;
+
+    pub(crate) use self::{
+        unsupported as enlarge_receive_buffer, unsupported as limit_unsent,
+        unsupported as wake_after, unsupported as discard,
+    };
+    use crate::transport::TcpStatus;
+
+    pub(crate) const IS_LINUX: bool = false;
+    pub(crate) const PEER_CLOSED: PollFlags = PollFlags::HUP;
+
+    pub(crate) fn unsupported<T>(_: &TcpStream, _: usize) -> io::Result<T> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
+
+    pub(crate) fn fix_receive_size(_: &TcpStream) -> Option<usize> {
+        None
+    }
+
+    pub(crate) fn status(_: &TcpStream) -> TcpStatus {
+        TcpStatus::default()
+    }
+}
