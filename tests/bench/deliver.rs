@@ -11,6 +11,7 @@ use crate::traffic::Traffic;
 pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: Duration) -> f64 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let proxy = Proxy::start(name, listener.local_addr().unwrap(), false);
+    crate::network::become_client();
     let [connect, connack] = &traffic.greeting[0];
     let subscribe = |_| {
         let mut client = TcpStream::connect(proxy.address).unwrap();
@@ -25,6 +26,21 @@ pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: D
     };
     let mut pairs: Vec<_> = (0..subscribers).map(subscribe).collect();
     let mut deliver = || {
+        // A large message does not fit into the sockets, so each stream needs its own threads.
+        if traffic.message.len() > 1 << 16 {
+            std::thread::scope(|scope| {
+                for (broker, client) in &mut pairs {
+                    let mut received = traffic.message.clone();
+                    scope.spawn(|| {
+                        (0..STREAK).for_each(|_| broker.write_all(&traffic.message).unwrap())
+                    });
+                    scope.spawn(move || {
+                        (0..STREAK).for_each(|_| client.read_exact(&mut received).unwrap())
+                    });
+                }
+            });
+            return STREAK * subscribers;
+        }
         let mut received = traffic.message.clone();
         for (broker, _) in &mut pairs {
             broker.write_all(&traffic.message).unwrap();
@@ -32,12 +48,15 @@ pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: D
         for (_, client) in &mut pairs {
             client.read_exact(&mut received).unwrap();
         }
+        subscribers
     };
     deliver();
     let (before, start, mut deliveries) = (proxy.cpu(), Instant::now(), 0);
     while start.elapsed() < span {
-        deliver();
-        deliveries += subscribers;
+        deliveries += deliver();
     }
     (proxy.cpu() - before).as_secs_f64() / deliveries as f64
 }
+
+/// The large messages that each subscriber gets without a pause.
+const STREAK: usize = 32;

@@ -1,6 +1,7 @@
 //! Measures what sizegate costs, beside other proxies.
 //!
 //! `sizegate-bench [TEXT]` prints the table of docs/performance.md, or the rows that contain the text.
+//! `EARLIER` names another build of sizegate, to which each row is compared too.
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
 //! `sizegate-bench rate` measures a rate that ten connections share.
@@ -20,6 +21,7 @@ mod flood;
 mod floor;
 mod issuing;
 mod load;
+mod network;
 mod proxies;
 mod rate;
 mod sink;

@@ -1,7 +1,8 @@
 //! The proxies that are compared, each with one thread and without an access log.
 
+use std::ffi::OsStr;
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -20,6 +21,9 @@ pub(crate) const DISCARDING: &str = "kernel discards";
 
 /// The name of the tokio relay without parsing or timers.
 pub(crate) const BARE: &str = "bare relay";
+
+/// The name of another build of sizegate, and of the variable with its path.
+pub(crate) const EARLIER: &str = "EARLIER";
 
 const SPLICING: &str = " option splice-request\n option splice-response\n";
 
@@ -52,7 +56,14 @@ impl Proxy {
                     command.args(["relay", &address.to_string(), &broker.to_string()]);
                     command
                 }
-                _ => sizegate(folder, address, broker, uses_tls),
+                EARLIER => sizegate(
+                    &std::env::var(EARLIER).unwrap(),
+                    folder,
+                    address,
+                    broker,
+                    uses_tls,
+                ),
+                _ => sizegate(&program(), folder, address, broker, uses_tls),
             }
         });
         proxy.tls = tls;
@@ -62,7 +73,7 @@ impl Proxy {
     /// Starts a server with a folder and a free address, and waits until it accepts clients.
     pub(crate) fn spawn(command: impl FnOnce(&Path, SocketAddr) -> Command) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let listener = TcpListener::bind((crate::network::host(), 0)).unwrap();
         let address = listener.local_addr().unwrap();
         drop(listener);
         let mut command = command(folder.path(), address);
@@ -136,8 +147,14 @@ pub(crate) fn program() -> PathBuf {
     path
 }
 
-fn sizegate(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) -> Command {
-    let mut command = Command::new(program());
+fn sizegate(
+    program: &impl AsRef<OsStr>,
+    folder: &Path,
+    listen: SocketAddr,
+    broker: SocketAddr,
+    uses_tls: bool,
+) -> Command {
+    let mut command = Command::new(program);
     let scheme = if uses_tls { "tls" } else { "tcp" };
     command
         .args([
@@ -176,7 +193,7 @@ fn haproxy(
         String::new()
     };
     let text = format!(
-        "global\n nbthread 1\n maxconn 9100\n maxpipes 500\n\
+        "global\n nbthread 1\n maxconn 9100\n maxpipes 500\n tune.pipesize 1048576\n\
          defaults\n mode tcp\n timeout connect 5s\n timeout client 1h\n timeout server 1h\n\
          listen relay\n bind {listen} {tls}\n server broker {broker}\n{options}"
     );

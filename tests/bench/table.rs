@@ -8,7 +8,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity, set_current_timer_slack};
 
 use crate::load::{Load, Pattern};
-use crate::proxies::{BARE, DISCARDING, NAMES, Proxy};
+use crate::proxies::{BARE, DISCARDING, EARLIER, NAMES, Proxy};
 use crate::sink::Sink;
 use crate::traffic::{Kind, Traffic};
 use crate::wire::mqtt::Version::V311;
@@ -72,6 +72,9 @@ const ROWS: &[Row] = &[
     row("refused AMQP 1.0, 100 MB, s/GB", Kind::Amqp10(true), 100_000_000, Pattern::Refused, Figure::Gigabyte),
     row("refused AMQP 0-9-1, 100 MB, s/GB", Kind::Amqp091, 100_000_000, Pattern::Refused, Figure::Gigabyte),
     row("MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
+    row("the same in 8 streams, s/GB", QOS_0, 1 << 20, Pattern::Flood(8, 1), Figure::Gigabyte),
+    row("MQTT, 1 MiB to a subscriber, s/GB", QOS_0, 1 << 20, Pattern::Deliver(1), Figure::Gigabyte),
+    row("the same to 8 subscribers, s/GB", QOS_0, 1 << 20, Pattern::Deliver(8), Figure::Gigabyte),
     row("AMQP 1.0, 1 MiB in frames of 64 KiB, s/GB", Kind::Amqp10(false), 1 << 20, ONE, Figure::Gigabyte),
     row("AMQP 0-9-1, 1 MiB in frames of 64 KiB, s/GB", Kind::Amqp091, 1 << 20, ONE, Figure::Gigabyte),
     row("MQTT, 64 bytes, one a write, µs", QOS_0, 64, ONE, Figure::Message),
@@ -87,6 +90,7 @@ const ROWS: &[Row] = &[
     row("1 KiB to each of 1,000 subscribers, µs", QOS_0, 1 << 10, Pattern::Deliver(1_000), Figure::Message),
     row("the same to 9,000 subscribers, µs", QOS_0, 1 << 10, Pattern::Deliver(9_000), Figure::Message),
     row("a connection with one message, µs", QOS_1, 64, Pattern::Connections, Figure::Message),
+    row("a connection with one message of 1 MB, µs", QOS_1, 1_000_000, Pattern::Connections, Figure::Message),
     row("TLS from clients: MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
     row("TLS from clients: 64 bytes, 100 a write, µs", QOS_0, 64, MANY, Figure::Message),
     row("TLS from clients: QoS 1, 1 KiB, a round trip, µs", QOS_1, 1 << 10, Pattern::RoundTrips, Figure::Message),
@@ -97,6 +101,8 @@ const ROWS: &[Row] = &[
 
 /// Measures the rows that contain this text.
 pub(crate) fn print(text: &str) {
+    crate::network::create();
+    let earlier = std::env::var_os(EARLIER).map(|_| EARLIER);
     let maximum = getrlimit(Resource::Nofile).maximum;
     let current = maximum;
     setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
@@ -107,12 +113,13 @@ pub(crate) fn print(text: &str) {
     println!("| --- |{}", " ---: |".repeat(NAMES.len() + 2));
     for row in ROWS.iter().filter(|row| row.title.contains(text)) {
         let is_small = matches!(row.figure, Figure::Message | Figure::RoundTrip);
-        let (names, floor) = match row.pattern {
+        let (mut names, floor) = match row.pattern {
             Pattern::Refused => (vec![NAMES[0], DISCARDING], DISCARDING),
             _ if is_small && !row.title.starts_with(TLS) => ([&NAMES[..], &[BARE]].concat(), BARE),
             _ => (NAMES.to_vec(), BARE),
         };
-        // A new thread, because the processors are chosen for each thread.
+        names.extend(earlier);
+        // A new thread, because the processors and the network are chosen for each thread.
         let once =
             |name: &&str| std::thread::scope(|it| it.spawn(|| measure(row, name)).join().unwrap());
         let rounds: Vec<Vec<f64>> = (0..rounds())
@@ -128,9 +135,14 @@ pub(crate) fn print(text: &str) {
         let cells: String = NAMES.into_iter().chain([floor]).map(cell).collect();
         // The ratio to the cheapest peer, from the measurements of the same round.
         let ratio = |at: usize| median(rounds.iter().map(|it| it[0] / it[at]).collect());
-        let peers = (1..names.len()).filter(|&at| names[at] != BARE);
+        let peers = (1..names.len()).filter(|&at| ![BARE, EARLIER].contains(&names[at]));
+        let change = earlier.map(|_| format!(" {:.2} |", ratio(names.len() - 1)));
         let ratio = peers.map(ratio).fold(0.0, f64::max);
-        println!("| {} |{cells} {ratio:.2} |", row.title);
+        println!(
+            "| {} |{cells} {ratio:.2} |{}",
+            row.title,
+            change.unwrap_or_default()
+        );
     }
 }
 
@@ -142,7 +154,13 @@ fn measure(row: &Row, name: &str) -> f64 {
     set_current_timer_slack(NonZeroU64::new(1)).unwrap();
     let mut traffic = Traffic::new(row.kind, row.size);
     if let Pattern::Deliver(subscribers) = row.pattern {
-        return crate::deliver::measure(name, &traffic, subscribers, SPAN) * 1e6;
+        let cpu = crate::deliver::measure(name, &traffic, subscribers, SPAN);
+        return cpu
+            * if row.figure == Figure::Gigabyte {
+                1e9 / row.size as f64
+            } else {
+                1e6
+            };
     }
     if name == DISCARDING {
         traffic.greeting.clear();
@@ -154,6 +172,7 @@ fn measure(row: &Row, name: &str) -> f64 {
     sched_setaffinity(None, &for_proxy).unwrap();
     let proxy = Proxy::start(name, sink.address, row.title.starts_with(TLS));
     sched_setaffinity(None, &for_load).unwrap();
+    crate::network::become_client();
     let load = Load {
         pattern: row.pattern,
         traffic: &traffic,

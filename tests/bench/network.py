@@ -1,0 +1,209 @@
+"""Measures sizegate over a network, beside a direct connection: network.py SIZEGATE [TEXT [FLAG...]]
+
+Prints the table of docs/memory.md, or the rows that contain the text. It needs root, and creates two network
+namespaces. The broker's has two links to the clients': a veth pair, and a delay line between two tun devices. The
+broker sends and receives MQTT packets, and does nothing else.
+"""
+
+import collections
+import contextlib
+import ctypes
+import fcntl
+import os
+import re
+import resource
+import select
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+NEAR, FAR = "10.0.1.1", "10.0.2.1"
+BROKER, SIZEGATE = 1883, 1884
+ROUND_TRIP = 0.2
+CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
+CLONE_NEWNET, TUNSETIFF, IFF_TUN_NO_PI = 0x40000000, 0x400454CA, 0x1001
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def shell(command: str) -> str:
+    return subprocess.check_output(command, shell=True, text=True)
+
+
+def new_namespace() -> tuple[int, int]:
+    """Enters a new network namespace; returns it and its end of the delay line."""
+    if LIBC.unshare(CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), "cannot create a network namespace")
+    tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
+    fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", b"far", IFF_TUN_NO_PI))
+    shell("ip link set lo up && ip link set far txqueuelen 10000 up")
+    shell("sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_no_metrics_save=1")
+    return os.open("/proc/thread-self/ns/net", os.O_RDONLY), tun
+
+
+def delay(ends: tuple[int, int]) -> None:
+    """Carries packets between two tun devices, until the parent process has ended."""
+    queue: collections.deque[tuple[float, int, bytes]] = collections.deque()
+    parent = os.getppid()
+    while os.getppid() == parent:
+        for end in select.select(ends, [], [], max(0.0, queue[0][0] - time.monotonic()) if queue else 1)[0]:
+            with contextlib.suppress(BlockingIOError):
+                for _ in range(64):
+                    queue.append((time.monotonic() + ROUND_TRIP / 2, sum(ends) - end, os.read(end, 2_000)))
+        while queue and queue[0][0] <= time.monotonic():
+            os.write(*queue.popleft()[1:])
+    os._exit(0)
+
+
+def publish(size: int) -> bytes:
+    length = [(size + 3) >> shift & 0x7F | 0x80 for shift in range(0, (size + 3).bit_length(), 7)]
+    length[-1] &= 0x7F
+    return bytes([0x30, *length]) + b"\0\x01t" + bytes(size)
+
+
+def read(peer: socket.socket, size: int) -> None:
+    room = bytearray(min(size, 1 << 20))
+    while size > 0:
+        size -= peer.recv_into(room, min(size, len(room))) or sys.exit("a message is lost")
+
+
+Pair = collections.namedtuple("Pair", "client broker")
+
+
+class Site:
+    """A broker, with or without sizegate in front of it. The caller is in the broker's namespace."""
+
+    def __init__(self, namespaces: tuple[int, int], command: list[str]) -> None:
+        self.namespaces, self.port = namespaces, SIZEGATE if command else BROKER
+        self.pairs: list[Pair] = []
+        self.listener = socket.create_server(("0.0.0.0", BROKER), backlog=4_096)
+        flags = [f"--listen=0.0.0.0:{SIZEGATE}", f"--upstream=127.0.0.1:{BROKER}", "--admin=off", "--log-level=warn"]
+        self.process = subprocess.Popen(command + flags) if command else None
+        while command and f":{SIZEGATE}" not in shell("ss -Htln"):
+            time.sleep(0.01)
+
+    def connect(self, host: str, window: int = 0) -> Pair:
+        LIBC.setns(self.namespaces[1], CLONE_NEWNET)
+        client = socket.socket()
+        LIBC.setns(self.namespaces[0], CLONE_NEWNET)
+        if window:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, window)
+        client.connect((host, self.port))
+        client.sendall(CONNECT)
+        broker = self.listener.accept()[0]
+        broker.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        read(broker, len(CONNECT))
+        broker.sendall(b"\x20\x02\0\0")
+        read(client, 4)
+        self.pairs.append(Pair(client, broker))
+        return self.pairs[-1]
+
+    def stall(self, count: int, size: int, sender: str, window: int = 0) -> None:
+        """Lets one side of many connections send a message, as far as the sockets take it."""
+        message = memoryview(publish(size))
+        left = {getattr(self.connect(NEAR, window), sender): message for _ in range(count)}
+        for _ in range(10):
+            for peer, rest in left.items():
+                with contextlib.suppress(BlockingIOError):
+                    left[peer] = rest[peer.send(rest, socket.MSG_DONTWAIT) :]
+            time.sleep(0.2)
+
+    def memory(self, owner: str) -> int:
+        """The bytes in the sockets of the broker or of sizegate, and sizegate's resident memory."""
+        ports = f"sport = :{BROKER}" if owner == "broker" else f"sport = :{SIZEGATE} or dport = :{BROKER}"
+        sockets = re.findall(r"\(r(\d+),.*?,f(\d+),w(\d+)", shell(f"ss -Htmn '( {ports} )'"))
+        total = sum(int(part) for parts in sockets for part in parts)
+        if self.process and owner != "broker":
+            total += 1_024 * int(shell(f"ps -o rss= {self.process.pid}"))
+        return total
+
+    def close(self) -> None:
+        for peer in [peer for pair in self.pairs for peer in pair]:
+            peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            peer.close()
+        self.listener.close()
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+def transfer(sender: socket.socket, receiver: socket.socket, size: int, pause: float = 0) -> float:
+    """The seconds that a message takes after a pause of its receiver."""
+    message = publish(size)
+    threading.Thread(target=sender.sendall, args=[message]).start()
+    time.sleep(pause)
+    start = time.monotonic()
+    read(receiver, len(message))
+    return time.monotonic() - start
+
+
+def broker_sockets(site: Site, window: int) -> float:
+    site.stall(200, 1_000_000, "broker", window)
+    return site.memory("broker") / (1 << 20)
+
+
+def each_stalled(site: Site, sender: str) -> float:
+    """The memory of one more connection, once the budget is spent."""
+    site.stall(1_000, 300_000, sender)
+    before = site.memory("sizegate")
+    site.stall(2_000, 300_000, sender)
+    return (site.memory("sizegate") - before) / 2_000 / 1_024
+
+
+def distant(site: Site, streams: int, order: int) -> float:
+    site.stall(100, 1_000_000, "broker")
+    pairs = [site.connect(FAR) for _ in range(streams)]
+    with ThreadPoolExecutor(streams) as pool:
+        return max(pool.map(lambda pair: transfer(*pair[::order], 4_000_000), pairs))
+
+
+def resume(site: Site) -> float:
+    pairs = [site.connect(NEAR, 1 << 16) for _ in range(8)]
+    for pair in pairs:
+        transfer(pair.broker, pair.client, 10_000_000)
+    time.sleep(4)
+    shell("nstat -n")
+    with ThreadPoolExecutor(len(pairs)) as pool:
+        seconds = max(pool.map(lambda pair: transfer(pair.broker, pair.client, 10_000_000, 16), pairs))
+    if dropped := shell("nstat TcpExtTCPRcvQDrop").partition("\n")[2]:
+        print(dropped, file=sys.stderr)
+    return seconds
+
+
+def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
+    yield "the broker's sockets, 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
+    yield "the same with windows of 4 KiB, MiB", lambda site: broker_sockets(site, 4_096)
+    yield "sizegate, each further stalled subscriber, KiB", lambda site: each_stalled(site, "broker")
+    yield "sizegate, each further upload to a blocked broker, KiB", lambda site: each_stalled(site, "client")
+    for streams, title in [(1, "4 MB"), (8, "8 times 4 MB")]:
+        for order, way in [(-1, "down"), (1, "up")]:
+            yield f"{title} {way} at 200 ms, s", lambda site, args=(streams, order): distant(site, *args)
+    yield "10 MB after a pause of 16 s, s", resume
+
+
+def main(program: str, text: str = "", *flags: str) -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    clients, far_end = new_namespace()
+    brokers, near_end = new_namespace()
+    shell(f"ip link add near type veth peer name near netns /proc/{os.getpid()}/fd/{clients}")
+    for namespace, host in [(clients, 2), (brokers, 1)]:
+        LIBC.setns(namespace, CLONE_NEWNET)
+        shell(f"ip addr add 10.0.1.{host}/24 dev near && ip addr add 10.0.2.{host}/24 dev far && ip link set near up")
+    if os.fork() == 0:
+        delay((near_end, far_end))
+    print("| scene | direct | sizegate |\n| --- | ---: | ---: |")
+    for title, measure in rows():
+        if text in title:
+            cells = []
+            for command in [], [program, *flags]:
+                with contextlib.closing(Site((brokers, clients), command)) as site:
+                    cells.append(f"{measure(site):.3g}" if command or not title.startswith("sizegate") else "")
+            print("|", " | ".join([title, *cells]), "|", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
