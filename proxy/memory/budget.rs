@@ -79,7 +79,7 @@ pub(crate) enum Priority {
     Low,
     /// Three quarters.
     Normal,
-    /// All of it.
+    /// The whole budget.
     High,
 }
 

@@ -77,7 +77,9 @@ impl Watch {
         let last = std::mem::replace(&mut self.last, samples.clone());
         self.pause = MAX_PAUSE.min(2 * self.pause);
         let received = |side| samples.of(side).received - last.of(side).received;
-        let has_read = |side| samples.of(side).acknowledged != last.of(side).acknowledged;
+        let has_moved = |side| {
+            received(side) > 0 || samples.of(side).acknowledged != last.of(side).acknowledged
+        };
         let is_blocked = |side| samples.of(side).awaits == Awaited::Sink;
         // The client's bytes may be waiting for a broker that does not read.
         let is_unheard = matches!(
@@ -86,7 +88,7 @@ impl Watch {
         );
         if is_unheard
             || received(Side::Client) > 0
-            || is_blocked(Side::Broker) && has_read(Side::Broker)
+            || is_blocked(Side::Broker) && has_moved(Side::Broker)
         {
             self.client_seen = now;
         }
@@ -99,7 +101,6 @@ impl Watch {
         if self.stall.as_ref().map_or(0, Stall::bytes) != bytes {
             self.stall = (bytes > 0).then(|| Stall::new(connection, bytes));
         }
-        let has_moved = |side| received(side) > 0 || has_read(side);
         Findings {
             has_moved: PerSide {
                 client: has_moved(Side::Client),

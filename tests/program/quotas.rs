@@ -108,6 +108,10 @@ fn an_allowance_outlasts_its_connection_and_belongs_to_one_name() {
         .sidecar
         .nth_line("connection ended while delayed", 1);
     assert_eq!(field(&line, "lost_bytes"), publish.len().to_string());
+    let labels = [("direction", "send")];
+    conversation
+        .sidecar
+        .metric_becomes("sizegate_messages_total", &labels, 2.0);
     drop(peers);
 }
 
@@ -181,6 +185,35 @@ fn a_client_over_the_limit_is_admitted_when_a_place_frees() {
         drop((first, again));
         let mut broker = broker.unwrap_or_else(|| conversation.broker.accept());
         broker.expect(names, "the names of the held client");
+    }
+}
+
+#[test]
+fn the_debt_of_a_client_that_has_left_holds_the_next_login() {
+    for protocol in PROTOCOLS {
+        let conversation =
+            Conversation::start(&["--rate=peer:127.0.0.1=1msg/1h", "--connect-timeout=1h"]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        client.send(messages(protocol, 0..3));
+        client.end();
+        broker.expect(messages(protocol, 0..3), "the backlog");
+        let _next = named(&conversation, protocol);
+        counts(&conversation, "held", 1);
+    }
+}
+
+#[test]
+fn an_abandoned_message_is_charged_only_as_far_as_it_has_passed() {
+    for protocol in PROTOCOLS {
+        let conversation = Conversation::start(&["--rate=peer:127.0.0.1=10k/1h"]);
+        for bytes in [
+            &message(protocol, 0, 2_000_000)[..1_000],
+            &message(protocol, 0, 100),
+        ] {
+            let (mut client, mut broker) = conversation.greeted(protocol);
+            client.send(bytes);
+            broker.expect(&bytes[..50], "the beginning of the message");
+        }
     }
 }
 

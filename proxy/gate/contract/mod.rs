@@ -77,7 +77,7 @@ pub trait Gate: Send {
         None
     }
 
-    /// The client does not read what it is sent. The gate may omit answers that nobody waits for, until the relay
+    /// The client has stopped reading. The gate may omit answers that are optional, until the relay
     /// takes its frames again.
     #[doc(hidden)]
     fn client_stalled(&mut self) {}

@@ -353,7 +353,7 @@ async fn the_readme_lists_every_field() {
             lost: 1,
             ..ConnectionSummary::default()
         };
-        closed(&fields, Ending::ours(Reason::Drain), amount);
+        crate::telemetry::closed_with_loss(&fields, Ending::ours(Reason::Drain), amount, [1; 2]);
         let stranger = ConnectionFields {
             is_accepted: false,
             ..fields

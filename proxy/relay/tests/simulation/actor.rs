@@ -158,8 +158,11 @@ impl Actor {
         while !self.output.is_empty() {
             match Pin::new(&mut self.stream).poll_write(cx, &self.output) {
                 Poll::Ready(Ok(len)) => drop(self.output.drain(..len)),
-                // What has arrived is still read.
-                Poll::Ready(Err(_)) => return !self.reads,
+                // What has arrived is still read, also by a broker that was blocked.
+                Poll::Ready(Err(_)) => {
+                    (self.reads, self.last_heard) = (true, now);
+                    return false;
+                }
                 Poll::Pending => return false,
             }
             self.last_sent = now;
@@ -173,6 +176,5 @@ impl Actor {
                 .resize(self.sent as usize, self.socket.with(|it| it.written));
         }
         is_flushed && self.speaker.is_closed() && self.speaker.take().is_empty()
-            || !self.reads && self.socket.with(|it| it.reset.is_some())
     }
 }

@@ -137,11 +137,10 @@ impl Played<'_> {
             .count();
         let receiver = &self.actors[1 - from];
         let received = receiver.speaker.received().len();
-        let is_on_the_way = receiver.socket.with(|it| !it.unread.is_empty());
         let is_reported =
             self.metric("sizegate_lost_bytes_total", &[["send", "receive"][from]]) > 0;
         assert!(
-            received >= due || !must_arrive && (is_reported || is_on_the_way),
+            received >= due || !must_arrive && is_reported,
             "{received} of {due} messages from side {from} have arrived"
         );
     }
