@@ -160,6 +160,15 @@ const MAX_DEBT: Nanos = 120 * SECOND;
 const SECOND: Nanos = 1_000_000_000;
 
 #[cfg(test)]
+impl Buckets {
+    pub(super) fn full_at(&self) -> Nanos {
+        let table = self.0.lock().unwrap();
+        let times = table.buckets.values().map(|it| it.full_at.load(Relaxed));
+        times.max().unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -46,6 +46,11 @@ impl Usage {
     pub(super) fn has_no_places(&self) -> bool {
         self.places.lock().is_empty()
     }
+
+    /// When all allowances are full again.
+    pub(super) fn full_at(&self) -> Instant {
+        self.start + Duration::from_nanos(self.buckets.full_at())
+    }
 }
 
 /// One client under the quotas.

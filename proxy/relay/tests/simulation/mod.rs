@@ -55,6 +55,7 @@ fn check(scene: &Scene) {
         played.no_message_is_lost_in_silence();
         played.the_counts_equal_what_the_broker_saw();
         played.a_rate_is_kept_while_its_client_stays();
+        played.a_rate_charges_what_has_passed_and_warns_only_of_a_loss();
         played.the_end_of_one_peer_soon_reaches_the_other();
         played.everything_is_free();
         played.seen()
@@ -186,6 +187,42 @@ impl Played<'_> {
             };
             let allowed = amount as f64 * (1.0 + (end - self.start).as_secs_f64());
             assert!(used as f64 <= allowed, "{used} of {allowed} for {kind:?}");
+        }
+    }
+
+    /// No scene has more than two minutes' worth, so all of a backlog becomes debt.
+    fn a_rate_charges_what_has_passed_and_warns_only_of_a_loss(&self) {
+        let (scene, received) = (self.scene, self.actors[1].speaker.received());
+        if scene.mode == Mode::DryRun || !scene.reloads.is_empty() || scene.closes() {
+            return;
+        }
+        let time = |messages: usize, bytes: usize| {
+            let times = scene.rules.iter().map(|&(kind, amount)| match kind {
+                QuotaKind::Connections => Duration::ZERO,
+                QuotaKind::Messages => Duration::from_secs(messages as u64) / amount as u32,
+                QuotaKind::Bytes => Duration::from_secs(bytes as u64) / amount as u32,
+            });
+            times.max().unwrap_or_default()
+        };
+        let sizes = received.iter().map(|it| scene.messages[0][*it as usize]);
+        let least = self.start + time(received.len(), sizes.sum());
+        let passed = self.metric("sizegate_messages_total", &["\"send\"", "allowed"]);
+        let carried = self.metric("sizegate_forwarded_bytes_total", &["\"send\""]);
+        let lost = self.metric("sizegate_lost_bytes_total", &["\"send\""]);
+        let most = self.over.unwrap() + time(passed, carried + lost);
+        let full_at = self.shared.client_counts.usage.full_at();
+        assert!(
+            least <= full_at + SLACK / 100 && full_at <= most,
+            "charged {:?}",
+            full_at - self.start
+        );
+        if scene.end == SceneEnd::Calm
+            || self.metric("sizegate_throttled_total", &["\"full\""]) + lost == 0
+        {
+            assert_eq!(
+                self.metric("sizegate_throttled_total", &["ended-delayed"]),
+                0
+            );
         }
     }
 
