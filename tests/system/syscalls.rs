@@ -72,14 +72,17 @@ fn the_kernel_discards_a_refused_message_in_batches() {
 #[test]
 fn the_kernel_also_discards_frames_that_arrive_one_by_one() {
     let calls = trace(&["-C", "--trace=recvfrom"], |conversation| {
-        let (mut client, _broker) = greeted(conversation, "amqp091");
+        let (mut client, mut broker) = greeted(conversation, "amqp091");
         let frame = amqp091::frame(3, 1, &[0; FRAME_MAX as usize / 2]);
-        client.send(amqp091::publish_head("t", 100_000_000));
+        client.send(amqp091::publish_head("t", 100 * (FRAME_MAX as usize / 2)));
         for _ in 0..100 {
             client.send(&frame);
             // The same thread answers, after it has read the frame.
             conversation.sidecar.get("/livez");
         }
+        // Until this arrives, frames may still wait in the client's socket.
+        client.send(large("amqp091", 1, 100));
+        broker.read(100);
     });
     let discarded = discarded(&calls);
     assert!(discarded > 2_900_000, "{discarded} bytes");

@@ -161,7 +161,7 @@ impl<S: Socket> Forwarder<S> {
                 return Poll::Ready(());
             }
             Run::Undecided => {
-                if self.sink.is_full() {
+                if self.sink.is_full() || self.sink.is_blocked() {
                     ready!(self.sink.poll_flush(round.cx, receiver.as_deref_mut()));
                 }
                 let mut inject = Vec::new();

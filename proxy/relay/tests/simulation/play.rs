@@ -180,6 +180,9 @@ impl Played<'_> {
         if !patience.is_zero() && broker.reads && now > broker.last_heard + patience {
             broker.close();
         }
+        if broker.speaker.is_greeting() && broker.reads && now > self.start + HANDSHAKE {
+            broker.close();
+        }
         if let Some(end) = self.end {
             match scene.end {
                 Alarm if now > end + TCP_TIMEOUT && !broker.reads => {
@@ -192,7 +195,7 @@ impl Played<'_> {
                     broker.socket.with(|it| it.aborts = resets);
                     broker.close();
                 }
-                ClientCloses => client.speaker.close(),
+                Calm | ClientCloses => client.speaker.close(),
                 _ => {}
             }
             return;

@@ -22,6 +22,8 @@ pub(super) trait Speaker {
     fn publish(&mut self, number: u32, size: usize) -> bool;
     /// The numbers of the messages that have arrived whole.
     fn received(&self) -> Vec<u32>;
+    /// Whether the handshake is unfinished.
+    fn is_greeting(&self) -> bool;
     fn heartbeat(&mut self);
     /// Begins the protocol's own close.
     fn close(&mut self);
@@ -129,6 +131,10 @@ impl Speaker for Mqtt {
         if std::mem::replace(&mut self.state, Closed) == Open {
             self.peer.output.extend([0xE0, 0]);
         }
+    }
+
+    fn is_greeting(&self) -> bool {
+        self.state == Greeting
     }
 
     fn is_closed(&self) -> bool {
@@ -258,6 +264,10 @@ impl Speaker for Amqp091 {
         }
     }
 
+    fn is_greeting(&self) -> bool {
+        self.state == Greeting
+    }
+
     fn is_closed(&self) -> bool {
         self.state == Closed
     }
@@ -369,6 +379,10 @@ impl Speaker for Amqp10 {
         if !self.peer.sessions.is_empty() && !std::mem::replace(&mut self.peer.said_close, true) {
             encode::close(&mut self.output, &Close { error: None });
         }
+    }
+
+    fn is_greeting(&self) -> bool {
+        self.peer.sessions.is_empty()
     }
 
     fn is_closed(&self) -> bool {
