@@ -245,7 +245,6 @@ fn open_listeners(config: &Config) -> Result<(Vec<SocketAddr>, Vec<ListeningSock
     let mut threads: Vec<_> = (0..config.threads.get()).map(|_| Vec::new()).collect();
     for listener in &config.listeners {
         let (first, address) = open("--listen", listener.listen.address)?;
-        crate::transport::tune_listener(&first);
         let further = (1..threads.len()).map(|_| listen::share(&first));
         let further: io::Result<Vec<_>> = further.collect();
         let further = further.map_err(|source| RunError::Listen { address, source })?;

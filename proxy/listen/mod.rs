@@ -38,7 +38,7 @@ pub use websocket::HandshakeRefusal;
 pub use crate::deprecated::listen::*;
 use crate::memory::Pressure;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, tune, tune_listener};
+use crate::transport::{canonical, tune};
 
 /// Whether several sockets of this program listen on the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,9 +77,7 @@ pub fn bind(address: SocketAddr, sharing: PortSharing) -> io::Result<std::net::T
 pub(crate) fn share(first: &std::net::TcpListener) -> io::Result<std::net::TcpListener> {
     let shared = SockRef::from(first).set_reuse_port(true);
     let further = shared.and_then(|()| bind(first.local_addr()?, PortSharing::PerThread));
-    further
-        .inspect(tune_listener)
-        .or_else(|_| first.try_clone())
+    further.or_else(|_| first.try_clone())
 }
 
 /// Accepts clients and passes them to `take` until `stop` is cancelled.

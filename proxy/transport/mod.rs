@@ -22,8 +22,8 @@ use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
+pub(crate) use tcp::tune_upstream;
 pub use tcp::{segment_len, tune};
-pub(crate) use tcp::{tune_listener, tune_upstream};
 pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};
 pub use websocket::{WebSocket, is_websocket_fault};

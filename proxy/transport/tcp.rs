@@ -128,15 +128,12 @@ pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
     socket.set_tcp_nodelay(true)
 }
 
-/// Keeps the buffers of clients small. With the kernel's default, each client that uploads to a blocked broker
-/// would take 128 KiB.
-pub(crate) fn tune_listener(socket: &std::net::TcpListener) {
-    system::begin_with_receive_size(&socket.into(), 16 << 10);
-}
-
 /// Keeps the buffers at both ends of a broker connection small. Call this before connecting.
 ///
 /// A broker sizes its buffers by the segments. With loopback's 64 KiB, it takes 2.5 MiB for each client.
+///
+/// Clients keep the system's window. Many publish and close without reading an answer, and then lose what the
+/// window has not taken.
 pub(crate) fn tune_upstream(socket: &TcpSocket) {
     let _ = SockRef::from(socket).set_tcp_mss(1_460);
     system::begin_with_receive_size(&socket.into(), 8 << 10);

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::net::Shutdown;
 use std::thread;
 
-use crate::support::mqtt::{Version, sized_publish};
+use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
     AsClient, Certificates, Conversation, PROTOCOLS, message, pass, raise_descriptor_limit,
     wait_for,
@@ -117,8 +117,23 @@ fn a_broker_is_offered_small_segments() {
 }
 
 #[test]
+fn a_client_that_closes_without_reading_loses_no_small_burst() {
+    let conversation = Conversation::start(&[]);
+    let connect = Connect::new(Version::V5, "c").encode();
+    let burst = [connect, sized_publish(Version::V5, 0, "t", 20_000)].concat();
+    // sizegate is too slow to read anything before the reset.
+    conversation.sidecar.signal("STOP");
+    let mut client = conversation.connect();
+    client.send(&burst);
+    client.reset();
+    conversation.sidecar.signal("CONT");
+    conversation.broker.accept().expect(&burst, "the burst");
+}
+
+#[test]
 fn receivers_that_never_kept_up_hold_little_beside_the_budget() {
-    assert_stalls_are_bounded(256 << 10, 26 << 10, false);
+    // Every second stream is an upload, whose socket has the system's buffer.
+    assert_stalls_are_bounded(256 << 10, (26 + 128 / 2) << 10, false);
 }
 
 fn assert_stalls_are_bounded(budget: usize, each: usize, is_fast_first: bool) {
