@@ -86,14 +86,14 @@ pub(crate) struct Stall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct StallKey {
     bytes: usize,
-    connection: u64,
+    /// Tells stalls of the same size apart.
+    serial: u64,
 }
 
 impl Stall {
-    pub(crate) fn new(connection: u64, bytes: usize) -> Self {
-        let (key, (sender, closed)) = (StallKey { bytes, connection }, oneshot::channel());
-        let mut stalls = stalls();
-        stalls.bytes += stalls.all.insert(key, sender).map_or(bytes, |_| 0);
+    pub(crate) fn new(bytes: usize) -> Self {
+        let (sender, closed) = oneshot::channel();
+        let key = stalls().add(bytes, sender);
         Self { key, closed }
     }
 
@@ -119,9 +119,25 @@ struct Stalls {
     all: BTreeMap<StallKey, oneshot::Sender<()>>,
     /// The sum of all keys.
     bytes: usize,
+    last_serial: u64,
 }
 
 impl Stalls {
+    const EMPTY: Self = Self {
+        all: BTreeMap::new(),
+        bytes: 0,
+        last_serial: 0,
+    };
+
+    /// Dropping `closes` closes the connection.
+    fn add(&mut self, bytes: usize, closes: oneshot::Sender<()>) -> StallKey {
+        self.bytes += bytes;
+        self.last_serial += 1;
+        let serial = self.last_serial;
+        self.all.insert(StallKey { bytes, serial }, closes);
+        StallKey { bytes, serial }
+    }
+
     /// Closes the largest, until they have freed this many bytes.
     fn close(&mut self, mut excess: usize) {
         while excess > 0
@@ -134,10 +150,7 @@ impl Stalls {
 }
 
 fn stalls() -> MutexGuard<'static, Stalls> {
-    static STALLS: Mutex<Stalls> = Mutex::new(Stalls {
-        all: BTreeMap::new(),
-        bytes: 0,
-    });
+    static STALLS: Mutex<Stalls> = Mutex::new(Stalls::EMPTY);
     STALLS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -155,19 +168,12 @@ mod tests {
 
     #[test]
     fn only_the_largest_stalls_are_closed_and_only_as_many_as_needed() {
-        let mut stalls = Stalls {
-            all: BTreeMap::new(),
-            bytes: 0,
-        };
-        for (connection, kib) in (0..).zip([20, 900, 20, 300]) {
-            let bytes = kib << 10;
-            stalls
-                .all
-                .insert(StallKey { bytes, connection }, oneshot::channel().0);
-            stalls.bytes += bytes;
+        let mut stalls = Stalls::EMPTY;
+        for kib in [20, 900, 20, 300] {
+            stalls.add(kib << 10, oneshot::channel().0);
         }
         stalls.close(1 << 20);
-        let left: Vec<_> = stalls.all.keys().map(|key| key.connection).collect();
-        assert_eq!((left, stalls.bytes), (vec![0, 2], 40 << 10));
+        let left: Vec<_> = stalls.all.keys().map(|key| key.serial).collect();
+        assert_eq!((left, stalls.bytes), (vec![1, 3], 40 << 10));
     }
 }

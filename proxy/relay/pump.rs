@@ -418,7 +418,7 @@ impl<S: Socket> Pump<S> {
         let samples = self
             .directions
             .samples(|socket| socket.status().acknowledged);
-        let findings = watch.look(&samples, self.record.connection(), now);
+        let findings = watch.look(&samples, now);
         for side in SIDES {
             if let Some(reason) = self.directions.look_after(side) {
                 self.handle(ClosingEvent::HungUp(side, reason));

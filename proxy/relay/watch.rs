@@ -68,12 +68,7 @@ impl Watch {
         }
     }
 
-    pub(super) fn look(
-        &mut self,
-        samples: &PerSide<Sample>,
-        connection: u64,
-        now: Instant,
-    ) -> Findings {
+    pub(super) fn look(&mut self, samples: &PerSide<Sample>, now: Instant) -> Findings {
         let last = std::mem::replace(&mut self.last, samples.clone());
         self.pause = MAX_PAUSE.min(2 * self.pause);
         let received = |side| samples.of(side).received - last.of(side).received;
@@ -99,7 +94,7 @@ impl Watch {
             stalled.filter(|&side| is_blocked(side) && received(side) < held(side) as u64);
         let bytes = stalled.map(held).sum();
         if self.stall.as_ref().map_or(0, Stall::bytes) != bytes {
-            self.stall = (bytes > 0).then(|| Stall::new(connection, bytes));
+            self.stall = (bytes > 0).then(|| Stall::new(bytes));
         }
         Findings {
             has_moved: PerSide {
