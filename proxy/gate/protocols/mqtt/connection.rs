@@ -209,11 +209,14 @@ impl Connection {
         }
     }
 
+    #[inline]
     fn close_is_due(&self) -> bool {
-        self.pending_close.as_ref().is_some_and(|pending_close| {
-            pending_close.when == SendClose::Now
-                || self.guard.phase() == Phase::Accepted && self.answers.is_empty()
-        })
+        (self.pending_close.as_ref()).is_some_and(|it| self.may_close(it.when))
+    }
+
+    #[cold]
+    fn may_close(&self, when: SendClose) -> bool {
+        when == SendClose::Now || self.guard.phase() == Phase::Accepted && self.answers.is_empty()
     }
 }
 
@@ -283,7 +286,7 @@ impl FrameHandler for Connection {
             .then_some(Step::End(pending_close.ending))
     }
 
-    #[inline]
+    #[inline(always)]
     fn has_frames_for(&self, to: Side) -> bool {
         !self.stream(to).to_send.is_empty()
             || match to {
