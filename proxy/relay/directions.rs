@@ -137,6 +137,10 @@ impl<S: Socket> Directions<S> {
             forwarder.source().sizes().repay(receiver);
             return None;
         }
+        // A client that gives up on a closed window sends no reset by itself.
+        if forwarder.awaits() == Awaited::RateAndMemory {
+            sender.set(SocketOption::Probe);
+        }
         let reason = sender.hang_up()?;
         // The kernel delivers the broker's last bytes even after the socket is closed, as the broker's kernel would.
         if from == Side::Broker {

@@ -62,8 +62,6 @@ impl Watch {
                 self.pause = MIN_PAUSE;
                 MAX_PAUSE
             }
-            // A full read-ahead grows only when its task runs.
-            [Awaited::RateAndMemory, _] => self.pause.min(MAX_PAUSE / 6),
             _ => self.pause,
         }
     }

@@ -73,6 +73,8 @@ pub(crate) enum SocketOption {
     WakeAfter(usize),
     /// TCP keepalive, with the system's timers.
     KeepAlive,
+    /// Asks the peer's host now whether it still has the connection. If not, it answers with a reset.
+    Probe,
     /// Closing resets the connection, and frees its unsent bytes at once.
     Abort,
 }

@@ -75,6 +75,12 @@ mod calls {
         Ok(setsockopt(socket, ReceiveLowMark, &bytes)?)
     }
 
+    /// Setting the idle time sends a keepalive probe at once. So many may be lost that a short outage ends nothing.
+    pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
+        let probes = socket2::TcpKeepalive::new().with_time(Duration::from_secs(1));
+        SockRef::from(socket).set_tcp_keepalive(&probes.with_retries(127))
+    }
+
     /// The last fields of `struct tcp_info` in linux/tcp.h are the unsent bytes and the shortest round trip.
     pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
         let Ok([.., acknowledged, _, _, last]) = getsockopt(socket, TcpInfo) else {
@@ -136,6 +142,10 @@ mod calls {
 
     pub(crate) fn unsupported<T>(_: &TcpStream, _: usize) -> io::Result<T> {
         Err(ErrorKind::Unsupported.into())
+    }
+
+    pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
+        unsupported(socket, 0)
     }
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}

@@ -107,6 +107,7 @@ impl Socket for SocketStream {
             SocketOption::MaxUnsent(bytes) => system::limit_unsent(socket, bytes),
             SocketOption::WakeAfter(bytes) => system::wake_after(socket, bytes),
             SocketOption::KeepAlive => SockRef::from(socket).set_keepalive(true),
+            SocketOption::Probe => system::probe(socket),
             SocketOption::Abort => SockRef::from(socket).set_linger(Some(Duration::ZERO)),
         };
     }

@@ -217,6 +217,30 @@ fn an_abandoned_message_is_charged_only_as_far_as_it_has_passed() {
     }
 }
 
+/// py-amqp does this after a second. The kernel sends no reset then.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_client_that_gives_up_on_a_full_read_ahead_is_closed_and_its_attempt_delays_no_other() {
+    const BYTES: &str = "--rate peer:127.0.0.1=10k/1h";
+    for protocol in PROTOCOLS {
+        let rules = format!("{BYTES}\n--rate peer:127.0.0.1=1msg/1h");
+        let (conversation, reload) = with_file(&rules, &["--buffer-memory=256Ki"]);
+        let (mut other, mut its_broker) = conversation.greeted(protocol);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let small = message(protocol, 0, 100);
+        pass(&mut client, &mut broker, &small, "the burst");
+        let socket = socket2::SockRef::from(client.socket());
+        let patience = std::time::Duration::from_millis(500);
+        socket.set_tcp_user_timeout(Some(patience)).unwrap();
+        let _ = std::io::Write::write_all(&mut client.socket(), &message(protocol, 1, 2_000_000));
+        assert!(broker.read_to_the_end().0 > 30_000);
+        broker.end();
+        counts(&conversation, "ended-delayed", 1);
+        reload(&conversation, BYTES);
+        pass(&mut other, &mut its_broker, &small, "another message");
+    }
+}
+
 #[test]
 fn a_client_that_gets_no_place_is_closed_and_only_amqp091_has_words_for_it() {
     for protocol in PROTOCOLS {

@@ -216,6 +216,9 @@ impl<S: Socket> Forwarder<S> {
                     Need::Forward(_) => ClosingEvent::CutOff(from, reason),
                     Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
                 };
+                if let (Need::Forward(_), Some(pacer)) = (need, self.core.pacer()) {
+                    pacer.cut_off();
+                }
                 self.discard();
                 round.closing.handle(event, round.gate);
             }
@@ -323,7 +326,8 @@ impl<S: Socket> Forwarder<S> {
         self.source.shrink();
         self.sink.shrink();
         // At the end of a time slice, a socket is pending although it has input.
-        if let (Some(pacer), Awaited::Input) = (self.core.pacer(), self.awaits)
+        if let (Run::Undecided, Awaited::Input, Some(pacer)) =
+            (self.core.run(), self.awaits, self.core.pacer())
             && has_budget_remaining()
         {
             pacer.caught_up();

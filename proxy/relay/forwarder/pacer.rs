@@ -188,6 +188,10 @@ impl Pacer {
                 passed: [messages, released],
             },
         ) = (paced(gate), &self.asked);
+        let has_begun = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
+        if has_begun && *role == Some(FrameRole::Message) {
+            self.tenant.begun();
+        }
         let [now_messages, now_released] = passed(meter);
         self.tenant
             .charge(now_messages - messages, now_released - released);
@@ -197,10 +201,8 @@ impl Pacer {
             }
             _ => 0,
         };
-        match step {
-            Step::More(_) | Step::Wait | Step::End(_) => return step,
-            _ if *role == Some(FrameRole::Message) => self.tenant.begun(),
-            _ => {}
+        if !has_begun {
+            return step;
         }
         // The step may forward the client's names.
         self.tenant.update(gate);
@@ -217,6 +219,13 @@ impl Pacer {
         let free = self.free.min(len);
         self.free -= free;
         self.tenant.charge(0, len - free);
+    }
+
+    /// Records that the client's bytes have ended in a frame that was forwarded in part.
+    pub(super) fn cut_off(&mut self) {
+        if self.has_overflowed {
+            self.tenant.waive_last_message();
+        }
     }
 
     /// Acts on what reading ahead has found; returns whether the next step may be possible now.

@@ -7,11 +7,9 @@
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use gate::contract::{FrameKind, FrameRole, Outline, Paced};
 use tokio::io::AsyncRead;
-use tokio::time::Instant;
 
 use crate::memory::{Loan, Priority, budget};
 use crate::relay::buffers::Buffer;
@@ -24,8 +22,6 @@ pub(super) struct ReadAhead {
     loan: Loan,
     /// The start of the first frame that was not looked at. It may be beyond the bytes.
     scanned: usize,
-    /// Since when there is no room.
-    full_since: Option<Instant>,
 }
 
 /// What reading ahead has found.
@@ -79,19 +75,12 @@ impl ReadAhead {
         source: &mut (impl AsyncRead + Unpin),
     ) -> Poll<io::Result<usize>> {
         if self.room() == 0 {
-            let capacity = self.buffer.capacity();
-            let quickly = (capacity / 4).max(STEP.min(capacity + 512));
-            self.grow(quickly, Priority::Normal);
-        }
-        if self.room() == 0 && self.full_since.is_some_and(|it| it.elapsed() >= MAX_CLOSED) {
-            self.grow(STEP, Priority::High);
+            self.grow();
         }
         let most = self.room();
         if most == 0 {
-            self.full_since.get_or_insert_with(Instant::now);
             return Poll::Pending;
         }
-        self.full_since = None;
         self.buffer
             .poll_add(most, |room| Pin::new(source).poll_read(cx, room))
     }
@@ -118,7 +107,7 @@ impl ReadAhead {
         Lookout {
             has_overtaken: !frames.is_empty(),
             has_left,
-            is_full: self.full_since.is_some(),
+            is_full: self.room() == 0,
         }
     }
 
@@ -126,14 +115,15 @@ impl ReadAhead {
         max_len(self.buffer.capacity()).saturating_sub(self.buffer.len())
     }
 
-    /// Adds up to `more` bytes. Growing copies all bytes, so it has to be worthwhile.
-    fn grow(&mut self, more: usize, priority: Priority) {
+    /// Growing copies all bytes, so it has to be worthwhile.
+    fn grow(&mut self) {
         let capacity = self.buffer.capacity();
+        let more = (capacity / 4).max(MIN_STEP.min(capacity + 512));
         let wanted = MAX_CAPACITY.min(capacity + more);
         self.loan
-            .raise(wanted.saturating_sub(MIN_CAPACITY), priority);
+            .raise(wanted.saturating_sub(MIN_CAPACITY), Priority::Normal);
         match wanted.min(MIN_CAPACITY + self.loan.bytes()) {
-            granted if granted >= capacity + more.div_ceil(4).max(more.min(STEP)) => {
+            granted if granted >= capacity + (more / 4).max(more.min(MIN_STEP)) => {
                 self.resize(granted)
             }
             _ => self.loan.lower(capacity.saturating_sub(MIN_CAPACITY)),
@@ -153,10 +143,7 @@ fn max_len(capacity: usize) -> usize {
 
 /// The capacity that needs no loan.
 const MIN_CAPACITY: usize = 32 << 10;
-/// py-amqp gives up on a window that stays closed for a second. So the last quarter of the budget is spent slowly:
-/// one step, which reopens the window, whenever it has been closed for this time.
-const MAX_CLOSED: Duration = Duration::from_millis(300);
-const STEP: usize = 12 << 10;
+const MIN_STEP: usize = 12 << 10;
 const MAX_CAPACITY: usize = 1 << 30;
 /// The most frames that are moved at once.
 const MAX_OVERTAKING: usize = 4_096;

@@ -67,6 +67,17 @@ impl Bucket {
         postpone(&self.full_at, now, self.time(paid) + debt, Nanos::MAX);
     }
 
+    /// Lets other messages pass as if this amount had not been charged.
+    pub(super) fn waive(&self, amount: u64) {
+        let earlier = |time: Nanos| Some(time.saturating_sub(self.time(amount)));
+        let _ = self.full_at.fetch_update(Relaxed, Relaxed, earlier);
+    }
+
+    /// Adds to the debt, without delaying messages.
+    pub(super) fn owe(&self, now: Nanos, amount: u64) {
+        postpone(&self.paid_at, now, self.time(amount), MAX_DEBT);
+    }
+
     /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.
     pub(super) fn is_indebted(&self, now: Nanos) -> bool {
         self.paid_at.load(Relaxed) > now + MAX_DEBT / 2

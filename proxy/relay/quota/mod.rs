@@ -356,6 +356,18 @@ impl Tenant {
         }
     }
 
+    /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
+    /// the attempts would otherwise use up the rate.
+    pub(super) fn waive_last_message(&mut self) {
+        let (now, is_debt) = (self.now(), self.is_hurried);
+        if let last @ [..=1, _] = self.rates.last_charge() {
+            self.rates.charge(last, |bucket, amount| {
+                bucket.waive(amount);
+                bucket.owe(now, if is_debt { 0 } else { amount });
+            });
+        }
+    }
+
     /// Lets the owner's other connections go first, because this one cannot send now.
     pub(super) fn stand_back(&mut self) {
         self.rates.stand_back();

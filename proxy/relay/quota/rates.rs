@@ -25,6 +25,8 @@ pub(super) struct Rates {
     passed: usize,
     /// The messages and the bytes that were charged.
     charged: [u64; 2],
+    /// The same when the last message began.
+    charged_before: [u64; 2],
     turn: Turn,
 }
 
@@ -113,7 +115,12 @@ impl Rates {
 
     /// Records that the gate has begun the message that passed.
     pub(super) fn begun(&mut self) {
-        self.passed = 0;
+        (self.passed, self.charged_before) = (0, self.charged);
+    }
+
+    /// The messages and the bytes that were charged since [`Rates::begun`].
+    pub(super) fn last_charge(&self) -> [u64; 2] {
+        [0, 1].map(|at| self.charged[at] - self.charged_before[at])
     }
 
     /// When the task has to run again. Gives up a turn that has lasted too long.

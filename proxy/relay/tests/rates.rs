@@ -131,25 +131,34 @@ async fn only_the_bytes_of_messages_that_have_passed_are_charged() {
 #[tokio::test(start_paused = true)]
 async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
     crate::memory::budget().set_size(1 << 20);
-    for (amount, period) in [(20, SECOND), (1, 600 * SECOND)] {
-        let shared = with_rate(QuotaKind::Messages, amount, period, Mode::Enforce);
-        let (mut bench, mut broker) = tenant(&shared).await;
-        tokio::spawn(async move { rest(&mut broker).await });
-        let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
-        let stream = message.repeat(4_000);
-        let mut taken = fill(&mut bench.client, &stream, stream.len()).await;
-        assert_eq!(events(&shared, "full"), 1);
-        // Under the low rate, only the last quarter of the budget makes room.
-        for _ in 0..if amount == 1 { 3 } else { 30 } {
-            sleep(SECOND * 3 / 4).await;
-            let more = fill(&mut bench.client, &stream[taken..], stream.len()).await;
-            assert!(more >= 10_000, "{more} bytes at {amount} messages");
-            taken += more;
-        }
-        drop(bench.client);
-        bench.relay.await.unwrap();
-        assert_eq!(events(&shared, "ended-delayed"), 1);
+    let shared = with_rate(QuotaKind::Messages, 20, SECOND, Mode::Enforce);
+    let (mut bench, mut broker) = tenant(&shared).await;
+    tokio::spawn(async move { rest(&mut broker).await });
+    let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
+    let stream = message.repeat(4_000);
+    let mut taken = fill(&mut bench.client, &stream, stream.len()).await;
+    assert_eq!(events(&shared, "full"), 1);
+    for _ in 0..30 {
+        sleep(SECOND * 3 / 4).await;
+        let more = fill(&mut bench.client, &stream[taken..], stream.len()).await;
+        assert!(more >= 10_000, "{more} bytes");
+        taken += more;
     }
+    drop(bench.client);
+    bench.relay.await.unwrap();
+    assert_eq!(events(&shared, "ended-delayed"), 1);
+}
+
+/// The message of 80 kB would take 80 s.
+#[tokio::test(start_paused = true)]
+async fn a_message_that_a_full_read_ahead_cuts_off_only_holds_logins() {
+    crate::memory::budget().set_size(0);
+    let shared = with_rate(QuotaKind::Bytes, 1_000, SECOND, Mode::Enforce);
+    let (mut bench, mut broker) = tenant(&shared).await;
+    let input = [&large()[..], b"\x30\x80\x80\x7F\0\x01t", &[0; 80_000]].concat();
+    tokio::spawn(async move { bench.client.write_all(&input).await });
+    assert!(rest(&mut broker).await.len() > 80_000);
+    assert_eq!(waits(&shared).await, [20, 0]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -143,7 +143,7 @@ impl Socket for TestStream {
                 }
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
                 SocketOption::WakeAfter(bytes) => end.low_mark = bytes,
-                SocketOption::KeepAlive => end.has_keepalive = true,
+                SocketOption::KeepAlive | SocketOption::Probe => end.has_keepalive = true,
                 SocketOption::Abort => end.aborts = true,
             }
             end.wake();
