@@ -6,9 +6,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
+use wire::amqp091::{self, Frame};
+use wire::mqtt::{Connect, Version::V311, sized_publish};
+
 use crate::proxies::Proxy;
-use crate::wire::amqp091::{self, Frame};
-use crate::wire::mqtt::{Connect, Version::V311, sized_publish};
 
 /// A broker. RabbitMQ's clients use AMQP 0-9-1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

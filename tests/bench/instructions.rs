@@ -15,7 +15,6 @@
 
 #[allow(dead_code, reason = "the comparison with other proxies uses the rest")]
 mod traffic;
-mod wire;
 
 use std::fmt::Write;
 use std::hint::black_box;
@@ -27,9 +26,9 @@ use std::time::Instant;
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
 use gate::{Gate, Meter, Side, Step};
+use wire::mqtt::Version::{V5, V311};
 
 use crate::traffic::{Kind, Traffic};
-use crate::wire::mqtt::Version::{V5, V311};
 
 /// The name of each case, its messages, and how many of them arrive together.
 const CASES: [(&str, Kind, usize, u64); 6] = [

@@ -28,7 +28,6 @@ mod sink;
 mod start;
 mod table;
 mod traffic;
-mod wire;
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();

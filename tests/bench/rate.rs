@@ -5,8 +5,9 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use wire::mqtt::{Connect, Version::V311, sized_publish};
+
 use crate::proxies::{Proxy, program};
-use crate::wire::mqtt::{Connect, Version::V311, sized_publish};
 
 /// In bytes a second.
 const RATE: u32 = 10_000_000;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity, set_current_timer_slack};
+use wire::mqtt::Version::V311;
 
 use crate::load::{Load, Pattern};
 use crate::proxies::{BARE, DISCARDING, EARLIER, NAMES, Proxy};
 use crate::sink::Sink;
 use crate::traffic::{Kind, Traffic};
-use crate::wire::mqtt::Version::V311;
 
 /// The number of measurements with each proxy. The result is their median.
 pub(crate) fn rounds() -> usize {

@@ -3,9 +3,9 @@
 //! All messages of a kind have the same length, and so have their acknowledgements. Both ends count bytes
 //! instead of parsing them, which costs less than the proxy that is measured.
 
-use crate::wire::amqp10::{self, ACCEPTED, Link};
-use crate::wire::amqp091;
-use crate::wire::mqtt::{self, Connect, PUBACK, Version};
+use wire::amqp10::{self, ACCEPTED, Link};
+use wire::amqp091;
+use wire::mqtt::{self, Connect, PUBACK, Version};
 
 /// A kind of message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,13 +16,10 @@
     reason = "only the tests use this crate"
 )]
 
-pub mod amqp091;
-pub mod amqp10;
 mod certificates;
 mod conversation;
 pub mod generate;
 pub mod large_frames;
-pub mod mqtt;
 mod peer;
 mod sidecar;
 
@@ -37,6 +34,7 @@ pub use conversation::{
 };
 pub use peer::{FakeBroker, Peer, free_port, pass};
 pub use sidecar::{Metrics, Sidecar, field, program};
+pub use wire::{amqp10, amqp091, mqtt};
 
 /// How long an event may take: far more than it needs on a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(180);
