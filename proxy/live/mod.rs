@@ -6,13 +6,17 @@
 
 mod ask;
 mod collect;
+#[cfg(not(all(target_os = "linux", not(portable))))]
+mod no_socket;
 pub mod page;
 pub mod report;
 #[cfg(all(target_os = "linux", not(portable)))]
 pub mod socket;
+/// The socket of `sizegate top`, which only Linux has.
 #[cfg(not(all(target_os = "linux", not(portable))))]
-#[path = "no_socket.rs"]
-pub mod socket;
+pub mod socket {
+    pub use super::no_socket::{ask, bind, find, serve};
+}
 pub(crate) mod suggest;
 mod tables;
 #[cfg(test)]
