@@ -1,6 +1,7 @@
 //! The laws of the fuzz targets, on their corpora, on inputs that once failed, and on random bytes.
 //!
-//! `tests/fuzzing` runs the fuzzers themselves.
+//! This is the test `fuzz` of the package `sizegate`, so it needs no libFuzzer. `tests/fuzzing` runs the fuzzers.
+//! Keep a failing input as a file in `crashes`: a seed of proptest yields other bytes once a corpus changes.
 
 #![allow(
     clippy::indexing_slicing,
@@ -13,7 +14,6 @@
     unreachable_pub,
     reason = "the fuzz targets use them from another crate"
 )]
-#[path = "../parsers/fuzz/entries/mod.rs"]
 mod entries;
 
 use std::fs;
