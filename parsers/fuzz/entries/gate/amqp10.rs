@@ -22,6 +22,7 @@ pub(super) const DIALECT: Dialect = Dialect {
     frame_len: |_, octets| frame_len(octets),
     hurries: |_| false,
     steady,
+    unsteady_heartbeat: Some(b"\0\0\0\x08\x02\0\0\0"),
     passes_in_part: false,
     largest,
     // The performative parser may wait for this many bytes, whatever its ceiling is.

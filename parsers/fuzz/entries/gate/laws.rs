@@ -27,6 +27,9 @@ pub(super) struct Dialect {
     /// Returns the received bytes whose position does not depend on cuts. The gate inserts its own
     /// frames at the next frame boundary.
     pub(super) steady: fn(&[u8]) -> Vec<u8>,
+    /// The gate's heartbeat, if cuts can decide whether it is due. A detach that is sent before the last
+    /// bytes of a refused frame are dropped does not replace the heartbeat for these bytes.
+    pub(super) unsteady_heartbeat: Option<&'static [u8]>,
     /// Whether part of a frame may be forwarded before the frame turns out to be malformed.
     pub(super) passes_in_part: bool,
     /// Returns the size of the largest complete message sent to the broker. It may be smaller than
@@ -49,7 +52,7 @@ pub(super) fn hold(dialect: &Dialect, octets: &[u8]) {
         }
     }
     let [whole, frames, octets] = [Cuts::AsSaid, Cuts::Frames, Cuts::Octets]
-        .map(|cuts| Outcome::of(dialect, &terms, &events, cuts));
+        .map(|cuts| Outcome::of(dialect, &terms, &events, cuts).without_heartbeats(dialect));
     for outcome in [&whole, &frames, &octets] {
         outcome.assert_limited(dialect, &terms);
     }
@@ -188,6 +191,28 @@ impl Outcome {
         };
         drop(gate);
         outcome
+    }
+
+    /// Removes the heartbeats that may depend on cuts, which needs a refusal.
+    fn without_heartbeats(mut self, dialect: &Dialect) -> Self {
+        let is_denial =
+            |it: &Report| matches!(it, Report::Refused(it) if it.verdict == VerdictKind::Denied);
+        if dialect.unsteady_heartbeat.is_none() || !self.meter.reports.iter().any(is_denial) {
+            return self;
+        }
+        for side in SIDES {
+            let heard = std::mem::take(&mut self.heard[side as usize]);
+            let mut rest = &heard[..];
+            while !rest.is_empty() {
+                let (frame, behind) =
+                    rest.split_at(Frame::default().take(dialect, side.other(), rest));
+                if Some(frame) != dialect.unsteady_heartbeat {
+                    self.heard[side as usize].extend_from_slice(frame);
+                }
+                rest = behind;
+            }
+        }
+        self
     }
 
     /// Checks that no message over the limit reached the broker.

@@ -21,6 +21,7 @@ pub(super) const DIALECT: Dialect = Dialect {
     },
     hurries,
     steady: <[u8]>::to_vec,
+    unsteady_heartbeat: None,
     passes_in_part: false,
     largest,
     // Enough for the longest property of a PUBLISH, which is a User Property.
