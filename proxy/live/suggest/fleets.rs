@@ -47,10 +47,14 @@ pub(super) fn patterns(flows: &[Flow]) -> Vec<String> {
     }
     let is_inner = |word, last| word > 0 && word < last;
     widen(3, 0, &|it| starred(it, is_inner));
-    let ends: [fn(usize, usize) -> bool; 2] = [|word, last| word == last, |word, _| word == 0];
-    for end in ends {
-        widen(3, 0, &|it| starred(it, end).filter(has_one_star));
-    }
+    widen(3, 0, &|it| {
+        starred(it, |word, last| word == last).filter(has_one_star)
+    });
+    // `*/*/image` keeps a kind of message, but `plant/*.*` would be the whole exchange.
+    let is_narrow = |it: &String| has_one_star(it) || it.split('*').skip(1).any(has_name);
+    widen(3, 0, &|it| {
+        starred(it, |word, _| word == 0).filter(is_narrow)
+    });
     widen(9, 0, &|(it, flow)| {
         let mut starts = it
             .match_indices(['/', '.'])
@@ -126,7 +130,9 @@ pub(super) fn outliers(flows: &[&Flow]) -> usize {
         // A sender that reconnects may have many ids, and a fleet may share one user and one address.
         let (few, many) = (suspects.len().min(sources(above)), all - suspects.len());
         let is_minority = many >= 2 * suspects.len() || many.min(sources(others)) >= 2 * few;
-        let is_alike = sources(others) >= 3 || shape(&next.address) == shape(&flow.largest.address);
+        let [theirs, own] = [next, &flow.largest].map(|it| shape(&it.address));
+        let kind = |it| words(it).map(|it| it.0).filter(|it| has_name(it)).last();
+        let is_alike = sources(others) >= 3 || kind(&theirs) == kind(&own);
         if few <= 2 + many / 25 && is_minority && is_alike {
             found = above.partition_point(|it| with_room(it.largest.size) > with_room(next.size));
         }

@@ -217,3 +217,19 @@ fn no_rule_names_a_client_id_in_an_address() {
     let (file, _) = run("", Topic, &[message("@qWxzT", "reply/qWxzT", 300_000)]);
     assert_eq!(rules(&file), ["'address:reply/+=512Ki'"]);
 }
+
+#[test]
+fn a_first_level_that_varies_becomes_a_wildcard_beside_a_date() {
+    let image = |room, size| message(room, format!("{room}/2026-01-01/image"), size);
+    let usual = ["yard", "hall"].map(|room| image(room, 400_000));
+    let kitchen = [410_000, 50_000_000].map(|size| image("kitchen", size));
+    let (file, _) = run("", Topic, &[usual, kitchen].concat());
+    assert_eq!(rules(&file), ["'address:+/+/image=1Mi'"]);
+}
+
+#[test]
+fn keys_without_a_common_name_do_not_widen_to_their_exchange() {
+    let day = ["backup", "images", "logs"].map(|it| message("", format!("plant/{it}.17"), 400_000));
+    let (file, _) = run("", Name, &day);
+    assert_eq!(rules(&file).len(), 3, "{file}");
+}
