@@ -132,7 +132,7 @@ fn a_client_that_closes_without_reading_loses_no_small_burst() {
 
 #[test]
 fn receivers_that_never_kept_up_hold_little_beside_the_budget() {
-    // Every second stream is an upload, whose socket has the system's buffer.
+    // Every second stream is an upload. An upload's socket has the system's buffer.
     assert_stalls_are_bounded(256 << 10, (26 + 128 / 2) << 10, false);
 }
 
