@@ -9,6 +9,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import paho.mqtt.client as mqtt
 
@@ -81,6 +82,7 @@ publisher.publish("status", b"alive", 1)
 publisher.expect_answer("No matching subscribers")
 print(f"another client is served while {SUBSCRIBERS} subscribers do not read", flush=True)
 
-for subscriber in subscribers:
-    subscriber.expect_only_firmware()
+# Together, because the retransmissions to a subscriber become rarer while it waits for its turn.
+with ThreadPoolExecutor(SUBSCRIBERS) as pool:
+    list(pool.map(Client.expect_only_firmware, subscribers))
 print(f"all {SUBSCRIBERS} subscribers have received {len(FIRMWARE)} bytes unchanged")
