@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 use super::Container;
 
-/// What sizegate does about its memory. Each level includes those before it.
+/// The measures against a shortage of memory. Each level includes the lower levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pressure {
     None,
@@ -76,7 +76,7 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
     }
 }
 
-/// Lists a connection whose receiver does not read, until this is dropped.
+/// Lists a stalled connection until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Stall {
     key: StallKey,

@@ -1,6 +1,6 @@
 //! How much one direction of a connection may read, and how large the receive buffer of its source is.
 //!
-//! Bytes are read in batches. A batch begins only when the sink has room for it, so the bytes for a
+//! Bytes are read in batches. The next batch begins only when the sink has room, so the bytes for a
 //! stalled receiver stay with their sender:
 //!
 //! ```text
@@ -86,16 +86,16 @@ impl BufferSizes {
             .saturating_add(u32::try_from(bytes).unwrap_or(u32::MAX));
     }
 
-    /// Takes over the sizes of both sockets from the kernel, unless that has happened.
+    /// Fixes the sizes of both sockets at the first call, so that the kernel no longer enlarges them.
     pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
         self.growth.get_or_insert_with(|| {
             sink.set(SocketOption::MaxUnsent(2 * MIN_BATCH));
-            let (status, now) = (source.status(), Instant::now());
+            let now = Instant::now();
             Box::new(Growth {
                 batches: LentSize::new(2 * MIN_BATCH),
                 receive: source.fix_receive_size().map(LentSize::new),
-                flight: status.is_distant().then_some(Flight {
-                    round_trip: status.round_trip,
+                flight: source.distance().map(|round_trip| Flight {
+                    round_trip,
                     since: now,
                     bytes: 0,
                 }),

@@ -19,7 +19,7 @@ use self::system::{open, splice};
 pub(crate) struct SplicePipe {
     /// None once the pipe has been returned.
     ends: Option<PipeEnds>,
-    /// The number of bytes in the pipe; at most [`CAPACITY`].
+    /// The number of bytes in the pipe.
     held: u32,
 }
 
@@ -125,7 +125,7 @@ mod system {
     use rustix::io::Errno;
     use rustix::pipe::{PipeFlags, SpliceFlags, fcntl_getpipe_size, fcntl_setpipe_size, pipe_with};
 
-    use super::{CAPACITY, PipeEnds};
+    use super::PipeEnds;
     use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
 
     /// Opens a pipe, unless its descriptors are reserved.
@@ -144,6 +144,9 @@ mod system {
         Ok(PipeEnds { out_of, into })
     }
 
+    /// The requested size of a pipe. Smaller pipes need more calls. Only root may request larger ones
+    /// (`fs.pipe-max-size`).
+    const CAPACITY: usize = 1 << 20;
     /// The smallest pipe that is worth using: the default size.
     const MIN_CAPACITY: usize = 64 << 10;
 
@@ -231,10 +234,6 @@ thread_local! {
         })
     };
 }
-
-/// The requested size of a pipe. Smaller pipes need more calls. Only root may request larger ones
-/// (`fs.pipe-max-size`).
-const CAPACITY: usize = 1 << 20;
 
 /// The maximum number of free pipes in the pool.
 const MOST_SPARE: usize = 16;

@@ -51,6 +51,16 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Whether the peer sees a loopback address.
     fn is_from_loopback(&self) -> bool;
 
+    /// The round trip to a peer so far away that the window limits its speed, and not only the cost of reading.
+    /// On a slow host, even loopback takes some milliseconds.
+    fn distance(&self) -> Option<Duration> {
+        Some(self.status().round_trip).filter(|round_trip| match round_trip.as_micros() {
+            ..300 => false,
+            300..10_000 => !self.is_from_loopback(),
+            _ => true,
+        })
+    }
+
     /// Zeros where the system does not tell.
     fn status(&self) -> TcpStatus;
 
@@ -88,11 +98,4 @@ pub(crate) struct TcpStatus {
     pub(crate) acknowledged: u64,
     /// Written bytes that have not been sent.
     pub(crate) unsent: u64,
-}
-
-impl TcpStatus {
-    /// Whether the peer is so far away that the window limits its speed, and not only the cost of reading.
-    pub(crate) fn is_distant(&self) -> bool {
-        self.round_trip >= Duration::from_micros(300)
-    }
 }

@@ -34,12 +34,15 @@ mod calls {
         }
     }
 
-    pub(crate) fn fix_receive_size(socket: &TcpStream) -> Option<usize> {
+    pub(crate) fn fix_receive_size(
+        socket: &TcpStream,
+        is_distant: impl FnOnce() -> bool,
+    ) -> Option<usize> {
         let size = SockRef::from(socket).recv_buffer_size().ok()?;
         match *CAN_UNLOCK {
             true => setsockopt(socket, BufferLock, &RECEIVE_LOCK).ok()?,
             // A fixed buffer could not grow beyond `rmem_max`.
-            false if status(socket).is_distant() || size / 2 > *RMEM_MAX => return None,
+            false if is_distant() || size / 2 > *RMEM_MAX => return None,
             false => SockRef::from(socket).set_recv_buffer_size(size / 2).ok()?,
         }
         Some(size)
@@ -150,7 +153,7 @@ mod calls {
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
 
-    pub(crate) fn fix_receive_size(_: &TcpStream) -> Option<usize> {
+    pub(crate) fn fix_receive_size(_: &TcpStream, _: impl FnOnce() -> bool) -> Option<usize> {
         None
     }
 

@@ -97,7 +97,7 @@ impl Socket for SocketStream {
     }
 
     fn fix_receive_size(&self) -> Option<usize> {
-        system::fix_receive_size(self.socket())
+        system::fix_receive_size(self.socket(), || self.distance().is_some())
     }
 
     fn set(&self, option: SocketOption) {
