@@ -47,6 +47,7 @@ pub struct Sidecar {
     /// The socket for `sizegate top`.
     top_listener: Option<UnixListener>,
     shared: Arc<RelayContext>,
+    container: Option<Container>,
     /// The limits as flags, for the log.
     limits: String,
     drain_times: DrainTimes,
@@ -62,7 +63,8 @@ impl Sidecar {
         }
         crate::config::Warning::log(config.warnings());
         descriptors::raise_limit();
-        let default = || default_budget(Container::find().as_ref());
+        let container = Container::find();
+        let default = || default_budget(container.as_ref());
         budget().set_size(config.buffer_memory.unwrap_or_else(default));
         let policy = &config.settings.policy;
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
@@ -109,6 +111,7 @@ impl Sidecar {
             live_listener,
             top_listener: top_listener.ok(),
             shared,
+            container,
             limits,
             drain_times: DrainTimes {
                 spread: config.drain_timeout,
@@ -156,7 +159,7 @@ impl Sidecar {
             Arc::clone(&shared.metrics),
         ));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
-        if let Some(container) = Container::find() {
+        if let Some(container) = self.container {
             let client_counts = Arc::clone(&shared.client_counts);
             tokio::spawn(memory::guard(container, move || client_counts.connected()));
         }

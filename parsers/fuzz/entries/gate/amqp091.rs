@@ -30,8 +30,8 @@ pub(super) const DIALECT: Dialect = Dialect {
     },
     hurries: |_| false,
     steady: <[u8]>::to_vec,
-    // Bodies, and oversized control frames in a dry run, are forwarded before they are complete.
     unsteady_heartbeat: None,
+    // Bodies, and oversized control frames in a dry run, are forwarded before they are complete.
     passes_in_part: true,
     largest,
     most_awaited: 0,

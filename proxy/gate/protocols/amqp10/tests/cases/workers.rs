@@ -85,7 +85,7 @@ fn all_frames_of_an_ended_session_are_dropped_until_it_is_begun_again() {
 }
 
 #[test]
-fn a_session_goes_on_if_its_jobs_are_settled_or_the_result_gets_an_outcome() {
+fn a_session_continues_if_its_jobs_are_settled_or_the_result_gets_an_outcome() {
     let mut raw = Raw::start(OnOversize::Reject);
     // The second job has two frames.
     let halves = [more(first(1)), next()].map(|it| brings(on(IN_AT_BROKER, it), &[0; 9]));
