@@ -3,26 +3,64 @@
 use std::io::Write;
 use std::process::Command;
 
-use crate::support::mqtt::{Version, sized_publish};
+use tempfile::TempDir;
+
+use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
-    Conversation, FakeBroker, Sidecar, pass, program, raise_descriptor_limit, wait_for,
+    Conversation, FakeBroker, Sidecar, expect_quiet, pass, program, raise_descriptor_limit,
+    wait_for,
 };
+
+/// sizegate sees this folder as its cgroup. The kernel does not, so this works with either version of cgroups.
+fn in_container(limit: usize) -> (Conversation, TempDir) {
+    let group = tempfile::tempdir().unwrap();
+    std::fs::write(group.path().join("memory.max"), limit.to_string()).unwrap();
+    let script = "mount --bind \"$0\" /sys/fs/cgroup && exec \"$@\"";
+    let mut command = Command::new("unshare");
+    command
+        .args(["--mount", "sh", "-c", script])
+        .arg(group.path())
+        .arg(program().get_program());
+    let broker = FakeBroker::start();
+    let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
+    let sidecar = Sidecar::start_by(command, &flags);
+    (Conversation { sidecar, broker }, group)
+}
+
+#[test]
+fn new_clients_wait_while_memory_is_short() {
+    let (conversation, group) = in_container(4_000_000_000);
+    let charge = |bytes: u64, level| {
+        std::fs::write(group.path().join("memory.stat"), format!("sock {bytes}")).unwrap();
+        (conversation.sidecar).metric_becomes("sizegate_memory_pressure", &[], level);
+    };
+    let (mut client, mut broker) = conversation.client(Version::V5, "connected");
+    charge(3_250_000_000, 2.0);
+    // The listener was already waiting for one more client.
+    let _last = conversation.client(Version::V5, "last");
+    let (mut waiting, connect) = (
+        conversation.connect(),
+        Connect::new(Version::V5, "waiting").encode(),
+    );
+    waiting.send(&connect);
+    for _ in 0..10 {
+        expect_quiet(&mut client, &mut broker);
+    }
+    assert_eq!(
+        conversation
+            .sidecar
+            .metrics()
+            .value("sizegate_connections_active", &[]),
+        2.0
+    );
+    charge(0, 0.0);
+    conversation.broker.accept().expect(connect, "CONNECT");
+}
 
 #[test]
 fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
     raise_descriptor_limit();
-    // sizegate sees a limit of 64 MiB. The kernel does not, so this works with either version of cgroups.
-    let script = "mount -t tmpfs none /sys/fs/cgroup && echo 67108864 >/sys/fs/cgroup/memory.max && exec \"$@\"";
-    let mut command = Command::new("unshare");
-    command
-        .args(["--mount", "sh", "-c", script, "sh"])
-        .arg(program().get_program());
-    let broker = FakeBroker::start();
-    let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
-    let conversation = Conversation {
-        sidecar: Sidecar::start_by(command, &flags),
-        broker,
-    };
+    let (conversation, _group) = in_container(64 << 20);
     let metric = |name| conversation.sidecar.metrics().value(name, &[]);
 
     let (mut client, mut broker) = conversation.client(Version::V5, "healthy");

@@ -117,6 +117,22 @@ fn payloads_are_copied_where_splice_is_forbidden_or_missing() {
     }
 }
 
+/// gVisor refuses the second bind.
+#[test]
+fn threads_accept_from_one_socket_where_a_port_cannot_be_shared() {
+    let words = [
+        "-C",
+        "--trace=bind",
+        "--inject=bind:error=EADDRINUSE:when=2",
+    ];
+    let calls = trace_with_flags(&words, &["--threads=2"], |conversation| {
+        for _ in 0..20 {
+            conversation.client(Version::V5, "c");
+        }
+    });
+    assert_eq!(calls.matches("(INJECTED)").count(), 1, "{calls}");
+}
+
 /// The system calls for each message and its answer.
 fn calls_each([few, many]: [u32; 2], message: &[u8], answer: &[u8]) -> f64 {
     let more = calls(many, message, answer) - calls(few, message, answer);
@@ -151,6 +167,10 @@ fn total(summary: &str) -> f64 {
 
 /// The output of strace with these words before the program. They must ask for a summary.
 fn trace(words: &[&str], play: impl FnOnce(&Conversation)) -> String {
+    trace_with_flags(words, &[], play)
+}
+
+fn trace_with_flags(words: &[&str], more: &[&str], play: impl FnOnce(&Conversation)) -> String {
     let folder = tempfile::tempdir().unwrap();
     let summary = folder.path().join("summary");
     let mut strace = Command::new("strace");
@@ -167,7 +187,7 @@ fn trace(words: &[&str], play: impl FnOnce(&Conversation)) -> String {
         "2Mi",
         "--no-advertise",
     ];
-    let sidecar = Sidecar::start_by(strace, &[&flags[..], &limits].concat());
+    let sidecar = Sidecar::start_by(strace, &[&flags[..], &limits, more].concat());
     let mut conversation = Conversation { sidecar, broker };
     play(&conversation);
     conversation.sidecar.signal("TERM");
