@@ -76,10 +76,10 @@ impl<S: Socket> Directions<S> {
         })
     }
 
-    /// Ends the stream to a side, as far as its socket takes that at once.
-    pub(super) fn shut(&mut self, cx: &mut Context<'_>, to: Side) {
+    /// Ends the stream to a side, as far as its socket takes that now; returns whether this call has ended it.
+    pub(super) fn shut(&mut self, cx: &mut Context<'_>, to: Side) -> bool {
         let (forwarder, _, receiver) = self.split(to.other());
-        forwarder.shut(cx, receiver);
+        forwarder.shut(cx, receiver)
     }
 
     pub(super) fn set(&self, side: Side, option: SocketOption) {
@@ -137,7 +137,7 @@ impl<S: Socket> Directions<S> {
             forwarder.source().sizes().repay(receiver);
             return None;
         }
-        // A client that gives up on a closed window sends no reset by itself.
+        // A client that times out on a closed window sends no reset by itself.
         if forwarder.awaits() == Awaited::RateAndMemory {
             sender.set(SocketOption::Probe);
         }

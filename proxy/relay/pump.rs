@@ -20,7 +20,7 @@ use super::forwarder::{Awaited, Forwarder, Pacer, Round, Settlement, Source};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
-use super::watch::Watch;
+use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, ConnectionSlot, RelayContext};
 use crate::lifecycle::{Notices, ShutdownStage};
 use crate::telemetry::Incident;
@@ -135,9 +135,9 @@ impl<S: Socket> Pump<S> {
         self.record.take(&mut meter, carried, &*self.gate);
         if let Poll::Ready(PumpEvent::Over) = event {
             // TLS sends a close_notify if the socket takes it at once.
-            SIDES
-                .into_iter()
-                .for_each(|to| self.directions.shut(cx, to));
+            for to in SIDES {
+                self.directions.shut(cx, to);
+            }
         }
         event
     }
@@ -271,14 +271,12 @@ impl<S: Socket> Pump<S> {
         if let Some(ending) = self.gate.ending() {
             self.handle(ClosingEvent::GateEnds(ending));
             // The client would otherwise continue to send messages, which are dropped.
-            if self
-                .directions
-                .both()
-                .iter()
-                .all(|it| it.is_between_steps())
+            let forwarders = self.directions.both();
+            if forwarders.iter().all(|it| it.is_between_steps())
                 && self.gate.is_done_with_client()
+                && self.directions.shut(cx, Side::Client)
             {
-                self.directions.shut(cx, Side::Client);
+                return true;
             }
         }
         if self.closing.is_hanging_up() && self.directions.both().iter().all(|it| it.is_quiet()) {
@@ -395,10 +393,7 @@ impl<S: Socket> Pump<S> {
     /// Begins the shutdown of this connection, once the backlog of a delayed client has stopped arriving.
     fn hang_up(&mut self, now: Instant) {
         let (last_end, linger) = (self.shared.lifecycle.last_end(), self.shared.linger);
-        let forwarder = self.directions.of(Side::Client);
-        let (is_quiet, received) = (forwarder.is_quiet(), forwarder.source().received());
-        if let Some(pacer) = forwarder.pacer()
-            && (pacer.is_arriving(received) || pacer.is_behind() && !is_quiet)
+        if self.directions.of(Side::Client).has_backlog()
             && now + BACKLOG_WAIT < last_end + linger / 2
         {
             return self.timers.set(Deadline::HangUp, Some(now + BACKLOG_WAIT));
@@ -418,7 +413,7 @@ impl<S: Socket> Pump<S> {
         let samples = self
             .directions
             .samples(|socket| socket.status().acknowledged);
-        let findings = watch.look(&samples, now);
+        let findings = watch.look(&samples, self.gate.heartbeat(Side::Client), now);
         for side in SIDES {
             if let Some(reason) = self.directions.look_after(side) {
                 self.handle(ClosingEvent::HungUp(side, reason));
@@ -428,14 +423,10 @@ impl<S: Socket> Pump<S> {
                     .set(Deadline::Linger, Some(now + self.shared.linger));
             }
         }
-        if self.directions.of(Side::Broker).awaits() == Awaited::Sink && !findings.has_moved.broker
-        {
+        if findings.client >= ClientState::Stalled {
             self.gate.client_stalled();
         }
-        let period = self.gate.heartbeat(Side::Client);
-        if period.is_some_and(|it| findings.client_silence >= 3 * it)
-            && !self.closing.is_unreachable(Side::Client)
-        {
+        if findings.client == ClientState::Hung && !self.closing.is_unreachable(Side::Client) {
             self.give_up(
                 Incident::Unresponsive,
                 Ending::by(Side::Client, Reason::Reset),

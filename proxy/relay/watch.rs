@@ -40,9 +40,18 @@ pub(super) struct Sample {
 pub(super) struct Findings {
     /// Whether bytes from a side have moved.
     pub(super) has_moved: PerSide<bool>,
-    /// How long the client has neither read nor sent, if the broker's bytes wait for it. A FIN of the broker
-    /// would wait behind them.
-    pub(super) client_silence: Duration,
+    pub(super) client: ClientState,
+}
+
+/// How the client treats the broker's bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ClientState {
+    /// It reads them, or none wait.
+    Active,
+    /// It has read none since the last look.
+    Stalled,
+    /// It has neither read nor sent for three heartbeat periods. A FIN of the broker would wait behind the bytes.
+    Hung,
 }
 
 impl Watch {
@@ -66,7 +75,12 @@ impl Watch {
         }
     }
 
-    pub(super) fn look(&mut self, samples: &PerSide<Sample>, now: Instant) -> Findings {
+    pub(super) fn look(
+        &mut self,
+        samples: &PerSide<Sample>,
+        heartbeat: Option<Duration>,
+        now: Instant,
+    ) -> Findings {
         let last = std::mem::replace(&mut self.last, samples.clone());
         self.pause = MAX_PAUSE.min(2 * self.pause);
         let received = |side| samples.of(side).received - last.of(side).received;
@@ -99,10 +113,10 @@ impl Watch {
                 client: has_moved(Side::Client),
                 broker: has_moved(Side::Broker),
             },
-            client_silence: if is_blocked(Side::Broker) {
-                now - self.client_seen
-            } else {
-                Duration::ZERO
+            client: match heartbeat {
+                _ if !is_blocked(Side::Broker) || has_moved(Side::Broker) => ClientState::Active,
+                Some(period) if now - self.client_seen >= 3 * period => ClientState::Hung,
+                _ => ClientState::Stalled,
             },
         }
     }

@@ -51,7 +51,11 @@ pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: D
         subscribers
     };
     // Linux acknowledges up to 16 first segments during the broker's write, and later ones during the proxy's read.
-    let rounds = if traffic.message.len() > 1 << 16 { 1 } else { 17 };
+    let rounds = if traffic.message.len() > 1 << 16 {
+        1
+    } else {
+        17
+    };
     (0..rounds).for_each(|_| _ = deliver());
     let (before, start, mut deliveries) = (proxy.cpu(), Instant::now(), 0);
     while start.elapsed() < span {

@@ -4,7 +4,7 @@ use tempfile::NamedTempFile;
 
 use crate::support::mqtt::{Connect, PINGREQ, Version};
 use crate::support::{
-    Conversation, From, PROTOCOLS, Peer, field, greeting, message, pass, program,
+    Conversation, From, PROTOCOLS, Peer, amqp091, field, greeting, message, pass, program,
 };
 
 fn counts(conversation: &Conversation, event: &str, count: usize) {
@@ -202,6 +202,20 @@ fn the_debt_of_a_client_that_has_left_holds_the_next_login() {
     }
 }
 
+/// pika's close waits for the cancel-ok, and drops the deliveries until then.
+#[test]
+fn a_cancel_lets_the_backlog_before_it_pass_as_debt_but_not_twice() {
+    let conversation = Conversation::start(&["--rate=peer:127.0.0.1=1msg/1h"]);
+    let (mut client, mut broker) = conversation.greeted("amqp091");
+    let cancel = amqp091::frame(1, 1, b"\0\x3C\0\x1E\x01c\0");
+    let backlog = [messages("amqp091", 0..3), cancel].concat();
+    pass(&mut client, &mut broker, &backlog, "the backlog");
+    for _ in 0..2 {
+        client.send([&backlog[..], ping("amqp091")].concat());
+        broker.expect(ping("amqp091"), "only the heartbeat");
+    }
+}
+
 #[test]
 fn an_abandoned_message_is_charged_only_as_far_as_it_has_passed() {
     for protocol in PROTOCOLS {
@@ -220,7 +234,7 @@ fn an_abandoned_message_is_charged_only_as_far_as_it_has_passed() {
 /// py-amqp does this after a second. The kernel sends no reset then.
 #[cfg(target_os = "linux")]
 #[test]
-fn a_client_that_gives_up_on_a_full_read_ahead_is_closed_and_its_attempt_delays_no_other() {
+fn a_client_that_times_out_on_a_full_read_ahead_is_closed_and_its_attempt_delays_no_other() {
     const BYTES: &str = "--rate peer:127.0.0.1=10k/1h";
     for protocol in PROTOCOLS {
         let rules = format!("{BYTES}\n--rate peer:127.0.0.1=1msg/1h");

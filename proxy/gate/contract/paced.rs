@@ -85,6 +85,8 @@ pub enum FrameKind {
     Payload,
     /// It closes the connection.
     Close,
+    /// It cancels a consumer. Libraries drop the deliveries that arrive until the answer.
+    Cancel,
     /// Anything else.
     Control,
 }

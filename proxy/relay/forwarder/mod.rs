@@ -96,13 +96,6 @@ impl<S: Socket> Forwarder<S> {
                 );
                 has_moved = true;
             }
-            if self.is_idle(round)
-                && sender
-                    .as_ref()
-                    .is_some_and(|it| it.poll_input(round.cx).is_pending())
-            {
-                return has_moved;
-            }
             self.awaits = Awaited::Input;
             let (sender, receiver) = (sender.as_deref_mut(), receiver.as_deref_mut());
             let moved = match round.closing.stream(from) {
@@ -120,17 +113,6 @@ impl<S: Socket> Forwarder<S> {
                 return has_moved;
             }
         }
-    }
-
-    /// Whether only new input can give it something to do.
-    #[inline]
-    fn is_idle(&self, round: &Round<'_, '_>) -> bool {
-        let from = self.core.from();
-        self.awaits == Awaited::Input
-            && self.source.is_dry()
-            && self.is_between_steps()
-            && round.closing.stream(from) == StreamState::Open
-            && !round.gate.pending(from)
     }
 
     /// Begins a step, or moves some of its bytes.
@@ -198,6 +180,7 @@ impl<S: Socket> Forwarder<S> {
                 }
             }
         };
+        self.core.pacer().iter_mut().for_each(|it| it.drained());
         let Some(sender) = sender else {
             ready!(self.sink.poll_flush(round.cx, receiver));
             return Poll::Pending;
@@ -274,7 +257,7 @@ impl<S: Socket> Forwarder<S> {
             return Poll::Ready(());
         }
         if round.closing.shuts(from) {
-            let _ = self.sink.poll_shut(round.cx, receiver);
+            self.sink.shut(round.cx, receiver);
         }
         if round.closing.is_exhausted(from) {
             return Poll::Pending;
@@ -315,9 +298,9 @@ impl<S: Socket> Forwarder<S> {
             && self.sink.has_failed()
     }
 
-    /// Ends the stream to the receiver, as far as its socket takes that at once.
-    pub(super) fn shut(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) {
-        let _ = self.sink.poll_shut(cx, receiver);
+    /// See [`Sink::shut`].
+    pub(super) fn shut(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) -> bool {
+        self.sink.shut(cx, receiver)
     }
 
     /// Prepares for the sleep of the task. Returns whether only a batch of refused bytes wakes it.
@@ -365,6 +348,13 @@ impl<S: Socket> Forwarder<S> {
     /// Whether no frame is in flight.
     pub(super) fn is_quiet(&self) -> bool {
         self.is_between_steps() && self.source.held() == 0
+    }
+
+    /// Whether a delayed sender has bytes on their way, or has sent some since the last call.
+    pub(super) fn has_backlog(&mut self) -> bool {
+        let (is_quiet, received) = (self.is_quiet(), self.source.received());
+        let pacer = self.core.pacer().as_mut();
+        pacer.is_some_and(|it| (it.has_received(received) || !is_quiet) && it.is_behind())
     }
 
     /// Bytes forwarded since the last call.

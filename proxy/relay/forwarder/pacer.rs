@@ -13,14 +13,14 @@ use super::Awaited;
 use super::read_ahead::{Lookout, ReadAhead};
 use crate::relay::RelayContext;
 use crate::relay::closing::{Closing, ClosingEvent, StreamState};
-use crate::relay::quota::Tenant;
+use crate::relay::quota::{Hurry, Tenant};
 use crate::telemetry::{QuotaEvent, Restraint};
 
 /// A client to which quotas may apply.
 #[derive(Debug)]
 pub(in crate::relay) struct Pacer {
     tenant: Tenant,
-    /// The step that forwards the names of a held client, and the gate's bytes for it.
+    /// The step that forwards the names of a held client, with the bytes that the gate injects.
     held_step: Option<(Step, Vec<u8>)>,
     asked: Question,
     /// The bytes of the current step that belong to no message, and are not charged.
@@ -29,7 +29,7 @@ pub(in crate::relay) struct Pacer {
     lag: Option<Arc<str>>,
     /// Whether the read-ahead has been full since then.
     has_overflowed: bool,
-    /// The client's bytes at the last call of [`Pacer::is_arriving`].
+    /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
 }
 
@@ -120,9 +120,9 @@ impl Pacer {
         self.lag.is_some()
     }
 
-    /// Whether the client is behind, and further bytes have been received since the last call.
-    pub(in crate::relay) fn is_arriving(&mut self, received: u64) -> bool {
-        std::mem::replace(&mut self.received, received) < received && self.is_behind()
+    /// Whether the number of the client's bytes has grown since the last call.
+    pub(super) fn has_received(&mut self, received: u64) -> bool {
+        std::mem::replace(&mut self.received, received) < received
     }
 
     pub(super) fn permit(
@@ -237,7 +237,15 @@ impl Pacer {
                     .report(Restraint::Overflow(None), Arc::clone(rule));
             }
         }
-        (lookout.has_left && self.tenant.hurry()) | lookout.has_overtaken
+        lookout.has_left && self.tenant.hurry(Hurry::All)
+            || lookout.has_cancelled && self.tenant.hurry(Hurry::ReadAhead)
+            || lookout.has_overtaken
+    }
+
+    /// Records that the next bytes have to come from the socket.
+    #[inline]
+    pub(super) fn drained(&mut self) {
+        self.tenant.slow_down();
     }
 
     /// Records that all bytes of the client have been read and processed.
@@ -293,7 +301,9 @@ impl Pacer {
             && !self.tenant.is_held()
             && closing.stream(Side::Client) == StreamState::Open
             && awaits == Awaited::Gate;
-        if (is_ending || closing.has_left(Side::Client)) && self.tenant.hurry() || is_admitted {
+        if (is_ending || closing.has_left(Side::Client)) && self.tenant.hurry(Hurry::All)
+            || is_admitted
+        {
             Settlement::Moves
         } else if self.tenant.is_exempt() && !self.is_behind() && !self.holds_names() {
             Settlement::Exempt

@@ -31,6 +31,7 @@ pub(super) struct Lookout {
     pub(super) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
     pub(super) has_left: bool,
+    pub(super) has_cancelled: bool,
     pub(super) is_full: bool,
 }
 
@@ -52,7 +53,7 @@ impl ReadAhead {
         }
     }
 
-    /// Takes over the bytes that begin with the first waiting message.
+    /// Moves the first waiting message and the bytes after it here.
     pub(super) fn adopt(&mut self, first: &mut Buffer) {
         if !first.is_empty() {
             assert!(
@@ -88,12 +89,13 @@ impl ReadAhead {
     /// Looks at the new frames, and moves pings and acknowledgements to `front`.
     pub(super) fn scan(&mut self, gate: &dyn Paced, front: &mut Buffer) -> Lookout {
         let (bytes, mut at) = (self.buffer.bytes(), self.scanned);
-        let (mut frames, mut has_left) = (Vec::new(), false);
+        let (mut frames, mut has_left, mut has_cancelled) = (Vec::new(), false, false);
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)
             && let Some((_, kind)) = gate.frame_kind(rest)
         {
             has_left |= kind == FrameKind::Close;
+            has_cancelled |= kind == FrameKind::Cancel;
             if role == FrameRole::Overtakes {
                 if len > rest.len() || frames.len() == MAX_OVERTAKING {
                     break;
@@ -107,6 +109,7 @@ impl ReadAhead {
         Lookout {
             has_overtaken: !frames.is_empty(),
             has_left,
+            has_cancelled,
             is_full: self.room() == 0,
         }
     }
@@ -136,7 +139,7 @@ impl ReadAhead {
     }
 }
 
-/// The most bytes in a buffer. Making space at its end moves all of them, so a sixteenth stays free.
+/// The most bytes in a buffer. Making space at its end moves all bytes, so a sixteenth stays free.
 fn max_len(capacity: usize) -> usize {
     capacity - capacity / 16
 }

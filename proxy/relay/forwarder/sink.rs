@@ -140,13 +140,15 @@ impl<S: Socket> Sink<S> {
         .map(drop)
     }
 
-    /// Ends the stream to the receiver. Bytes that still wait are not sent.
-    pub(super) fn poll_shut(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> Poll<()> {
-        if let (SinkState::Open, Some(socket)) = (self.state, socket) {
-            let _ = ready!(Pin::new(socket).poll_shutdown(cx));
+    /// Ends the stream to the receiver, as far as the socket takes that now. Bytes that still wait are not sent.
+    /// Returns whether this call has ended the stream.
+    pub(super) fn shut(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> bool {
+        let open = socket.filter(|_| self.state == SinkState::Open);
+        let has_shut = open.is_some_and(|it| Pin::new(it).poll_shutdown(cx).is_ready());
+        if has_shut {
             self.state = SinkState::Shut;
         }
-        Poll::Ready(())
+        has_shut
     }
 
     /// Drops all output from now on.

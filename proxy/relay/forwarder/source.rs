@@ -84,7 +84,7 @@ pub(super) enum Arrival {
 }
 
 impl Source {
-    /// A source whose buffer is limited until [`Source::accept`].
+    /// A source with a limited buffer, until [`Source::accept`].
     pub(in crate::relay) fn with_memory(memory: HandshakeMemory) -> Self {
         Self {
             handshake: Some(Box::new(memory)),
@@ -118,12 +118,6 @@ impl Source {
     /// The number of all unprocessed bytes.
     pub(super) fn held(&self) -> usize {
         self.buffer.len() + self.ahead.as_ref().map_or(0, |it| it.bytes().len())
-    }
-
-    /// Whether the next thing to happen has to come from the socket.
-    #[inline]
-    pub(super) fn is_dry(&self) -> bool {
-        self.buffer.is_empty() && self.ahead.is_none() && self.end.is_none()
     }
 
     /// Drops all unprocessed bytes, and returns their number.

@@ -172,6 +172,11 @@ const SECOND: Nanos = 1_000_000_000;
 
 #[cfg(test)]
 impl Buckets {
+    pub(super) fn set_paid_at(&self, time: Nanos) {
+        let table = self.0.lock().unwrap();
+        (table.buckets.values()).for_each(|it| it.paid_at.store(time, Relaxed));
+    }
+
     pub(super) fn full_at(&self) -> Nanos {
         let table = self.0.lock().unwrap();
         let times = table.buckets.values().map(|it| it.full_at.load(Relaxed));

@@ -47,6 +47,12 @@ impl Usage {
         self.places.lock().is_empty()
     }
 
+    /// Gives all allowances so much debt that it holds logins for this time.
+    pub(super) fn hold_logins(&self, time: Duration) {
+        let time = self.start.elapsed() + time + Duration::from_secs(60);
+        self.buckets.set_paid_at(time.as_nanos() as Nanos);
+    }
+
     /// When all allowances are full again.
     pub(super) fn full_at(&self) -> Instant {
         self.start + Duration::from_nanos(self.buckets.full_at())
@@ -68,8 +74,7 @@ pub(super) struct Tenant {
     /// Whether a rate applies, or will once the broker has accepted the client.
     has_rate: bool,
     rates: Rates,
-    /// Whether messages pass without their delay, because the connection ends.
-    is_hurried: bool,
+    hurry: Hurry,
     /// Whether the delay of the next message has been reported.
     is_reported: bool,
     /// What has happened since [`Tenant::take_events`].
@@ -78,6 +83,16 @@ pub(super) struct Tenant {
     next_log: [Nanos; 2],
     /// The backlog in bytes that the burst of the last prediction holds.
     predicted: u64,
+}
+
+/// The messages that pass without their delay, as debt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Hurry {
+    None,
+    /// Those that were read ahead, unless the debt already holds logins.
+    ReadAhead,
+    /// All further ones, because the connection ends.
+    All,
 }
 
 /// A client that waits for a place.
@@ -107,7 +122,7 @@ impl Tenant {
             places: Vec::new(),
             has_rate: false,
             rates: Rates::default(),
-            is_hurried: false,
+            hurry: Hurry::None,
             is_reported: false,
             events: Vec::new(),
             next_log: [0; 2],
@@ -296,7 +311,7 @@ impl Tenant {
         self.has_rate && self.admitted < Standing::Accepted && !self.is_dry_run()
     }
 
-    /// The rule for which the next message has to wait, if any. At most `max_ahead` bytes can wait behind it.
+    /// The rule for which the next message has to wait, if any. At most `max_ahead` bytes can be read ahead.
     pub(super) fn poll_delay(
         &mut self,
         cx: &mut Context<'_>,
@@ -304,7 +319,7 @@ impl Tenant {
         max_ahead: usize,
     ) -> Option<Arc<str>> {
         let rule = Arc::clone(match self.is_dry_run() {
-            _ if self.is_hurried => None,
+            _ if self.is_hurried() => None,
             true => self.rates.exhausted(now),
             false => self.rates.poll_blocking(cx, now),
         }?);
@@ -324,14 +339,27 @@ impl Tenant {
         None
     }
 
-    /// Lets all further messages pass at once, as debt. Returns whether they did not before.
-    pub(super) fn hurry(&mut self) -> bool {
+    /// Returns whether more messages pass at once than before.
+    pub(super) fn hurry(&mut self, hurry: Hurry) -> bool {
+        let is_allowed = hurry == Hurry::All || !self.rates.is_indebted(self.now());
+        if hurry <= self.hurry || !is_allowed {
+            return false;
+        }
         self.rates.stand_back();
-        !std::mem::replace(&mut self.is_hurried, true)
+        self.hurry = hurry;
+        true
+    }
+
+    /// Ends [`Hurry::ReadAhead`].
+    #[inline]
+    pub(super) fn slow_down(&mut self) {
+        if self.hurry == Hurry::ReadAhead {
+            self.hurry = Hurry::None;
+        }
     }
 
     pub(super) fn is_hurried(&self) -> bool {
-        self.is_hurried
+        self.hurry > Hurry::None
     }
 
     /// Records that the gate has begun the next message.
@@ -344,7 +372,7 @@ impl Tenant {
     #[inline]
     pub(super) fn charge(&mut self, messages: u64, bytes: u64) {
         if messages + bytes > 0 && !self.rates.is_empty() {
-            let charge = match (self.is_dry_run(), self.is_hurried) {
+            let charge = match (self.is_dry_run(), self.is_hurried()) {
                 (true, _) => Bucket::charge_dry,
                 (false, true) => Bucket::charge_backlog,
                 (false, false) => Bucket::charge,
@@ -359,7 +387,7 @@ impl Tenant {
     /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
     /// the attempts would otherwise use up the rate.
     pub(super) fn waive_last_message(&mut self) {
-        let (now, is_debt) = (self.now(), self.is_hurried);
+        let (now, is_debt) = (self.now(), self.is_hurried());
         if let last @ [..=1, _] = self.rates.last_charge() {
             self.rates.charge(last, |bucket, amount| {
                 bucket.waive(amount);

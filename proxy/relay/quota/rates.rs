@@ -65,6 +65,10 @@ impl Rates {
         self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
     }
 
+    pub(super) fn is_indebted(&self, now: Nanos) -> bool {
+        self.rates.iter().any(|rate| rate.bucket.is_indebted(now))
+    }
+
     /// Whether the connection waits for a bucket, or others wait for it.
     fn takes_turns(&self) -> bool {
         !matches!(self.turn, Turn::None)
@@ -120,7 +124,8 @@ impl Rates {
 
     /// The messages and the bytes that were charged since [`Rates::begun`].
     pub(super) fn last_charge(&self) -> [u64; 2] {
-        [0, 1].map(|at| self.charged[at] - self.charged_before[at])
+        let ([messages, bytes], before) = (self.charged, self.charged_before);
+        [messages - before[0], bytes - before[1]]
     }
 
     /// When the task has to run again. Gives up a turn that has lasted too long.

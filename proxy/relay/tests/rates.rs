@@ -23,7 +23,7 @@ fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<
 }
 
 /// A client with a Keep Alive of 60 s, and the end of its broker.
-async fn tenant(shared: &Arc<RelayContext>) -> (Bench, DuplexStream) {
+pub(super) async fn tenant(shared: &Arc<RelayContext>) -> (Bench, DuplexStream) {
     let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
     let mut bench = Setting::default().join(Arc::clone(shared));
     bench.client.write_all(connect).await.unwrap();

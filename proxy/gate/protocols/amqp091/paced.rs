@@ -35,6 +35,7 @@ impl PacedHandler for Connection {
             FrameType::Header | FrameType::Body => FrameKind::Payload,
             FrameType::Method => match input.get(METHOD_ID)? {
                 BASIC_PUBLISH => FrameKind::Payload,
+                BASIC_CANCEL => FrameKind::Cancel,
                 CONNECTION_CLOSE if header.channel.0 == 0 => FrameKind::Close,
                 _ => FrameKind::Control,
             },
@@ -66,5 +67,6 @@ impl PacedHandler for Connection {
 
 /// Where a method frame has its class and its method.
 const METHOD_ID: std::ops::Range<usize> = 7..11;
+const BASIC_CANCEL: &[u8] = &[0, 60, 0, 30];
 const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];
 const CONNECTION_CLOSE: &[u8] = &[0, 10, 0, 50];

@@ -66,9 +66,10 @@ impl Actor {
         }
     }
 
-    /// Whether all planned messages are in the socket.
+    /// Whether all planned messages have left the socket.
     pub(super) fn has_sent_all(&self) -> bool {
-        self.planned.is_empty() && self.output.is_empty()
+        let is_flushed = self.ends.len() == self.sent as usize;
+        self.planned.is_empty() && is_flushed && self.socket.with(|it| it.unsent.is_empty())
     }
 
     pub(super) fn close(&mut self) {

@@ -18,7 +18,7 @@ use gate::policy::{Mode, QuotaKind};
 
 use self::network::TCP_TIMEOUT;
 use self::play::{Played, play};
-use self::scene::{Scene, SceneEnd};
+use self::scene::{MAX_HOLD, Scene, SceneEnd};
 pub(super) use self::stream::{TestStream, WRITES};
 use super::LINGER;
 
@@ -50,7 +50,14 @@ fn a_seed_replays_exactly() {
 }
 
 fn check(scene: &Scene) {
+    if scene.is_turned_away() {
+        return run(scene, |played| {
+            played.a_client_that_is_held_too_long_is_closed();
+            played.everything_is_free();
+        });
+    }
     let seen = run(scene, |played| {
+        played.a_client_is_held_as_long_as_its_rules_demand();
         played.only_permitted_messages_arrive_once_and_in_order();
         played.no_message_is_lost_in_silence();
         played.the_counts_equal_what_the_broker_saw();
@@ -61,8 +68,8 @@ fn check(scene: &Scene) {
         played.seen()
     });
     // A dry run, and a rule that is not reached, change nothing that a peer can see.
-    if !scene.rules.is_empty() && !scene.delays() && scene.end == SceneEnd::Calm && !scene.closes()
-    {
+    let is_idle = !scene.rules.is_empty() && !scene.delays() && scene.hold().is_zero();
+    if is_idle && scene.end == SceneEnd::Calm && !scene.closes() {
         let without_rules = Scene {
             rules: Vec::new(),
             ..scene.clone()
@@ -99,6 +106,30 @@ impl Played<'_> {
         series
             .map(|it| it.rsplit(' ').next().unwrap().parse::<usize>().unwrap())
             .sum()
+    }
+
+    fn a_client_is_held_as_long_as_its_rules_demand(&self) {
+        let due = self.start + self.scene.hold();
+        if self.end.is_none_or(|end| end > due + SLACK) || self.scene.end == SceneEnd::Calm {
+            assert!(self.admitted.is_some_and(|it| it < due + SLACK), "late");
+        }
+        // A shutdown also ends the other client.
+        let earliest = due.min(
+            self.end
+                .filter(|_| self.scene.end == SceneEnd::Shutdown)
+                .unwrap_or(due),
+        );
+        assert!(self.admitted.is_none_or(|it| it >= earliest), "early");
+    }
+
+    /// Only AMQP 0-9-1 clients are sent a close.
+    fn a_client_that_is_held_too_long_is_closed(&self) {
+        let [client, _] = &self.actors;
+        let held = client.closed.unwrap() - self.start;
+        assert!((MAX_HOLD..MAX_HOLD + SLACK).contains(&held), "{held:?}");
+        assert_eq!(client.speaker.is_closed(), self.scene.protocol == "amqp091");
+        assert_eq!(self.admitted, None);
+        assert_eq!(self.metric("sizegate_throttled_total", &["\"closed\""]), 1);
     }
 
     fn only_permitted_messages_arrive_once_and_in_order(&self) {

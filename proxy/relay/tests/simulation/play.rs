@@ -8,19 +8,22 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use gate::policy::QuotaKind;
 use gate::protocols::Opening;
 use peers::Side::{Broker, Client};
 use tokio::sync::Notify;
+use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use super::super::rates::tenant;
 use super::super::relay::relay;
 use super::super::tls::CONFIGS;
 use super::super::{HANDSHAKE, Setting};
 use super::actor::Actor;
 use super::network::{SimSocket, TCP_TIMEOUT};
-use super::scene::{Dice, Scene, SceneEnd, Transport};
+use super::scene::{Dice, MAX_HOLD, Scene, SceneEnd, Transport};
 use super::stream::{Io, TestStream};
 use crate::memory::budget;
 use crate::relay::handshake::Handshake;
@@ -28,7 +31,7 @@ use crate::relay::record::ConnectionRecord;
 use crate::relay::{BrokerConnection, RelayContext};
 use crate::transport::{TlsSocket, WebSocket};
 
-/// A scene and what has happened in it. Arrays have the client's entry first.
+/// A scene and its results. Arrays have the client's entry first.
 pub(super) struct Played<'a> {
     pub(super) scene: &'a Scene,
     pub(super) shared: Arc<RelayContext>,
@@ -36,6 +39,8 @@ pub(super) struct Played<'a> {
     /// The relay's sockets.
     pub(super) sockets: [SimSocket; 2],
     pub(super) start: Instant,
+    /// When the broker had the client's login.
+    pub(super) admitted: Option<Instant>,
     /// When the end of the scene began.
     pub(super) end: Option<Instant>,
     /// When the relay's task ended.
@@ -55,8 +60,12 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
     let (broker_io, to_broker) = streams(scene, Broker, &broker, &near_broker).await;
     near_client.with(|it| it.round_trip = Duration::from_millis(scene.seed % 2));
     budget().set_size(scene.budget);
-    let shared = Setting::default().shared();
+    let shared = Arc::new(RelayContext {
+        connect_timeout: MAX_HOLD,
+        ..Arc::into_inner(Setting::default().shared()).unwrap()
+    });
     shared.settings.replace(scene.settings(true));
+    let rival = rival(scene, &shared).await;
     let mut played = Played {
         scene,
         shared: Arc::clone(&shared),
@@ -66,6 +75,7 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         ],
         sockets: [near_client, near_broker],
         start: Instant::now(),
+        admitted: None,
         end: None,
         over: None,
         received_before_end: 0,
@@ -88,7 +98,7 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
             }))
         };
         let peer = ([127, 0, 0, 1], 1).into();
-        let record = ConnectionRecord::new(&shared.metrics, 1, peer);
+        let record = ConnectionRecord::new(&shared.metrics, 2, peer);
         let settings = shared.settings();
         let opening = Opening {
             settings: &settings,
@@ -100,8 +110,26 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         relay(&shared, to_client, dial, record, &opening, handshake).await;
     };
     played.run(pin!(unconstrained(task))).await;
+    rival.await.unwrap();
     played.metrics = played.shared.metrics.render();
     played
+}
+
+/// Connects the scene's other client, and returns the task that ends it.
+async fn rival(scene: &Scene, shared: &Arc<RelayContext>) -> JoinHandle<()> {
+    if scene.rival.is_zero() {
+        return tokio::spawn(async {});
+    }
+    let (bench, broker) = tenant(shared).await;
+    if !matches!(scene.rules[..], [(QuotaKind::Connections, _), ..]) {
+        shared.client_counts.usage.hold_logins(scene.rival);
+    }
+    let stays = sleep(scene.rival);
+    tokio::spawn(async move {
+        stays.await;
+        drop((bench.client, broker));
+        bench.relay.await.unwrap();
+    })
 }
 
 impl Played<'_> {
@@ -143,7 +171,10 @@ impl Played<'_> {
                 assert!(polls < 10, "the task wakes itself without end");
                 self.over = poll().then(Instant::now);
             }
-            if self.over.is_none() {
+            // A held client is not woken for its login, but asks again after 50 ms.
+            let since_hold = self.start.elapsed().checked_sub(self.scene.hold());
+            let may_ask = !self.scene.hold().is_zero() && since_hold.is_some_and(|it| it <= RETRY);
+            if self.over.is_none() && !may_ask {
                 let calls = self.calls();
                 assert!(!poll() && self.calls() == calls, "a wake-up was lost");
             }
@@ -176,6 +207,9 @@ impl Played<'_> {
         use SceneEnd::*;
         let (scene, now) = (self.scene, Instant::now());
         let [client, broker] = &mut self.actors;
+        if !broker.speaker.is_greeting() {
+            self.admitted.get_or_insert(now);
+        }
         let patience = 2 * scene.keep_alive;
         if !patience.is_zero() && broker.reads && now > broker.last_heard + patience {
             broker.close();
@@ -309,6 +343,7 @@ impl Wake for TaskAlarm {
 const MILLISECOND: Duration = Duration::from_millis(1);
 /// The longest time between two steps of the actors.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
+const RETRY: Duration = Duration::from_millis(52);
 /// No scene ends before this, so that most have begun.
 const GREETING: Duration = Duration::from_millis(10);
 /// The time between the two steps of an end.

@@ -19,7 +19,7 @@ pub(super) struct Scene {
     pub(super) windows: [usize; 3],
     pub(super) splicing: Splicing,
     pub(super) budget: usize,
-    /// For both directions. No message is within a factor of two of it.
+    /// For both directions. Each message is at most half or at least twice as large.
     pub(super) limit: usize,
     pub(super) on_oversize: OnOversize,
     pub(super) mode: Mode,
@@ -33,6 +33,8 @@ pub(super) struct Scene {
     pub(super) reserves: bool,
     pub(super) end: SceneEnd,
     pub(super) end_at: Duration,
+    /// How long another client uses up the connection limit, or else its debt holds logins; zero without one.
+    pub(super) rival: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -109,7 +111,7 @@ impl Scene {
         ]);
         // Without heartbeats, a broker itself would never notice these ends.
         let needs_heartbeats = matches!(end, ClientHangs | Alarm);
-        Self {
+        let mut scene = Self {
             seed,
             protocol,
             transport: dice.pick(&[
@@ -138,7 +140,15 @@ impl Scene {
                 && dice.below(4) > 0,
             end,
             end_at: dice.time(),
+            rival: Duration::ZERO,
+        };
+        if scene.reloads.is_empty() {
+            scene.rival = Duration::from_millis(dice.pick(&[0, 0, 0, 0, 200, 2_000, 9_000]));
         }
+        if scene.is_turned_away() {
+            scene.end_at = 2 * scene.rival;
+        }
+        scene
     }
 
     /// The settings, with or without the rules.
@@ -173,6 +183,15 @@ impl Scene {
     pub(super) fn closes(&self) -> bool {
         let mut sizes = self.messages.iter().flatten();
         self.on_oversize == OnOversize::Close && sizes.any(|&size| self.is_refused(size))
+    }
+
+    /// How long the rules forbid the client's login.
+    pub(super) fn hold(&self) -> Duration {
+        self.rival * u32::from(self.mode == Mode::Enforce && !self.rules.is_empty())
+    }
+
+    pub(super) fn is_turned_away(&self) -> bool {
+        self.hold() > MAX_HOLD
     }
 
     /// Whether a rate can delay a message.
@@ -213,5 +232,7 @@ impl Dice {
     }
 }
 
+/// `--connect-timeout`.
+pub(super) const MAX_HOLD: Duration = Duration::from_secs(4);
 /// A rate that no scene reaches.
 const UNREACHED: u64 = 1 << 30;

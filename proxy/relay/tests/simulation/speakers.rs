@@ -94,7 +94,7 @@ impl Speaker for Mqtt {
                 }
                 2 => self.state = Open,
                 12 => self.peer.output.extend([0xD0, 0]),
-                13 => {}
+                9 | 13 => {}
                 14 => self.state = Closed,
                 _ => self.peer.receive(&packet),
             }
@@ -118,12 +118,12 @@ impl Speaker for Mqtt {
             .collect()
     }
 
-    /// A broker's PINGRESP stands in for the deliveries of a busy topic.
+    /// A broker's SUBACK represents the deliveries of a busy topic.
     fn heartbeat(&mut self) {
-        if self.state == Open {
-            self.peer
-                .output
-                .extend([if self.side == Client { 0xC0 } else { 0xD0 }, 0]);
+        match (self.state, self.side) {
+            (Open, Client) => self.peer.output.extend([0xC0, 0]),
+            (Open, Broker) => self.peer.output.extend([0x90, 4, 0, 1, 0, 0]),
+            _ => {}
         }
     }
 
