@@ -115,7 +115,7 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              # Enough for 8,000 subscribers that stop reading at the same time; see docs/memory.md.
+              # Enough for 10,000 clients that stall at the same time; see docs/memory.md.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true

@@ -129,7 +129,7 @@ spec:
               memory: 32Mi
             limits:
               # No CPU limit, because it would delay the messages of all clients.
-              # Enough for 8,000 subscribers that stop reading at the same time; see docs/memory.md.
+              # Enough for 10,000 clients that stall at the same time; see docs/memory.md.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true

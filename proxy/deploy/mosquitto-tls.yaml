@@ -125,7 +125,7 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              # Enough for 4,000 subscribers that stop reading at the same time; see docs/memory.md.
+              # Enough for 3,500 clients that stall at the same time; see docs/memory.md.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true

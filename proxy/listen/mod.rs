@@ -36,9 +36,9 @@ pub use redirect::Redirect;
 pub use websocket::HandshakeRefusal;
 
 pub use crate::deprecated::listen::*;
-use crate::memory::Pressure;
+use crate::memory::{CROWD, Pressure};
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, tune};
+use crate::transport::{FirstWindow, canonical, tune};
 
 /// Whether several sockets of this program listen on the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,8 +98,9 @@ pub async fn accept(
         }
     };
     let mut reserve = DescriptorReserve::read();
-    let mut is_full = false;
+    let (mut is_full, mut window) = (false, FirstWindow::of(&listener));
     loop {
+        window.set(&listener, CROWD.next_window());
         let accepted = tokio::select! {
             biased;
             () = stop.cancelled() => return,
@@ -107,6 +108,7 @@ pub async fn accept(
         };
         match accepted {
             Ok((client, peer)) => {
+                window.keep(&client);
                 is_full = reserve.includes(
                     &client,
                     DescriptorUse::Client {

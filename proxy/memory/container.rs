@@ -53,19 +53,22 @@ impl Container {
         self.limit as usize
     }
 
-    /// The memory of the process and the bytes in sockets, of which there are at least `in_sockets`.
-    ///
-    /// The group's total would include caches, and other programs in the same group.
-    pub(super) fn used(&self, in_sockets: usize) -> usize {
-        let number = |file: &Path, key: &str| {
-            let text = read_to_string(file).ok()?;
-            let value = text.lines().find_map(|line| line.strip_prefix(key))?;
-            value.split_whitespace().next()?.parse::<usize>().ok()
-        };
-        let resident = number(Path::new("/proc/self/status"), "VmRSS:").unwrap_or(0) << 10;
-        let charged = number(&self.folder.join("memory.stat"), "sock ").unwrap_or(0);
-        resident + charged.max(in_sockets)
+    /// The memory of the process. The group's total would include caches, and other programs in the same group.
+    pub(super) fn resident() -> usize {
+        number(Path::new("/proc/self/status"), "VmRSS:").unwrap_or(0) << 10
     }
+
+    /// The bytes in the group's sockets; 0 with version 1.
+    pub(super) fn in_sockets(&self) -> usize {
+        number(&self.folder.join("memory.stat"), "sock ").unwrap_or(0)
+    }
+}
+
+/// The number after a key at the start of a line.
+fn number(file: &Path, key: &str) -> Option<usize> {
+    let text = read_to_string(file).ok()?;
+    let value = text.lines().find_map(|line| line.strip_prefix(key))?;
+    value.split_whitespace().next()?.parse().ok()
 }
 
 /// An eighth of the memory limit. The rest is for the fixed memory of each connection.

@@ -1,7 +1,8 @@
 //! Keeps sizegate below the memory limit of its container, also with more clients than fit.
 //!
 //! The kernel would kill the process, and with it all connections. So sizegate first stops lending, then lets new
-//! clients wait, and at last closes the stalled connections that hold most.
+//! clients wait, and at last closes the stalled connections that hold most. New clients also wait if the connected
+//! ones could fill the limit at once.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -14,7 +15,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::Container;
+use super::{CROWD, Container};
+use crate::transport::tls_streams;
 
 /// The measures against a shortage of memory. Each level includes the lower levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +46,7 @@ impl Pressure {
             Self::None => 0,
             Self::NoLoans => 70,
             Self::NoClients => 80,
-            Self::Closing => 88,
+            Self::Closing => 92,
         };
         limit / 100 * percent
     }
@@ -55,9 +57,13 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
     let limit = container.limit();
     let (mut logged, mut logged_at) = (Pressure::None, Instant::now());
     loop {
-        let stalled = stalls().bytes;
-        let used = container.used(stalled) + KERNEL_MEMORY * connections();
-        let level = Pressure::at(used, limit);
+        let (clients, stalled) = (connections(), stalls().bytes);
+        let fixed = Container::resident() + KERNEL_MEMORY * clients;
+        let used = fixed + container.in_sockets().max(stalled);
+        let mut level = Pressure::at(used, limit);
+        if fixed + CROWD.count(clients, limit) + tls_streams() * TLS_RECORDS >= limit {
+            level = level.max(Pressure::NoClients);
+        }
         LEVEL.store(level as u8, Relaxed);
         stalls().close(used.saturating_sub(Pressure::Closing.begins_at(limit)));
         if level > logged || level < logged && logged_at.elapsed() > LOG_INTERVAL {
@@ -66,6 +72,7 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
                 _ => warn!(
                     level = level as u8,
                     used_bytes = used,
+                    clients,
                     limit,
                     "memory short"
                 ),
@@ -157,7 +164,9 @@ fn stalls() -> MutexGuard<'static, Stalls> {
 static LEVEL: AtomicU8 = AtomicU8::new(0);
 
 /// What the kernel needs for the two sockets of a connection, without their bytes.
-const KERNEL_MEMORY: usize = 8 << 10;
+const KERNEL_MEMORY: usize = 7 << 10;
+/// A stalled TLS stream holds a record before and after its decryption.
+const TLS_RECORDS: usize = 44 << 10;
 const PAUSE: Duration = Duration::from_millis(25);
 /// The shortest time before a lower level is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);

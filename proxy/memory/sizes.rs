@@ -89,7 +89,7 @@ impl BufferSizes {
     /// Fixes the sizes of both sockets at the first call, so that the kernel no longer enlarges them.
     pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
         self.growth.get_or_insert_with(|| {
-            sink.set(SocketOption::MaxUnsent(2 * MIN_BATCH));
+            sink.set(SocketOption::MaxUnsent(MIN_BATCH));
             let now = Instant::now();
             Box::new(Growth {
                 batches: LentSize::new(2 * MIN_BATCH),

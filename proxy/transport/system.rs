@@ -34,6 +34,11 @@ mod calls {
         }
     }
 
+    /// Call this right after that handshake. Linux 6.1 enlarges a small buffer tenfold with the first bytes.
+    pub(crate) fn keep_receive_size(socket: &TcpStream) {
+        let _ = setsockopt(socket, BufferLock, &RECEIVE_LOCK);
+    }
+
     pub(crate) fn fix_receive_size(
         socket: &TcpStream,
         is_distant: impl FnOnce() -> bool,
@@ -152,6 +157,8 @@ mod calls {
     }
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
+
+    pub(crate) fn keep_receive_size(_: &TcpStream) {}
 
     pub(crate) fn fix_receive_size(_: &TcpStream, _: impl FnOnce() -> bool) -> Option<usize> {
         None

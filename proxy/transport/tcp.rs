@@ -1,6 +1,7 @@
 //! [`Socket`] for real sockets, and the options with which they begin.
 
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use gate::Reason;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::SockRef;
 use tokio::io::{Interest, ReadBuf};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::pipes::SplicePipe;
 use super::{Duplex, Socket, SocketOption, SocketStream, TcpStatus, system};
@@ -129,15 +130,48 @@ pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
     socket.set_tcp_nodelay(true)
 }
 
-/// Keeps the buffers at both ends of a broker connection small. Call this before connecting.
+/// Connects to a broker, with small buffers at both ends.
 ///
 /// A broker sizes its buffers by the segments. With loopback's 64 KiB, it takes 2.5 MiB for each client.
-///
-/// Clients keep the system's window. Many publish and close without reading an answer, and then lose what the
-/// window has not taken.
-pub(crate) fn tune_upstream(socket: &TcpSocket) {
-    let _ = SockRef::from(socket).set_tcp_mss(1_460);
-    system::begin_with_receive_size(&socket.into(), 8 << 10);
+pub(crate) async fn connect_small(socket: TcpSocket, broker: SocketAddr) -> io::Result<TcpStream> {
+    let _ = SockRef::from(&socket).set_tcp_mss(1_460);
+    system::begin_with_receive_size(&(&socket).into(), 8 << 10);
+    socket
+        .connect(broker)
+        .await
+        .inspect(system::keep_receive_size)
+}
+
+/// The receive buffer that a listener passes on to its clients.
+#[derive(Debug)]
+pub(crate) struct FirstWindow {
+    system: usize,
+    current: usize,
+}
+
+impl FirstWindow {
+    pub(crate) fn of(listener: &TcpListener) -> Self {
+        let system = SockRef::from(listener).recv_buffer_size().unwrap_or(0);
+        Self {
+            system,
+            current: system,
+        }
+    }
+
+    /// Applies to the clients that connect from now on; none for the system's size.
+    pub(crate) fn set(&mut self, listener: &TcpListener, size: Option<usize>) {
+        let size = size.unwrap_or(usize::MAX).min(self.system);
+        if std::mem::replace(&mut self.current, size) != size {
+            system::begin_with_receive_size(&listener.into(), size);
+        }
+    }
+
+    /// Call this with each accepted client.
+    pub(crate) fn keep(&self, client: &TcpStream) {
+        if self.current < self.system {
+            system::keep_receive_size(client);
+        }
+    }
 }
 
 /// The segment size of a socket's connection, if the kernel provides it.

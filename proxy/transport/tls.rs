@@ -6,6 +6,7 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
 use parsers::proxy_protocol::TlsFields;
@@ -18,19 +19,23 @@ use tokio_rustls::{TlsStream, client, server};
 ///
 /// Boxed, because it is much larger than a socket, and most connections do not use TLS.
 #[derive(Debug)]
-pub struct TlsSocket<S>(Box<TlsStream<S>>);
+pub struct TlsSocket<S>(Box<TlsStream<S>>, TlsCount);
+
+/// Counts a stream until this is dropped.
+#[derive(Debug)]
+struct TlsCount;
 
 impl<S> TlsSocket<S> {
     /// The server's side of a connection.
     pub fn server(mut stream: server::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()))
+        Self(Box::new(stream.into()), TlsCount::new())
     }
 
     /// The client's side of a connection.
     pub fn client(mut stream: client::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()))
+        Self(Box::new(stream.into()), TlsCount::new())
     }
 
     /// The stream that carries the TLS records.
@@ -38,6 +43,26 @@ impl<S> TlsSocket<S> {
         self.0.get_ref().0
     }
 }
+
+impl TlsCount {
+    fn new() -> Self {
+        STREAMS.fetch_add(1, Relaxed);
+        Self
+    }
+}
+
+impl Drop for TlsCount {
+    fn drop(&mut self) {
+        STREAMS.fetch_sub(1, Relaxed);
+    }
+}
+
+/// The number of open TLS streams, towards clients and brokers.
+pub(crate) fn tls_streams() -> usize {
+    STREAMS.load(Relaxed)
+}
+
+static STREAMS: AtomicUsize = AtomicUsize::new(0);
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsSocket<S> {
     fn poll_read(

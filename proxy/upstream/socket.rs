@@ -15,7 +15,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::ConnectError;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, tune, tune_upstream};
+use crate::transport::{canonical, connect_small, tune};
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,8 +37,12 @@ pub(super) async fn open(address: SocketAddr, purpose: Purpose) -> Result<TcpStr
 }
 
 async fn connect(address: SocketAddr, purpose: Purpose) -> io::Result<TcpStream> {
+    let dial = async |socket: TcpSocket| match purpose {
+        Purpose::Traffic => connect_small(socket, address).await,
+        Purpose::PortCheck => socket.connect(address).await,
+    };
     if !SpareSources::lock().are_needed_for(address) {
-        match new_socket(address, purpose)?.connect(address).await {
+        match dial(new_socket(address, purpose)?).await {
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable && has_source(address) => {}
             result => return result,
         }
@@ -50,7 +54,7 @@ async fn connect(address: SocketAddr, purpose: Purpose) -> io::Result<TcpStream>
     let socket = new_socket(address, purpose)?;
     let bound = SpareSources::lock().bind(&socket);
     bound.map_err(|_| io::Error::other(NoLocalPort))?;
-    socket.connect(address).await
+    dial(socket).await
 }
 
 /// A socket with its options, unless only reserved descriptors are left.
@@ -65,10 +69,7 @@ fn new_socket(address: SocketAddr, purpose: Purpose) -> io::Result<TcpSocket> {
         {
             return Err(Errno::MFILE.into());
         }
-        Purpose::Traffic => {
-            tune(&socket)?;
-            tune_upstream(&socket);
-        }
+        Purpose::Traffic => tune(&socket)?,
         Purpose::PortCheck => {
             SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
             #[cfg(all(target_os = "linux", not(portable)))]

@@ -3,16 +3,15 @@
 use std::io::Write;
 use std::process::Command;
 
-use tempfile::TempDir;
-
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
     Conversation, FakeBroker, Sidecar, expect_quiet, pass, program, raise_descriptor_limit,
-    wait_for,
 };
 
-/// sizegate sees this folder as its cgroup. The kernel does not, so this works with either version of cgroups.
-fn in_container(limit: usize) -> (Conversation, TempDir) {
+/// A sizegate with this limit, and a function that sets the bytes in its sockets.
+///
+/// sizegate sees a folder as its cgroup. The kernel does not, so this works with either version of cgroups.
+fn in_container(limit: usize) -> (Conversation, impl Fn(u64)) {
     let group = tempfile::tempdir().unwrap();
     std::fs::write(group.path().join("memory.max"), limit.to_string()).unwrap();
     let script = "mount --bind \"$0\" /sys/fs/cgroup && exec \"$@\"";
@@ -24,78 +23,67 @@ fn in_container(limit: usize) -> (Conversation, TempDir) {
     let broker = FakeBroker::start();
     let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
     let sidecar = Sidecar::start_by(command, &flags);
-    (Conversation { sidecar, broker }, group)
+    let charge = move |bytes: u64| {
+        std::fs::write(group.path().join("memory.stat"), format!("sock {bytes}")).unwrap();
+    };
+    (Conversation { sidecar, broker }, charge)
 }
 
 #[test]
 fn new_clients_wait_while_memory_is_short() {
-    let (conversation, group) = in_container(4_000_000_000);
-    let charge = |bytes: u64, level| {
-        std::fs::write(group.path().join("memory.stat"), format!("sock {bytes}")).unwrap();
-        (conversation.sidecar).metric_becomes("sizegate_memory_pressure", &[], level);
-    };
+    let (conversation, charge) = in_container(4_000_000_000);
+    let sidecar = &conversation.sidecar;
     let (mut client, mut broker) = conversation.client(Version::V5, "connected");
-    charge(3_250_000_000, 2.0);
+    charge(3_250_000_000);
+    sidecar.metric_becomes(PRESSURE, &[], 2.0);
     // The listener was already waiting for one more client.
     let _last = conversation.client(Version::V5, "last");
-    let (mut waiting, connect) = (
-        conversation.connect(),
-        Connect::new(Version::V5, "waiting").encode(),
-    );
+    let mut waiting = conversation.connect();
+    let connect = Connect::new(Version::V5, "waiting").encode();
     waiting.send(&connect);
     for _ in 0..10 {
         expect_quiet(&mut client, &mut broker);
     }
-    assert_eq!(
-        conversation
-            .sidecar
-            .metrics()
-            .value("sizegate_connections_active", &[]),
-        2.0
-    );
-    charge(0, 0.0);
+    let metrics = sidecar.metrics();
+    assert_eq!(metrics.value("sizegate_connections_active", &[]), 2.0);
+    charge(0);
     conversation.broker.accept().expect(connect, "CONNECT");
 }
 
 #[test]
-fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
+fn the_windows_of_all_admitted_clients_fit_into_the_limit() {
     raise_descriptor_limit();
-    let (conversation, _group) = in_container(64 << 20);
-    let metric = |name| conversation.sidecar.metrics().value(name, &[]);
-
-    let (mut client, mut broker) = conversation.client(Version::V5, "healthy");
+    let (conversation, _charge) = in_container(64 << 20);
     let mut devices = Vec::new();
-    while metric("sizegate_memory_pressure") == 0.0 {
-        devices.extend((0..20).map(|_| conversation.client(Version::V5, "device")));
+    while conversation.sidecar.metrics().value(PRESSURE, &[]) < 2.0 {
+        devices.push(conversation.client(Version::V5, "device"));
     }
-    let message = sized_publish(Version::V5, 0, "t", 1 << 20);
-    for (device, broker) in &devices {
-        socket2::SockRef::from(device.socket())
-            .set_recv_buffer_size(4_096)
-            .unwrap();
-        broker.socket().set_nonblocking(true).unwrap();
-    }
-    wait_for("a connection is closed", || {
-        for (_, broker) in &devices {
-            // Each write begins the message again, which is only further payload.
-            let _ = broker.socket().write(&message[..16 << 10]);
-        }
-        (metric("sizegate_memory_evictions_total") > 0.0).then_some(())
-    });
-    conversation.sidecar.nth_line("memory short", 1);
-    conversation
-        .sidecar
-        .nth_line("stalled connection closed", 1);
-    pass(
-        &mut broker,
-        &mut client,
-        &message,
-        "a message for a client that reads",
-    );
-    assert!(metric("sizegate_connections_active") > 2.0);
-    drop(devices);
-    conversation
-        .sidecar
-        .metric_becomes("sizegate_memory_pressure", &[], 0.0);
-    conversation.client(Version::V5, "later");
+    let listener = format!("sport = :{}", conversation.sidecar.listen().port());
+    let sockets = Command::new("ss").args(["-Htmn", &listener]).output();
+    let sockets = String::from_utf8(sockets.unwrap().stdout).unwrap();
+    let sizes = sockets.split(',').filter_map(|it| it.strip_prefix("rb"));
+    let sizes: Vec<usize> = sizes.map(|it| it.parse().unwrap()).collect();
+    assert!((500..2_500).contains(&sizes.len()), "{}", sizes.len());
+    assert!(sizes.iter().sum::<usize>() < 32 << 20, "{sizes:?}");
+    assert!(sizes.iter().any(|it| *it >= 64 << 10), "{sizes:?}");
 }
+
+#[test]
+fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
+    let (conversation, charge) = in_container(4_000_000_000);
+    let sidecar = &conversation.sidecar;
+    let (mut client, mut broker) = conversation.client(Version::V5, "healthy");
+    let (_device, its_broker) = conversation.client(Version::V5, "device");
+    let message = sized_publish(Version::V5, 0, "t", 1 << 20);
+    charge(3_700_000_000);
+    while its_broker.socket().write_all(&message).is_ok() {}
+    sidecar.metric_becomes("sizegate_memory_evictions_total", &[], 1.0);
+    sidecar.nth_line("memory short", 1);
+    sidecar.nth_line("stalled connection closed", 1);
+    expect_quiet(&mut client, &mut broker);
+    charge(0);
+    sidecar.metric_becomes(PRESSURE, &[], 0.0);
+    pass(&mut broker, &mut client, &message, "a large message");
+}
+
+const PRESSURE: &str = "sizegate_memory_pressure";
