@@ -6,8 +6,6 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::Pressure;
-
 /// The budget of the process. A memory limit applies to the process, so there is only one.
 #[cfg(not(test))]
 pub(crate) fn budget() -> &'static Budget {
@@ -28,6 +26,8 @@ pub(crate) struct Budget {
     size: AtomicUsize,
     /// The sum of all loans; `used <= size`.
     used: AtomicUsize,
+    /// What the container can spare; no loan grows beyond it.
+    spare: AtomicUsize,
 }
 
 impl Budget {
@@ -35,12 +35,17 @@ impl Budget {
         Self {
             size: AtomicUsize::new(size),
             used: AtomicUsize::new(0),
+            spare: AtomicUsize::new(usize::MAX),
         }
     }
 
     /// Sets the size, before the first loan.
     pub(crate) fn set_size(&self, size: usize) {
         self.size.store(size, Relaxed);
+    }
+
+    pub(super) fn set_spare(&self, spare: usize) {
+        self.spare.store(spare, Relaxed);
     }
 
     /// The most that all loans together may take.
@@ -57,10 +62,11 @@ impl Budget {
     ///
     /// A loan takes at most half of what the other loans leave, so the next borrower gets something too.
     fn lend(&self, held: usize, wanted: usize, priority: Priority) -> usize {
+        let size = self.size().min(self.spare.load(Relaxed));
         let available = match priority {
-            Priority::Low => self.size() / 2,
-            Priority::Normal => self.size() - self.size() / 4,
-            Priority::High => self.size(),
+            Priority::Low => size / 2,
+            Priority::Normal => size - size / 4,
+            Priority::High => size,
         };
         let mut lent = held;
         let _ = self.used.fetch_update(Relaxed, Relaxed, |used| {
@@ -92,9 +98,9 @@ impl Loan {
         self.0
     }
 
-    /// Raises the loan to `wanted` bytes, or as far as the budget and the container allow.
+    /// Raises the loan to `wanted` bytes, or as far as the budget allows.
     pub(crate) fn raise(&mut self, wanted: usize, priority: Priority) {
-        if wanted > self.0 && Pressure::now() == Pressure::None {
+        if wanted > self.0 {
             self.0 = budget().lend(self.0, wanted, priority);
         }
     }
@@ -128,6 +134,15 @@ mod tests {
         assert_eq!((loans, budget.used()), ([512, 256, 128, 64], 960));
         assert_eq!(budget.lend(512, 600, Priority::High), 512);
         assert_eq!(budget.used(), 960);
+    }
+
+    #[test]
+    fn loans_stay_within_what_the_container_can_spare() {
+        let budget = Budget::new(1_024);
+        budget.set_spare(100);
+        assert_eq!(budget.lend(0, 1_000, Priority::High), 50);
+        budget.set_spare(0);
+        assert_eq!(budget.lend(50, 1_000, Priority::High), 50);
     }
 
     #[test]

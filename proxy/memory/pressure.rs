@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::{CROWD, Container};
+use super::{CROWD, Container, budget};
 use crate::transport::tls_streams;
 
 /// The measures against a shortage of memory. Each level includes the lower levels.
@@ -60,10 +60,13 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
         let (clients, stalled) = (connections(), stalls().bytes);
         let fixed = Container::resident() + KERNEL_MEMORY * clients;
         let used = fixed + container.in_sockets().max(stalled);
-        let mut level = Pressure::at(used, limit);
-        if fixed + CROWD.count(clients, limit) + tls_streams() * TLS_RECORDS >= limit {
-            level = level.max(Pressure::NoClients);
-        }
+        let promised = fixed + CROWD.count(clients, limit) + tls_streams() * TLS_RECORDS;
+        let spare = (limit / 100 * MAX_PROMISED).saturating_sub(promised);
+        let level = match spare {
+            0 => Pressure::at(used, limit).max(Pressure::NoClients),
+            _ => Pressure::at(used, limit),
+        };
+        budget().set_spare(if level == Pressure::None { spare } else { 0 });
         LEVEL.store(level as u8, Relaxed);
         stalls().close(used.saturating_sub(Pressure::Closing.begins_at(limit)));
         if level > logged || level < logged && logged_at.elapsed() > LOG_INTERVAL {
@@ -163,6 +166,8 @@ fn stalls() -> MutexGuard<'static, Stalls> {
 
 static LEVEL: AtomicU8 = AtomicU8::new(0);
 
+/// The percentage of the limit that connections may fill if all stall at once, with their loans.
+const MAX_PROMISED: usize = 95;
 /// What the kernel needs for the two sockets of a connection, without their bytes.
 const KERNEL_MEMORY: usize = 7 << 10;
 /// A stalled TLS stream holds a record before and after its decryption.
