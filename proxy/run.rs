@@ -160,8 +160,11 @@ impl Sidecar {
         ));
         tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
         if let Some(container) = self.container {
-            let client_counts = Arc::clone(&shared.client_counts);
-            tokio::spawn(memory::guard(container, move || client_counts.connected()));
+            let counts = Arc::downgrade(&shared.client_counts);
+            let connected = move || Some(counts.upgrade()?.connected());
+            let builder = thread::Builder::new().name("memory".into());
+            let guard = builder.spawn(|| memory::guard(container, connected));
+            guard.map_err(RunError::Thread)?;
         }
         let routes = sockets
             .iter()

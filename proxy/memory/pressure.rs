@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use super::{CROWD, Container, budget};
@@ -36,6 +36,11 @@ impl Pressure {
             .expect("a level")
     }
 
+    /// Whether each connection closes as soon as it stalls, because closing the largest ones takes too long.
+    pub(crate) fn is_critical() -> bool {
+        IS_CRITICAL.load(Relaxed)
+    }
+
     fn at(used: usize, limit: usize) -> Self {
         let begun = |level: &Self| used >= level.begins_at(limit);
         Self::ALL.into_iter().rfind(begun).unwrap_or(Self::None)
@@ -52,12 +57,14 @@ impl Pressure {
     }
 }
 
-/// Sets the pressure until the program ends. `connections` returns the number of clients.
-pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize) {
+/// Sets the pressure until `connections` no longer returns the number of clients.
+///
+/// Give this a thread of its own. A task would wait behind thousands of connections just when it is needed.
+pub(crate) fn guard(container: Container, connections: impl Fn() -> Option<usize>) {
     let limit = container.limit();
     let (mut logged, mut logged_at) = (Pressure::None, Instant::now());
-    loop {
-        let (clients, stalled) = (connections(), stalls().bytes);
+    while let Some(clients) = connections() {
+        let stalled = stalls().bytes;
         let fixed = Container::resident() + KERNEL_MEMORY * clients;
         let used = fixed + container.in_sockets().max(stalled);
         let promised = fixed + CROWD.count(clients, limit) + tls_streams() * TLS_RECORDS;
@@ -68,6 +75,7 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
         };
         budget().set_spare(if level == Pressure::None { spare } else { 0 });
         LEVEL.store(level as u8, Relaxed);
+        IS_CRITICAL.store(used >= limit / 100 * CRITICAL, Relaxed);
         stalls().close(used.saturating_sub(Pressure::Closing.begins_at(limit)));
         if level > logged || level < logged && logged_at.elapsed() > LOG_INTERVAL {
             match level {
@@ -82,7 +90,7 @@ pub(crate) async fn guard(container: Container, connections: impl Fn() -> usize)
             }
             (logged, logged_at) = (level, Instant::now());
         }
-        sleep(if used > limit / 2 { PAUSE } else { 4 * PAUSE }).await;
+        sleep(if used > limit / 2 { PAUSE } else { 4 * PAUSE });
     }
 }
 
@@ -120,15 +128,20 @@ impl Stall {
 impl Drop for Stall {
     fn drop(&mut self) {
         let mut stalls = stalls();
-        stalls.bytes -= stalls.all.remove(&self.key).map_or(0, |_| self.key.bytes);
+        stalls.bytes -= self.key.bytes;
+        if stalls.all.remove(&self.key).is_none() {
+            stalls.closing -= self.key.bytes + KERNEL_MEMORY;
+        }
     }
 }
 
 struct Stalls {
     /// At most one for each connection.
     all: BTreeMap<StallKey, oneshot::Sender<()>>,
-    /// The sum of all keys.
+    /// The sum of all stalls, also of the ones that are closing.
     bytes: usize,
+    /// What these will free as soon as their tasks run.
+    closing: usize,
     last_serial: u64,
 }
 
@@ -136,6 +149,7 @@ impl Stalls {
     const EMPTY: Self = Self {
         all: BTreeMap::new(),
         bytes: 0,
+        closing: 0,
         last_serial: 0,
     };
 
@@ -148,13 +162,12 @@ impl Stalls {
         StallKey { bytes, serial }
     }
 
-    /// Closes the largest, until they have freed this many bytes.
-    fn close(&mut self, mut excess: usize) {
-        while excess > 0
+    /// Closes the largest, until they will free this many bytes.
+    fn close(&mut self, excess: usize) {
+        while self.closing < excess
             && let Some((key, _closes)) = self.all.pop_last()
         {
-            self.bytes -= key.bytes;
-            excess = excess.saturating_sub(key.bytes + KERNEL_MEMORY);
+            self.closing += key.bytes + KERNEL_MEMORY;
         }
     }
 }
@@ -165,7 +178,10 @@ fn stalls() -> MutexGuard<'static, Stalls> {
 }
 
 static LEVEL: AtomicU8 = AtomicU8::new(0);
+static IS_CRITICAL: AtomicBool = AtomicBool::new(false);
 
+/// The percentage of the limit for [`Pressure::is_critical`].
+const CRITICAL: usize = 95;
 /// The percentage of the limit that connections may fill if all stall at once, with their loans.
 const MAX_PROMISED: usize = 95;
 /// What the kernel needs for the two sockets of a connection, without their bytes.
@@ -187,7 +203,8 @@ mod tests {
             stalls.add(kib << 10, oneshot::channel().0);
         }
         stalls.close(1 << 20);
+        stalls.close(1 << 20);
         let left: Vec<_> = stalls.all.keys().map(|key| key.serial).collect();
-        assert_eq!((left, stalls.bytes), (vec![1, 3], 40 << 10));
+        assert_eq!(left, [1, 3]);
     }
 }

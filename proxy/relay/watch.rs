@@ -10,7 +10,7 @@ use gate::{PerSide, Side};
 use tokio::time::Instant;
 
 use super::forwarder::Awaited;
-use crate::memory::Stall;
+use crate::memory::{Pressure, Stall};
 
 /// What the last look has shown.
 #[derive(Debug)]
@@ -123,7 +123,11 @@ impl Watch {
 
     /// Ready when the connection has to be closed because memory is short.
     pub(super) fn poll_eviction(&mut self, cx: &mut Context<'_>, awaits: [Awaited; 2]) -> Poll<()> {
-        self.stall.take_if(|_| !awaits.contains(&Awaited::Sink));
+        if !awaits.contains(&Awaited::Sink) {
+            self.stall = None;
+        } else if Pressure::is_critical() {
+            return Poll::Ready(());
+        }
         self.stall
             .as_mut()
             .map_or(Poll::Pending, |stall| stall.poll_closed(cx))

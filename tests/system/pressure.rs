@@ -1,6 +1,6 @@
 //! More clients than fit into the container.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::process::Command;
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
@@ -84,6 +84,19 @@ fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
     charge(0);
     sidecar.metric_becomes(PRESSURE, &[], 0.0);
     pass(&mut broker, &mut client, &message, "a large message");
+}
+
+#[test]
+fn at_the_limit_itself_even_a_slow_reader_is_closed() {
+    let (conversation, charge) = in_container(4_000_000_000);
+    let (device, broker) = conversation.client(Version::V5, "device");
+    charge(3_900_000_000);
+    let sidecar = &conversation.sidecar;
+    sidecar.metric_becomes(PRESSURE, &[], 3.0);
+    let message = sized_publish(Version::V5, 0, "t", 1 << 20);
+    std::thread::spawn(move || while let Ok(1..) = device.socket().read(&mut [0; 8]) {});
+    assert!((0..50).any(|_| broker.socket().write_all(&message).is_err()));
+    sidecar.nth_line("stalled connection closed", 1);
 }
 
 const PRESSURE: &str = "sizegate_memory_pressure";
