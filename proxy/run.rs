@@ -163,7 +163,7 @@ impl Sidecar {
             let counts = Arc::downgrade(&shared.client_counts);
             let connected = move || Some(counts.upgrade()?.connected());
             let builder = thread::Builder::new().name("memory".into());
-            let guard = builder.spawn(|| memory::guard(container, connected));
+            let guard = builder.spawn(move || memory::guard(&container, connected));
             guard.map_err(RunError::Thread)?;
         }
         let routes = sockets

@@ -12,7 +12,7 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::table::{Arity, Definition, Once, Optional, Place, Repeated, Switch, define_flags};
+use super::table::{Arity, Definition, FlagPlace, Once, Optional, Repeated, Switch, define_flags};
 use super::{AdminAddress, Flag, ForListener, ListenAddress, Shell, Upstream, values};
 use crate::telemetry::LogFormat;
 

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 
 use super::flags::{DEFINITIONS, Flag, HELP, definition};
-use super::table::Place;
+use super::table::FlagPlace;
 use super::{values, without_password};
 
 /// A flag as it was typed.
@@ -47,11 +47,11 @@ impl Splitter {
     }
 
     /// The place of the flags that are advised.
-    fn place(&self) -> Place {
+    fn place(&self) -> FlagPlace {
         if self.is_for_file {
-            Place::LimitsFile
+            FlagPlace::LimitsFile
         } else {
-            Place::CommandLine
+            FlagPlace::CommandLine
         }
     }
 
@@ -168,14 +168,14 @@ fn is_unit(word: &str) -> bool {
 }
 
 /// Names the flag that was probably meant.
-fn advice(name: &str, place: Place) -> String {
+fn advice(name: &str, place: FlagPlace) -> String {
     let typed = name
         .trim_start_matches('-')
         .to_lowercase()
         .replace('_', "-");
     let listed = DEFINITIONS
         .iter()
-        .filter(|it| [place, Place::LimitsFile].contains(&it.place));
+        .filter(|it| [place, FlagPlace::LimitsFile].contains(&it.place));
     let similar = listed
         .filter(|_| (3..64).contains(&typed.len()))
         .filter_map(|it| {
@@ -190,9 +190,9 @@ fn advice(name: &str, place: Place) -> String {
     }
 }
 
-fn no_flag(word: &str, place: Place) -> String {
+fn no_flag(word: &str, place: FlagPlace) -> String {
     let (example, meant) = match (place, definition(&format!("--{}", name(word)))) {
-        (Place::LimitsFile, meant) => (
+        (FlagPlace::LimitsFile, meant) => (
             "--limit user:alice=1Mi",
             meant.filter(|it| it.place == place),
         ),

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use argh::{ArgsInfo, CommandInfoWithArgs, FlagInfo, FlagInfoKind, FromArgs, Optionality};
 
 use super::flags::{ABOUT, DEFINITIONS, HELP, help};
-use super::table::Place;
+use super::table::FlagPlace;
 use super::{Args, TypedFlag, read};
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
@@ -75,7 +75,7 @@ impl ArgsInfo for Args {
                     long: it.flag.name,
                     short: None,
                     description: it.flag.meaning,
-                    hidden: it.place == Place::Hidden,
+                    hidden: it.place == FlagPlace::Hidden,
                 });
             flags.collect()
         });

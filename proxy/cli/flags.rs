@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use super::args::definitions;
 use super::argv::TypedFlag;
-use super::table::{Definition, Place};
+use super::table::{Definition, FlagPlace};
 use super::values;
 
 /// The definition of a flag.
@@ -56,7 +56,7 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
             default: None,
             repeats: false,
         },
-        place: Place::CommandLine,
+        place: FlagPlace::CommandLine,
         set: |_, _| Ok(()),
     };
     // A new field would break programs that build or match `Args`, so this flag is only in `CommandLine::typed`.
@@ -69,7 +69,7 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
             default: None,
             repeats: true,
         },
-        place: Place::LimitsFile,
+        place: FlagPlace::LimitsFile,
         set: |_, value| values::text(value).map(drop),
     };
     let mut all = definitions();
@@ -87,7 +87,9 @@ pub(super) fn definition(name: &str) -> Option<&'static Definition> {
 
 /// All flags of the help text, in its order.
 pub fn flags() -> Vec<Flag> {
-    let listed = DEFINITIONS.iter().filter(|it| it.place != Place::Hidden);
+    let listed = DEFINITIONS
+        .iter()
+        .filter(|it| it.place != FlagPlace::Hidden);
     listed.map(|it| it.flag).collect()
 }
 

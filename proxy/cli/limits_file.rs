@@ -10,7 +10,7 @@ use certs::text::{clean, is_dash};
 use super::CommandLine;
 use super::argv::Splitter;
 use super::flags::definition;
-use super::table::Place;
+use super::table::FlagPlace;
 
 /// Adds the valid flags of a limits file to a command line. Describes every error, with its line.
 pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<String>) {
@@ -30,7 +30,7 @@ pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<Str
             let name = flag.flag;
             let is_typed = || line.typed.iter().any(|typed| typed.flag == name);
             flag.line = Some(number);
-            faults.extend(match definition(name).filter(|it| it.place == Place::LimitsFile) {
+            faults.extend(match definition(name).filter(|it| it.place == FlagPlace::LimitsFile) {
                 None => Some(format!(
                     "{name} is not allowed here: use it on the command line, and only flags of the sections \
                      \"limits\" and \"refusals\" in this file"

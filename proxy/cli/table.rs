@@ -9,14 +9,14 @@ use super::{Args, Flag};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Definition {
     pub(super) flag: Flag,
-    pub(super) place: Place,
+    pub(super) place: FlagPlace,
     /// Parses a value into the flag's field. The error says what was expected.
     pub(super) set: fn(&mut Args, &str) -> Result<(), String>,
 }
 
 /// Where a flag may be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum FlagPlace {
     CommandLine,
     /// Also in the limits file, where it can change while sizegate runs.
     LimitsFile,
@@ -137,7 +137,7 @@ macro_rules! define_flags {
                     default: $arity.default_text(),
                     repeats: $arity.repeats(),
                 },
-                place: Place::$place,
+                place: FlagPlace::$place,
                 set: |args, value| $arity.set(&mut args.$field, value),
             },)+)+]
         }

@@ -60,7 +60,7 @@ impl Pressure {
 /// Sets the pressure until `connections` no longer returns the number of clients.
 ///
 /// Give this a thread of its own. A task would wait behind thousands of connections just when it is needed.
-pub(crate) fn guard(container: Container, connections: impl Fn() -> Option<usize>) {
+pub(crate) fn guard(container: &Container, connections: impl Fn() -> Option<usize>) {
     let limit = container.limit();
     let (mut logged, mut logged_at) = (Pressure::None, Instant::now());
     while let Some(clients) = connections() {

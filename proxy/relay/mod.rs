@@ -112,7 +112,7 @@ pub struct ClientCounts {
     /// Free large buffers for clients that the broker has not accepted.
     large_buffers: Arc<Semaphore>,
     /// What clients have used of their rates and connection limits.
-    usage: Arc<quota::Usage>,
+    usage: Arc<quota::QuotaUsage>,
 }
 
 impl Default for ClientCounts {

@@ -15,14 +15,14 @@ use super::metrics::DROPPED_LINES;
 
 /// The numbers of lines that may still be written; a negative number counts dropped lines.
 #[derive(Debug)]
-pub(super) struct Ceiling {
+pub(super) struct LineCeiling {
     /// For warnings and errors.
     warnings: AtomicI64,
     /// For all other lines.
     others: AtomicI64,
 }
 
-impl Ceiling {
+impl LineCeiling {
     pub(super) const fn new() -> Self {
         Self {
             warnings: AtomicI64::new(AT_ONCE),
@@ -56,7 +56,7 @@ impl Ceiling {
     }
 }
 
-impl<S: Subscriber> Layer<S> for &'static Ceiling {
+impl<S: Subscriber> Layer<S> for &'static LineCeiling {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let metadata = event.metadata();
         let is_of_client = metadata.fields().field("connection").is_some();

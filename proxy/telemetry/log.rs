@@ -9,7 +9,7 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
-use super::ceiling::Ceiling;
+use super::ceiling::LineCeiling;
 use super::{Flush, Metrics, STDERR, panics};
 
 /// The settings of the log.
@@ -88,12 +88,12 @@ pub(super) fn in_json<T>(value: T) -> Option<T> {
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
 /// The rate limit of this process.
-static CEILING: Ceiling = Ceiling::new();
+static CEILING: LineCeiling = LineCeiling::new();
 
 /// Formats events and writes each one with a single call.
 pub(super) fn subscriber<W>(
     log: LogSettings,
-    ceiling: &'static Ceiling,
+    ceiling: &'static LineCeiling,
     writer: W,
 ) -> Box<dyn Subscriber + Send + Sync>
 where

@@ -19,7 +19,7 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
     let lists = Vec::from_iter(lists.iter().map(|it| List::new(it.0, it.1, &places)));
     let (mut sizes, most) = (Vec::new(), all.len() + MAX_ADDED);
     while let Some(rule) = all.get(sizes.len()).cloned() {
-        let (own, mut size) = (Entry::new(&rule, sizes.len()), rule.limit().ceiling());
+        let (own, mut size) = (MergedRule::new(&rule, sizes.len()), rule.limit().ceiling());
         let mut overlaps = Vec::new();
         for list in &lists {
             size = size.max(list.search(&own, &mut overlaps));
@@ -95,7 +95,7 @@ fn in_order(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
 
 /// One of the lists.
 struct List<'a> {
-    entries: Vec<Entry<'a>>,
+    entries: Vec<MergedRule<'a>>,
     /// The sizes of the rules that overtake no rule of this list in the union, by their place there.
     settled: HashMap<usize, u64>,
     default: u64,
@@ -112,7 +112,7 @@ impl<'a> List<'a> {
                 .get(rule.selectors())
                 .expect("all rules have a place")
         };
-        let entries = Vec::from_iter(rules.iter().map(|it| Entry::new(it, place(it))));
+        let entries = Vec::from_iter(rules.iter().map(|it| MergedRule::new(it, place(it))));
         let (mut settled, mut latest) = (HashMap::new(), 0);
         for entry in &entries {
             latest = entry.place.max(latest);
@@ -131,7 +131,7 @@ impl<'a> List<'a> {
     }
 
     /// The size that this list permits to all messages of a rule. Adds its rules that permit more to some.
-    fn search(&self, own: &Entry<'_>, overlaps: &mut Vec<&'a Rule>) -> u64 {
+    fn search(&self, own: &MergedRule<'_>, overlaps: &mut Vec<&'a Rule>) -> u64 {
         if let Some(&size) = self.settled.get(&own.place) {
             return size;
         }
@@ -148,7 +148,7 @@ impl<'a> List<'a> {
     }
 }
 
-struct Entry<'a> {
+struct MergedRule<'a> {
     rule: &'a Rule,
     /// Its index in the union.
     place: usize,
@@ -159,7 +159,7 @@ struct Entry<'a> {
     spellings: Vec<String>,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> MergedRule<'a> {
     fn new(rule: &'a Rule, place: usize) -> Self {
         let readings = || {
             rule.address()

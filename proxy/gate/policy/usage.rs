@@ -100,7 +100,7 @@ pub(super) struct Usage {
     /// The rules in the configured order, and then the default.
     limits: Arc<[Limit]>,
     /// One for each limit.
-    entries: Vec<Entry>,
+    entries: Vec<RuleCounts>,
     /// The indices of the limits, sorted by their text.
     by_text: Vec<usize>,
     /// The number of entries that have not applied.
@@ -118,7 +118,7 @@ impl Usage {
         let mut by_text = Vec::from_iter(0..limits.len());
         by_text.sort_by_key(|&at| limits.get(at).map(|it| &it.rule));
         Self {
-            entries: limits.iter().map(|_| Entry::default()).collect(),
+            entries: limits.iter().map(|_| RuleCounts::default()).collect(),
             unapplied: limits.len().into(),
             by_text,
             limits,
@@ -129,7 +129,7 @@ impl Usage {
         &self.limits
     }
 
-    fn rules(&self) -> impl Iterator<Item = (&Limit, &Entry)> {
+    fn rules(&self) -> impl Iterator<Item = (&Limit, &RuleCounts)> {
         self.limits.iter().zip(&self.entries)
     }
 
@@ -139,7 +139,7 @@ impl Usage {
         with_key(&self.by_text, Some(rule), text).first().copied()
     }
 
-    fn entry(&self, rule: &str) -> Option<&Entry> {
+    fn entry(&self, rule: &str) -> Option<&RuleCounts> {
         self.entries.get(self.find(rule)?)
     }
 
@@ -186,7 +186,7 @@ impl Usage {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct RuleCounts {
     /// The size of the largest message within the limit.
     largest: AtomicU64,
     has_applied: AtomicBool,
@@ -194,7 +194,7 @@ struct Entry {
     excess: OnceLock<Arc<ExcessCounters>>,
 }
 
-impl Entry {
+impl RuleCounts {
     fn excess(&self) -> &Arc<ExcessCounters> {
         self.excess.get_or_init(Arc::default)
     }

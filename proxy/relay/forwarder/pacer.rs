@@ -22,7 +22,7 @@ pub(in crate::relay) struct Pacer {
     tenant: Tenant,
     /// The step that forwards the names of a held client, with the bytes that the gate injects.
     held_step: Option<(Step, Vec<u8>)>,
-    asked: Question,
+    asked: StepContext,
     /// The bytes of the current step that belong to no message, and are not charged.
     free: u64,
     /// The rule by which the client is behind, or was when it left.
@@ -35,7 +35,7 @@ pub(in crate::relay) struct Pacer {
 
 /// What was known when the gate was asked for a step.
 #[derive(Debug, Default)]
-struct Question {
+struct StepContext {
     /// The role of the first frame, if the input began with a frame and that mattered.
     role: Option<FrameRole>,
     /// The [`passed`] messages and bytes.
@@ -93,7 +93,7 @@ impl Pacer {
         Box::new(Self {
             tenant,
             held_step: None,
-            asked: Question::default(),
+            asked: StepContext::default(),
             free: 0,
             lag: None,
             has_overflowed: false,
@@ -142,7 +142,7 @@ impl Pacer {
             *inject = own;
             return Permit::Step(step);
         }
-        self.asked = Question {
+        self.asked = StepContext {
             role: None,
             passed: passed(meter),
         };
@@ -183,7 +183,7 @@ impl Pacer {
     ) -> Step {
         let (
             gate,
-            Question {
+            StepContext {
                 role,
                 passed: [messages, released],
             },

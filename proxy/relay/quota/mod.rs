@@ -6,63 +6,27 @@
 mod buckets;
 mod places;
 mod rates;
+mod usage;
 
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
 use gate::contract::{Paced, Standing};
-use gate::policy::{Mode, Policy, Quota, QuotaKind, Selector};
+use gate::policy::{Mode, Policy, Quota, QuotaKind};
 use tokio::time::Instant;
 
-use self::buckets::{Bucket, Buckets, Nanos};
-use self::places::{Place, Places, Request, Shortage};
+use self::buckets::{Bucket, Nanos};
+use self::places::{Place, PlaceRequest, Shortage};
 use self::rates::{Rate, Rates};
+pub(super) use self::usage::QuotaUsage;
 use crate::telemetry::{QuotaEvent, Restraint};
-
-/// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
-#[derive(Debug)]
-pub(super) struct Usage {
-    buckets: Buckets,
-    places: Arc<Places>,
-    hasher: RandomState,
-    start: Instant,
-}
-
-impl Default for Usage {
-    fn default() -> Self {
-        Self {
-            buckets: Buckets::default(),
-            places: Arc::default(),
-            hasher: RandomState::new(),
-            start: Instant::now(),
-        }
-    }
-}
-
-#[cfg(test)]
-impl Usage {
-    pub(super) fn has_no_places(&self) -> bool {
-        self.places.lock().is_empty()
-    }
-
-    /// Gives all allowances so much debt that it holds logins for this time.
-    pub(super) fn hold_logins(&self, time: Duration) {
-        let time = self.start.elapsed() + time + Duration::from_secs(60);
-        self.buckets.set_paid_at(time.as_nanos() as Nanos);
-    }
-
-    /// When all allowances are full again.
-    pub(super) fn full_at(&self) -> Instant {
-        self.start + Duration::from_nanos(self.buckets.full_at())
-    }
-}
 
 /// One client under the quotas.
 #[derive(Debug)]
 pub(super) struct Tenant {
-    usage: Arc<Usage>,
+    usage: Arc<QuotaUsage>,
     policy: Arc<Policy>,
     connection: u64,
     /// How long the client may be held.
@@ -107,7 +71,7 @@ struct Hold {
 
 impl Tenant {
     pub(super) fn new(
-        usage: &Arc<Usage>,
+        usage: &Arc<QuotaUsage>,
         policy: Arc<Policy>,
         connection: u64,
         max_hold: Duration,
@@ -185,36 +149,8 @@ impl Tenant {
         overrides: Option<Shortage>,
     ) -> Option<(Shortage, Arc<str>)> {
         let (standing, hasher) = (gate.standing(), &self.usage.hasher);
-        let (identities, syntax) = gate.identities();
-        let holder = match identities
-            .first()
-            .filter(|who| gate.takes_over() && who.client.is_some())
-        {
-            Some(who) => hasher.hash_one((who.vhost, who.user, who.client)),
-            None => self.connection,
-        };
-        let mut shares: Vec<(&Quota, u64)> = Vec::new();
-        let tokens = gate.token_identities();
-        let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
-        let all = identities.iter().map(|who| (who, None)).chain(pooled);
-        for (who, pool) in all.filter(|_| standing > Standing::Unnamed) {
-            for quota in self
-                .policy
-                .quotas()
-                .into_iter()
-                .flat_map(|it| it.of(who, syntax))
-            {
-                let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
-                if pool.is_some() && !quota.selectors.iter().any(by_user) {
-                    continue;
-                }
-                let owner = (&quota.selectors, quota.owner(who), pool);
-                let share = (quota, hasher.hash_one(owner));
-                if quota.amount > 0 && !shares.contains(&share) {
-                    shares.push(share);
-                }
-            }
-        }
+        let holder = self.usage.holder(gate).unwrap_or(self.connection);
+        let mut shares = self.usage.shares(&self.policy, gate);
         let key =
             |quota: &Quota, owner: Option<u64>| hasher.hash_one((quota, owner, self.is_dry_run()));
         if standing == Standing::Claimed
@@ -231,7 +167,7 @@ impl Tenant {
         for (quota, owner) in
             shares.extract_if(.., |(quota, _)| quota.kind == QuotaKind::Connections)
         {
-            let request = Request {
+            let request = PlaceRequest {
                 owner,
                 holder,
                 standing,

@@ -21,7 +21,7 @@ pub(super) struct OwnerPlaces {
 
 /// A request for a place.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Request {
+pub(super) struct PlaceRequest {
     pub(super) owner: u64,
     /// The same for connections that take over from each other.
     pub(super) holder: u64,
@@ -43,14 +43,14 @@ pub(super) enum Shortage {
 #[derive(Debug)]
 pub(super) struct Place {
     places: Arc<Places>,
-    request: Request,
+    request: PlaceRequest,
 }
 
 impl Places {
     /// Returns the place, if the request gets one, and the shortage, if there is one.
     pub(super) fn request(
         self: &Arc<Self>,
-        mut request: Request,
+        mut request: PlaceRequest,
     ) -> (Option<Place>, Option<Shortage>) {
         let mut owners = self.lock();
         let own = owners.entry(request.owner).or_default();
@@ -94,7 +94,7 @@ impl OwnerPlaces {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let Request {
+        let PlaceRequest {
             owner,
             holder,
             standing,
@@ -120,7 +120,7 @@ mod tests {
     fn clients_that_log_in_together_do_not_exceed_the_limit() {
         let places = Arc::new(Places::default());
         let claims = [1, 2, 3].map(|holder| {
-            places.request(Request {
+            places.request(PlaceRequest {
                 owner: 0,
                 holder,
                 standing: Standing::Claimed,

@@ -2,12 +2,12 @@ use gate::{Ending, Reason, Side};
 use tracing::{Level, info};
 
 use super::lines::{fields, written_below};
-use crate::telemetry::ceiling::{A_SECOND, AT_ONCE, Ceiling};
+use crate::telemetry::ceiling::{A_SECOND, AT_ONCE, LineCeiling};
 use crate::telemetry::{ConnectionSummary, LogFormat, closed, malformed};
 
 #[test]
 fn lines_over_the_ceiling_are_counted_but_not_written() {
-    let ceiling: &Ceiling = Box::leak(Box::new(Ceiling::new()));
+    let ceiling: &LineCeiling = Box::leak(Box::new(LineCeiling::new()));
     let count = |events: &dyn Fn()| {
         let text = written_below(ceiling, LogFormat::Text, Level::INFO, events);
         (text.lines().count() as i64, text)

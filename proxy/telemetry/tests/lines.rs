@@ -9,7 +9,7 @@ use gate::{Ending, NotAccepted, Reason, Refusal, Side, VerdictKind};
 use tokio::time::Instant;
 use tracing::Level;
 
-use crate::telemetry::ceiling::Ceiling;
+use crate::telemetry::ceiling::LineCeiling;
 use crate::telemetry::report::{LONGEST, bounded};
 use crate::telemetry::{
     ConnectionFields, ConnectionSummary, LogFormat, LogSettings, Panic, RefusalLog, closed, log,
@@ -32,13 +32,13 @@ impl Write for Page {
 
 /// The log lines of `events`.
 pub(super) fn written(format: LogFormat, level: Level, events: impl FnOnce()) -> String {
-    let ceiling = Box::leak(Box::new(Ceiling::new()));
+    let ceiling = Box::leak(Box::new(LineCeiling::new()));
     written_below(ceiling, format, level, events)
 }
 
 /// The log lines of `events` with this rate limit.
 pub(super) fn written_below(
-    ceiling: &'static Ceiling,
+    ceiling: &'static LineCeiling,
     format: LogFormat,
     level: Level,
     events: impl FnOnce(),

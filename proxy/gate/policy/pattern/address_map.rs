@@ -18,13 +18,13 @@ use crate::policy::AddressSyntax;
 #[derive(Debug)]
 pub(crate) struct AddressMap<S, V> {
     /// Sorted by scope, form and fingerprint.
-    entries: Box<[Entry<S, V>]>,
-    forms: Vec<(Grammar, Shape)>,
+    entries: Box<[PatternEntry<S, V>]>,
+    forms: Vec<(PatternSyntax, Shape)>,
     texts: Box<[u8]>,
 }
 
 #[derive(Debug)]
-struct Entry<S, V> {
+struct PatternEntry<S, V> {
     scope: S,
     /// An index into `forms`.
     form: u32,
@@ -36,7 +36,7 @@ struct Entry<S, V> {
 
 /// How a translated pattern is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Grammar {
+enum PatternSyntax {
     Glob,
     TopicFilter,
     /// An exchange, a slash and a binding key.
@@ -63,7 +63,7 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
                 if !texts.ends_with(text.as_bytes()) {
                     texts.extend(text.bytes());
                 }
-                entries.push(Entry {
+                entries.push(PatternEntry {
                     scope,
                     form,
                     fingerprint: grammar.fingerprint(shape, text.as_bytes()),
@@ -100,8 +100,8 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
         }
     }
 
-    fn find_name(&self, mut entries: &[Entry<S, V>], name: &[u8], mut found: impl FnMut(V)) {
-        while let Some(&Entry { form, .. }) = entries.first()
+    fn find_name(&self, mut entries: &[PatternEntry<S, V>], name: &[u8], mut found: impl FnMut(V)) {
+        while let Some(&PatternEntry { form, .. }) = entries.first()
             && let Some(&(grammar, shape)) = self.forms.get(form as usize)
         {
             probe();
@@ -131,7 +131,7 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
     }
 }
 
-impl Grammar {
+impl PatternSyntax {
     fn shape(self, text: &str) -> Shape {
         let (_, key) = text.split_at(split_key(text.as_bytes()).0.len());
         match self {
@@ -164,7 +164,7 @@ impl Grammar {
 }
 
 /// What a pattern means for addresses of a syntax.
-fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(Grammar, String)> {
+fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(PatternSyntax, String)> {
     let (written, has_words) = (pattern.with_hash(), pattern.has_word_wildcards());
     let is_topic = syntax == AddressSyntax::Topic;
     let other = match is_topic {
@@ -178,17 +178,17 @@ fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(Grammar
         .into_iter()
         .chain((other != written && !other.is_empty()).then_some(&*other))
     {
-        all.extend((!is_topic || !has_words).then(|| (Grammar::Glob, text.to_owned())));
-        all.extend(has_words.then(|| (Grammar::TopicFilter, text.replace('*', "+"))));
+        all.extend((!is_topic || !has_words).then(|| (PatternSyntax::Glob, text.to_owned())));
+        all.extend(has_words.then(|| (PatternSyntax::TopicFilter, text.replace('*', "+"))));
     }
     if is_topic {
         return all;
     }
     let binding = |exchange: &str, key: &str| {
         let grammar = if matches!(exchange, "*/" | "+/") {
-            Grammar::Key
+            PatternSyntax::Key
         } else {
-            Grammar::Binding
+            PatternSyntax::Binding
         };
         let key = key.replace('+', "*");
         VhostPattern::new(&*key)
@@ -208,7 +208,7 @@ fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(Grammar
     }
     let key = written.replace('/', ".");
     if pattern.wildcard().is_none() || written.contains('*') && !has_words {
-        all.push((Grammar::Glob, format!("{MQTT_EXCHANGE}{key}")));
+        all.push((PatternSyntax::Glob, format!("{MQTT_EXCHANGE}{key}")));
     } else {
         all.extend(binding(MQTT_EXCHANGE, &key));
     }

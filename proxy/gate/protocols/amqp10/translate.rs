@@ -57,7 +57,7 @@ pub(super) enum Origin {
 }
 
 /// The first and the last of consecutive delivery-ids.
-pub(super) type Run = (u32, u32);
+pub(super) type IdRun = (u32, u32);
 
 impl Translator {
     /// The most stretches that may be unsettled at once.
@@ -176,9 +176,9 @@ impl Translator {
     pub(super) fn disposition(
         &mut self,
         origin: Origin,
-        (first, last): Run,
+        (first, last): IdRun,
         settled: bool,
-    ) -> Option<Vec<Run>> {
+    ) -> Option<Vec<IdRun>> {
         // RabbitMQ 3 sometimes sends the range backwards.
         let (first, last) = if (last.wrapping_sub(first) as i32) < 0 {
             (last, first)

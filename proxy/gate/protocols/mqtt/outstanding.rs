@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 #[derive(Debug, Default)]
 pub(super) struct Outstanding {
     /// The first entry is never a gap. Gaps are removed once they are more than half of the queue.
-    queue: VecDeque<Entry>,
+    queue: VecDeque<OutstandingPublish>,
     /// The number of the first entry, counted from the beginning; it wraps.
     first: u32,
     /// The number of the entry of each identifier, once the queue has been longer than [`SHORT`].
@@ -18,7 +18,7 @@ pub(super) struct Outstanding {
 
 /// A PUBLISH that has not been acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct OutstandingPublish {
     /// Its packet identifier.
     pub(super) id: u16,
     /// Which program has to acknowledge the PUBLISH.
@@ -45,7 +45,7 @@ impl Outstanding {
         if self.position(id).is_some() {
             return;
         }
-        self.queue.push_back(Entry {
+        self.queue.push_back(OutstandingPublish {
             id,
             acknowledged_by,
         });
@@ -101,12 +101,12 @@ impl Outstanding {
     }
 
     /// Removes the first entry if sizegate can acknowledge it now.
-    pub(super) fn pop_due(&mut self) -> Option<Entry> {
+    pub(super) fn pop_due(&mut self) -> Option<OutstandingPublish> {
         if self.is_due() { self.pop() } else { None }
     }
 
     #[inline]
-    fn pop(&mut self) -> Option<Entry> {
+    fn pop(&mut self) -> Option<OutstandingPublish> {
         let entry = self.queue.pop_front()?;
         if self.index.is_some() {
             self.took_out_first(entry.id);
@@ -125,7 +125,7 @@ impl Outstanding {
             return;
         }
         self.first = self.first.wrapping_add(1);
-        let is_gap = |entry: &Entry| entry.acknowledged_by == AcknowledgedBy::Gap;
+        let is_gap = |entry: &OutstandingPublish| entry.acknowledged_by == AcknowledgedBy::Gap;
         while self.queue.front().is_some_and(is_gap) {
             self.queue.pop_front();
             self.first = self.first.wrapping_add(1);

@@ -17,7 +17,7 @@ use crate::walk::FrameHandler;
 
 /// The choices of a handshake that its later frames depend on.
 #[derive(Debug, Default)]
-pub(super) struct Negotiation {
+pub(super) struct HandshakeChoices {
     /// Whether the broker has sent sasl-mechanisms.
     has_mechanisms: bool,
     /// Whether the SASL mechanism may encrypt everything after the exchange.

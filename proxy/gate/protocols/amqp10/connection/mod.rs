@@ -15,7 +15,7 @@ use std::time::Instant;
 use parsers::amqp10::{Channel, Close, Malformed, encode};
 
 pub(super) use self::context::Context;
-use self::handshake::Negotiation;
+use self::handshake::HandshakeChoices;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::reports::Reports;
@@ -39,7 +39,7 @@ pub(super) struct Connection {
     sessions: Store<SessionKey, Session, MAX_SESSIONS>,
     shared: Shared,
     /// The choices of the handshake.
-    negotiation: Negotiation,
+    negotiation: HandshakeChoices,
     /// How the connection ends, once that is decided.
     ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
@@ -117,7 +117,7 @@ impl Connection {
             sides: PerSide::default(),
             sessions: Store::default(),
             shared: Shared::default(),
-            negotiation: Negotiation::default(),
+            negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
             closed_by: None,

@@ -9,7 +9,7 @@ use super::super::incoming::IncomingTransfer;
 use super::super::presettled::{DeliveryChange, change};
 use super::super::refuse::Cause;
 use super::{Link, LinkLimit, LinkState};
-use crate::contract::{Meter, Side, VerdictKind};
+use crate::contract::{Meter, Side};
 use crate::guard::Guard;
 
 impl Link {
@@ -37,7 +37,7 @@ impl Link {
             && delivery.frame_len <= ceiling
             && delivery.payload_len as u64 <= most
         {
-            meter.message(direction, VerdictKind::Allowed, delivery.payload_len as u64);
+            meter.judged(direction, delivery.payload_len as u64, None, || "");
             if carries_jobs {
                 *jobs += u64::from(!input.get(run..).is_some_and(|it| delivery.is_settled(it)));
             }

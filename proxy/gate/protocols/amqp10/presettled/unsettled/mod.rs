@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::store::LinkKey;
-use super::super::translate::{Run, near};
+use super::super::translate::{IdRun, near};
 use super::Rewrite;
 use super::metrics::PresettledOutcome;
 
@@ -60,7 +60,7 @@ pub(in super::super::super) struct Settlements {
     /// The deliveries that are settled now, by link and outcome.
     pub(in super::super::super) settled: Vec<Settled>,
     /// The ids that sizegate has to settle.
-    pub(in super::super::super) to_settle: Vec<Run>,
+    pub(in super::super::super) to_settle: Vec<IdRun>,
 }
 
 impl Unsettled {
@@ -124,7 +124,7 @@ impl Unsettled {
     /// The work depends on the number of runs, not on the size of the range.
     pub(in super::super::super) fn disposition(
         &mut self,
-        (first, last): Run,
+        (first, last): IdRun,
         settled: bool,
         outcome: Option<PresettledOutcome>,
     ) -> Settlements {

@@ -43,7 +43,7 @@ type Single = (u32, usize, bool, Option<PresettledOutcome>);
 /// The settled deliveries with their outcomes, and the ids to settle.
 fn dispose(
     all: &mut Vec<Single>,
-    (one, other): Run,
+    (one, other): IdRun,
     settled: bool,
     outcome: Option<PresettledOutcome>,
 ) -> (Vec<(usize, PresettledOutcome)>, Vec<u32>) {

@@ -1,0 +1,83 @@
+//! The allowances and places of all clients, and which of them belong to a client.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+
+use gate::contract::{Paced, Standing};
+use gate::policy::{Policy, Quota, Selector};
+use tokio::time::Instant;
+
+use super::buckets::Buckets;
+use super::places::Places;
+
+/// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
+#[derive(Debug)]
+pub(in crate::relay) struct QuotaUsage {
+    pub(super) buckets: Buckets,
+    pub(super) places: Arc<Places>,
+    pub(super) hasher: RandomState,
+    pub(super) start: Instant,
+}
+
+impl Default for QuotaUsage {
+    fn default() -> Self {
+        Self {
+            buckets: Buckets::default(),
+            places: Arc::default(),
+            hasher: RandomState::new(),
+            start: Instant::now(),
+        }
+    }
+}
+
+impl QuotaUsage {
+    /// The key that connections share if one takes over from the other.
+    pub(super) fn holder(&self, gate: &dyn Paced) -> Option<u64> {
+        let who = gate.identities().0.into_iter().next()?;
+        let takes_over = gate.takes_over() && who.client.is_some();
+        takes_over.then(|| self.hasher.hash_one((who.vhost, who.user, who.client)))
+    }
+
+    /// The rules that limit a client, each with the key of the allowance's owner.
+    pub(super) fn shares<'a>(&self, policy: &'a Policy, gate: &dyn Paced) -> Vec<(&'a Quota, u64)> {
+        let Some(quotas) = policy
+            .quotas()
+            .filter(|_| gate.standing() > Standing::Unnamed)
+        else {
+            return Vec::new();
+        };
+        let ((identities, syntax), tokens) = (gate.identities(), gate.token_identities());
+        let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
+        let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
+        let mut shares = Vec::new();
+        for (who, pool) in identities.iter().map(|who| (who, None)).chain(pooled) {
+            for quota in quotas.of(who, syntax) {
+                let owner = (&quota.selectors, quota.owner(who), pool);
+                let share = (quota, self.hasher.hash_one(owner));
+                let applies = pool.is_none() || quota.selectors.iter().any(by_user);
+                if applies && quota.amount > 0 && !shares.contains(&share) {
+                    shares.push(share);
+                }
+            }
+        }
+        shares
+    }
+}
+
+#[cfg(test)]
+impl QuotaUsage {
+    pub(in crate::relay) fn has_no_places(&self) -> bool {
+        self.places.lock().is_empty()
+    }
+
+    /// Gives all allowances so much debt that it holds logins for this time.
+    pub(in crate::relay) fn hold_logins(&self, time: std::time::Duration) {
+        let time = self.start.elapsed() + time + std::time::Duration::from_secs(60);
+        self.buckets.set_paid_at(time.as_nanos() as u64);
+    }
+
+    /// When all allowances are full again.
+    pub(in crate::relay) fn full_at(&self) -> Instant {
+        self.start + std::time::Duration::from_nanos(self.buckets.full_at())
+    }
+}
