@@ -64,7 +64,7 @@ impl Meter {
     }
 
     /// Counts a judged message, and reports its refusal or, if it is large, its address. Protocols count through
-    /// this function alone.
+    /// this function, except in MQTT's fast path, where it would add 9 % to the instructions.
     #[inline(always)]
     pub(crate) fn judged<A: AsRef<[u8]>>(
         &mut self,

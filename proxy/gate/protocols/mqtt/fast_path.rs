@@ -5,7 +5,7 @@
 use parsers::mqtt::{Version, common_publish};
 
 use super::connection::{Connection, Stage};
-use crate::contract::{Direction, Meter, Side};
+use crate::contract::{Direction, Meter, Side, VerdictKind};
 
 impl Connection {
     /// Counts the PUBLISHes at the front of `input` that can be forwarded. Returns their length.
@@ -43,7 +43,7 @@ impl Connection {
             if !fits || size > largest {
                 break;
             }
-            meter.judged(direction, size, None, || "");
+            meter.message(direction, VerdictKind::Allowed, size);
             run += len;
         }
         run
