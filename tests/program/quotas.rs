@@ -252,6 +252,7 @@ fn a_client_that_times_out_on_a_full_read_ahead_is_closed_and_its_attempt_delays
         counts(&conversation, "ended-delayed", 1);
         reload(&conversation, BYTES);
         pass(&mut other, &mut its_broker, &small, "another message");
+        counts(&conversation, "delayed", 1);
     }
 }
 
