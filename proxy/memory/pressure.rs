@@ -127,11 +127,7 @@ impl Stall {
 
 impl Drop for Stall {
     fn drop(&mut self) {
-        let mut stalls = stalls();
-        stalls.bytes -= self.key.bytes;
-        if stalls.all.remove(&self.key).is_none() {
-            stalls.closing -= self.key.bytes + KERNEL_MEMORY;
-        }
+        stalls().remove(self.key);
     }
 }
 
@@ -160,6 +156,13 @@ impl Stalls {
         let serial = self.last_serial;
         self.all.insert(StallKey { bytes, serial }, closes);
         StallKey { bytes, serial }
+    }
+
+    fn remove(&mut self, key: StallKey) {
+        self.bytes -= key.bytes;
+        if self.all.remove(&key).is_none() {
+            self.closing -= key.bytes + KERNEL_MEMORY;
+        }
     }
 
     /// Closes the largest, until they will free this many bytes.
@@ -199,12 +202,13 @@ mod tests {
     #[test]
     fn only_the_largest_stalls_are_closed_and_only_as_many_as_needed() {
         let mut stalls = Stalls::EMPTY;
-        for kib in [20, 900, 20, 300] {
-            stalls.add(kib << 10, oneshot::channel().0);
-        }
+        let keys = [20, 900, 20, 300].map(|kib| stalls.add(kib << 10, oneshot::channel().0));
         stalls.close(1 << 20);
         stalls.close(1 << 20);
         let left: Vec<_> = stalls.all.keys().map(|key| key.serial).collect();
-        assert_eq!(left, [1, 3]);
+        stalls.remove(keys[1]);
+        stalls.remove(keys[3]);
+        assert_eq!((left, stalls.bytes), (vec![1, 3], 40 << 10));
+        assert_eq!(stalls.closing, 0);
     }
 }

@@ -196,12 +196,12 @@ impl<S: Socket> Forwarder<S> {
             Arrival::Passed(len) => self.advance(len),
             Arrival::End(reason) => {
                 let event = match need {
-                    Need::Forward(_) => ClosingEvent::CutOff(from, reason),
+                    Need::Forward(_) => {
+                        self.core.pacer().iter_mut().for_each(|it| it.cut_off());
+                        ClosingEvent::CutOff(from, reason)
+                    }
                     Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
                 };
-                if let (Need::Forward(_), Some(pacer)) = (need, self.core.pacer()) {
-                    pacer.cut_off();
-                }
                 self.discard();
                 round.closing.handle(event, round.gate);
             }

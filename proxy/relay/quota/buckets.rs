@@ -63,7 +63,7 @@ impl Bucket {
     /// Charges the backlog of a client that has left. What exceeds the credit is debt, up to [`MAX_DEBT`].
     pub(super) fn charge_backlog(&self, now: Nanos, amount: u64) {
         let paid = amount.min(self.credit(now));
-        let debt = postpone(&self.paid_at, now, self.time(amount - paid), MAX_DEBT);
+        let debt = self.owe(now, amount - paid);
         postpone(&self.full_at, now, self.time(paid) + debt, Nanos::MAX);
     }
 
@@ -73,9 +73,9 @@ impl Bucket {
         let _ = self.full_at.fetch_update(Relaxed, Relaxed, earlier);
     }
 
-    /// Adds to the debt, without delaying messages.
-    pub(super) fn owe(&self, now: Nanos, amount: u64) {
-        postpone(&self.paid_at, now, self.time(amount), MAX_DEBT);
+    /// Adds to the debt, without delaying messages. Returns the time that was added.
+    pub(super) fn owe(&self, now: Nanos, amount: u64) -> Nanos {
+        postpone(&self.paid_at, now, self.time(amount), MAX_DEBT)
     }
 
     /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.

@@ -149,8 +149,12 @@ impl Tenant {
         overrides: Option<Shortage>,
     ) -> Option<(Shortage, Arc<str>)> {
         let (standing, hasher) = (gate.standing(), &self.usage.hasher);
-        let holder = self.usage.holder(gate).unwrap_or(self.connection);
-        let mut shares = self.usage.shares(&self.policy, gate);
+        let (identities, syntax) = gate.identities();
+        let holder = identities
+            .first()
+            .and_then(|who| self.usage.holder(gate, who));
+        let holder = holder.unwrap_or(self.connection);
+        let mut shares = self.usage.shares(&self.policy, gate, &identities, syntax);
         let key =
             |quota: &Quota, owner: Option<u64>| hasher.hash_one((quota, owner, self.is_dry_run()));
         if standing == Standing::Claimed

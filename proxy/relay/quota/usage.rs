@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use gate::contract::{Paced, Standing};
-use gate::policy::{Policy, Quota, Selector};
+use gate::policy::{AddressSyntax, Identity, Policy, Quota, Selector};
 use tokio::time::Instant;
 
 use super::buckets::Buckets;
@@ -31,22 +31,27 @@ impl Default for QuotaUsage {
 }
 
 impl QuotaUsage {
-    /// The key that connections share if one takes over from the other.
-    pub(super) fn holder(&self, gate: &dyn Paced) -> Option<u64> {
-        let who = gate.identities().0.into_iter().next()?;
+    /// The key of a client whose new connection replaces its old one at the broker.
+    pub(super) fn holder(&self, gate: &dyn Paced, who: &Identity<'_>) -> Option<u64> {
         let takes_over = gate.takes_over() && who.client.is_some();
         takes_over.then(|| self.hasher.hash_one((who.vhost, who.user, who.client)))
     }
 
     /// The rules that limit a client, each with the key of the allowance's owner.
-    pub(super) fn shares<'a>(&self, policy: &'a Policy, gate: &dyn Paced) -> Vec<(&'a Quota, u64)> {
+    pub(super) fn shares<'a>(
+        &self,
+        policy: &'a Policy,
+        gate: &dyn Paced,
+        identities: &[Identity<'_>],
+        syntax: AddressSyntax,
+    ) -> Vec<(&'a Quota, u64)> {
         let Some(quotas) = policy
             .quotas()
             .filter(|_| gate.standing() > Standing::Unnamed)
         else {
             return Vec::new();
         };
-        let ((identities, syntax), tokens) = (gate.identities(), gate.token_identities());
+        let tokens = gate.token_identities();
         let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
         let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
         let mut shares = Vec::new();
