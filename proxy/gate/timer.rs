@@ -24,6 +24,12 @@ impl Timer {
     }
 }
 
+/// The earlier of two times.
+#[inline(always)]
+pub(crate) fn earliest(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {
+    one.zip(other).map(|(a, b)| a.min(b)).or(one).or(other)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -27,26 +27,19 @@ pub struct Meter {
     pub noted_from: [u64; 2],
 }
 
+#[expect(clippy::indexing_slicing, reason = "an entry for each variant")]
 impl Meter {
     /// Above this size, only a note with the same address hides a later message to the broker.
     #[doc(hidden)]
     pub const MAX_UNNOTED: u64 = 8 << 10;
 
     /// Counts bytes that were held back and are forwarded now.
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "the enum has as many variants as the array"
-    )]
     pub fn released(&mut self, direction: Direction, octets: u64) {
         self.released[direction as usize] += octets;
     }
 
     /// Counts a message with its verdict.
     #[inline]
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "each enum has as many variants as its array"
-    )]
     pub fn message(&mut self, direction: Direction, verdict: VerdictKind, size: u64) {
         self.messages[direction as usize][verdict as usize] += 1;
         self.sizes[direction as usize].observe(size);
@@ -63,8 +56,7 @@ impl Meter {
         self.judged(direction, size, None, address);
     }
 
-    /// Counts a judged message, and reports its refusal or, if it is large, its address. Protocols count through
-    /// this function, except in MQTT's fast path, where it would add 9 % to the instructions.
+    /// Counts a judged message, and reports its refusal or, if it is large, its address. All protocols count here.
     #[inline(always)]
     pub(crate) fn judged<A: AsRef<[u8]>>(
         &mut self,
@@ -84,6 +76,11 @@ impl Meter {
         }
     }
 
+    /// The address for [`Meter::judged`] of a message that is refused or known to be small.
+    pub(crate) fn no_address() -> &'static [u8] {
+        unreachable!("only a large message that is allowed is noted")
+    }
+
     /// Whether a message of this size is counted without its address.
     #[inline]
     pub fn is_small(&self, direction: Direction, size: u64) -> bool {
@@ -92,20 +89,12 @@ impl Meter {
 
     /// The largest such size.
     #[inline]
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "the enum has as many variants as the array"
-    )]
     pub(crate) fn largest_small(&self, direction: Direction) -> u64 {
         // 0 becomes the largest number.
         self.noted_from[direction as usize].wrapping_sub(1)
     }
 
     #[cold]
-    #[expect(
-        clippy::indexing_slicing,
-        reason = "the enum has as many variants as the array"
-    )]
     pub(crate) fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
         if direction == Direction::ToBroker

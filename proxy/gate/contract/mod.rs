@@ -27,6 +27,7 @@ pub use meter::{
 #[doc(hidden)]
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
 pub use repeats::set_note_scope;
+pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
 pub use crate::policy::{Direction, Identity, Limits};

@@ -37,6 +37,9 @@ impl Side {
     }
 }
 
+/// Both sides.
+pub(crate) const SIDES: [Side; 2] = [Side::Client, Side::Broker];
+
 /// One value for each side.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PerSide<T> {

@@ -12,7 +12,7 @@ use crate::walk::Halt;
 pub(super) struct Admission {
     state: AdmissionState,
     /// Bytes of the client that were forwarded during the handshake.
-    passed: u64,
+    passed: usize,
 }
 
 /// ```text
@@ -75,12 +75,12 @@ impl Guard {
         if !self.is_unaccepted(from) {
             return Ok(());
         }
-        let total = self.admission.passed + len as u64;
-        if self.exceeds_ceiling(total) && self.limits.is_some() {
+        let total = self.admission.passed.saturating_add(len);
+        if total > self.ceiling() && self.limits.is_some() {
             return Err(Halt::Wait);
         }
         // The broker waits for the rest of the client's names, so waiting for the broker would never end.
-        Ok(self.check_control(from, total)?)
+        Ok(self.check_control(from, total, self.ceiling())?)
     }
 
     /// Counts a forwarded frame.
@@ -88,17 +88,17 @@ impl Guard {
     pub(crate) fn admitted(&mut self, from: Side, len: usize, meter: &mut Meter) {
         if self.is_unaccepted(from) {
             let before = self.admission.passed;
-            self.admission.passed += len as u64;
+            self.admission.passed = before.saturating_add(len);
             // The total is reported once. A frame that is too long by itself has its own report.
-            if !self.exceeds_ceiling(before.max(len as u64)) {
-                self.observe_control(from, self.admission.passed, meter);
+            if before.max(len) <= self.ceiling() {
+                observe_control(from, self.admission.passed, self.ceiling(), meter);
             }
         }
     }
 
     /// Makes all further frames of an identified client wait for the broker's answer.
     pub(crate) fn admit_no_more(&mut self) {
-        self.admission.passed = self.settings.max_control_size.0;
+        self.admission.passed = self.ceiling();
     }
 
     /// `--max-control-size`: the most bytes of a frame that a protocol may wait for.
@@ -107,99 +107,61 @@ impl Guard {
         usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX)
     }
 
-    /// Whether this many bytes are more than [`Guard::ceiling`].
+    /// The ceiling for a frame of this length that is not a message, and that is forwarded unread as it arrives.
     #[inline]
-    pub(crate) fn exceeds_ceiling(&self, size: u64) -> bool {
-        size > self.settings.max_control_size.0
-    }
-
-    /// The most bytes of a frame that is not a message, and that is forwarded unread as it arrives.
-    #[cold]
-    pub(crate) fn streamed_ceiling(&self) -> u64 {
-        let is_auto = self.settings.policy.has_auto_control_size() && self.admission.is_accepted();
+    pub(crate) fn streamed_ceiling(&self, len: usize) -> usize {
+        let is_auto = len > self.ceiling()
+            && self.settings.policy.has_auto_control_size()
+            && self.admission.is_accepted();
         let limits = self.limits().filter(|_| is_auto);
         let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
-        largest.max(self.settings.max_control_size.0)
+        self.ceiling().max(largest.try_into().unwrap_or(usize::MAX))
     }
 
     /// Checks and observes the length of a frame that is not a message.
     #[inline]
-    pub(crate) fn control(&self, from: Side, len: usize, meter: &mut Meter) -> Result<(), Breach> {
-        if self.exceeds_ceiling(len as u64) {
-            self.check_control(from, len as u64)?;
-            self.observe_control(from, len as u64, meter);
-        }
-        Ok(())
-    }
-
-    /// The same for a frame under [`Guard::streamed_ceiling`].
-    #[inline]
-    pub(crate) fn streamed_control(
+    pub(crate) fn control(
         &self,
         from: Side,
         len: usize,
+        limit: usize,
         meter: &mut Meter,
     ) -> Result<(), Breach> {
-        if self.exceeds_ceiling(len as u64) {
-            let limit = self.streamed_ceiling();
-            self.check_control_against(from, len as u64, limit)?;
-            observe_control_against(from, len as u64, limit, meter);
-        }
+        self.check_control(from, len, limit)?;
+        observe_control(from, len, limit, meter);
         Ok(())
     }
 
-    /// Refuses control data over the ceiling, unless the ceiling is only observed.
-    pub(crate) fn check_control(&self, from: Side, size: u64) -> Result<(), Breach> {
-        self.check_control_against(from, size, self.settings.max_control_size.0)
-    }
-
-    /// The same with another ceiling.
-    pub(crate) fn check_control_against(
+    /// Refuses control data over a ceiling, unless the ceiling is only observed.
+    #[inline]
+    pub(crate) fn check_control(
         &self,
         from: Side,
-        size: u64,
-        limit: u64,
+        size: usize,
+        limit: usize,
     ) -> Result<(), Breach> {
         if size <= limit {
             return Ok(());
         }
         self.check_unreadable(from)?;
         let may_hide_login = self.checks_login() && !self.admission.is_accepted();
-        let is_observed = self.settings.policy.only_observes() && !may_hide_login;
-        if is_observed {
-            Ok(())
-        } else {
-            Err(Breach::ControlSize { size, limit })
+        if self.settings.policy.only_observes() && !may_hide_login {
+            return Ok(());
         }
-    }
-
-    /// Reports forwarded control data if it is over the ceiling. Call this once the frame cannot be read
-    /// again.
-    pub(crate) fn observe_control(&self, from: Side, size: u64, meter: &mut Meter) {
-        observe_control_against(from, size, self.settings.max_control_size.0, meter);
+        let (size, limit) = (size as u64, limit as u64);
+        Err(Breach::ControlSize { size, limit })
     }
 }
 
-/// [`Guard::observe_control`] with another ceiling.
+/// Reports forwarded control data if it is over its ceiling. Call this once the frame cannot be read again.
 #[inline]
-pub(crate) fn observe_control_against(from: Side, size: u64, limit: u64, meter: &mut Meter) {
+pub(crate) fn observe_control(side: Side, size: usize, limit: usize, meter: &mut Meter) {
     if size > limit {
-        report_control(from, VerdictKind::WouldDeny, size, limit, meter);
+        meter.reports.push(Report::ControlOversize {
+            side,
+            verdict: VerdictKind::WouldDeny,
+            size: size as u64,
+            limit: limit as u64,
+        });
     }
-}
-
-#[cold]
-pub(super) fn report_control(
-    side: Side,
-    verdict: VerdictKind,
-    size: u64,
-    limit: u64,
-    meter: &mut Meter,
-) {
-    meter.reports.push(Report::ControlOversize {
-        side,
-        verdict,
-        size,
-        limit,
-    });
 }

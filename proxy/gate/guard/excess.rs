@@ -52,17 +52,12 @@ impl Excess {
 
     /// The reason as text.
     pub(crate) fn text(&self) -> String {
-        size_exceeded("Message", self.size, self.limit.size, &self.limit.rule)
+        size_exceeded("Message", self.size, self.limit.size.0, &self.limit.rule)
     }
 }
 
 /// The reason for the refusal of a message, a packet or a frame.
-pub(crate) fn size_exceeded(
-    what: &str,
-    size: impl Display,
-    limit: impl Display,
-    rule: &str,
-) -> String {
+pub(crate) fn size_exceeded(what: &str, size: impl Display, limit: u64, rule: &str) -> String {
     format!("{what} size exceeded: {size} bytes, limit {limit}, set by {rule}")
 }
 

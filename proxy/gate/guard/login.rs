@@ -69,8 +69,7 @@ impl Login {
             kind: LoginKind::Named,
             user: Some(user.into()),
             aliases: alias.into_iter().map(Into::into).collect(),
-            is_unverified: false,
-            token: None,
+            ..Self::anonymous()
         }
     }
 

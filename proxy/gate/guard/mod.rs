@@ -20,16 +20,16 @@ mod token;
 
 use std::sync::Arc;
 
-pub(crate) use self::admission::observe_control_against;
-use self::admission::{Admission, report_control};
+use self::admission::Admission;
+pub(crate) use self::admission::observe_control;
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
 pub(crate) use self::keep_alive::KeepAlive;
 pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 use crate::contract::{
-    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PerSide, Reason, Side, Standing,
-    VerdictKind,
+    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason, Report,
+    Side, Standing, VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::settings::{Advertise, Opening, Settings};
@@ -51,6 +51,8 @@ pub(crate) struct Guard {
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
+    /// The first close that a peer has sent.
+    closed_by: Option<Box<PeerClose>>,
 }
 
 /// The properties of a protocol that the shared rules depend on.
@@ -99,6 +101,7 @@ impl Guard {
             chosen_action: None,
             reading: Reading::Frames,
             exceeded: None,
+            closed_by: None,
         }
     }
 
@@ -128,10 +131,8 @@ impl Guard {
     /// All names under which rules see the client.
     pub(crate) fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax) {
         let (own, other) = self.names.verified();
-        (
-            [own].into_iter().chain(other).collect(),
-            self.grammar.addresses,
-        )
+        let all = [own].into_iter().chain(other);
+        (all.collect(), self.grammar.addresses)
     }
 
     /// See [`Paced::token_identities`](crate::contract::Paced::token_identities).
@@ -202,6 +203,11 @@ impl Guard {
             .is_some_and(|limits| !limits.allow_anywhere(from.direction(), u64::MAX))
     }
 
+    /// Whether the limit of a message from a side can depend on its address.
+    pub(crate) fn heeds_addresses(&self, from: Side) -> bool {
+        (self.limits()).is_some_and(|it| it.heeds_addresses(from.direction()))
+    }
+
     /// Whether a message from a side can be refused.
     #[inline]
     pub(crate) fn refuses(&self, from: Side) -> bool {
@@ -263,7 +269,12 @@ impl Guard {
     pub(crate) fn record(&mut self, from: Side, breach: Breach, meter: &mut Meter) -> Ending {
         match breach {
             Breach::ControlSize { size, limit } => {
-                report_control(from, VerdictKind::Denied, size, limit, meter);
+                meter.reports.push(Report::ControlOversize {
+                    side: from,
+                    verdict: VerdictKind::Denied,
+                    size,
+                    limit,
+                });
                 Ending::by(from, Reason::Oversize)
             }
             Breach::Login(why) => {
@@ -282,6 +293,17 @@ impl Guard {
     /// See [`Gate::exceeded`](crate::Gate::exceeded).
     pub(crate) fn exceeded(&self) -> Option<Ceiling> {
         self.exceeded.as_deref().copied()
+    }
+
+    /// Records the close of a side, with its reason for the log.
+    pub(crate) fn record_close(&mut self, side: Side, why: Option<Box<str>>) {
+        self.closed_by
+            .get_or_insert(Box::new(PeerClose { side, why }));
+    }
+
+    /// See [`Gate::closed_by`](crate::Gate::closed_by).
+    pub(crate) fn closed_by(&self) -> Option<&PeerClose> {
+        self.closed_by.as_deref()
     }
 
     fn may_stop_reading(&self) -> bool {

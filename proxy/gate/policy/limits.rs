@@ -120,10 +120,16 @@ impl Limits {
     /// is larger than the smallest limit of the client, or is a sample for the usage of the rules.
     #[inline]
     pub fn judge(&self, direction: Direction, address: &[u8], size: u64) -> Verdict<'_> {
-        if self.allow_anywhere(direction, size) && !self.is_sampling(direction) {
+        if !self.needs_address(direction, size) {
             return Verdict::Allowed;
         }
         self.weigh(self.measure(direction, address, size), size)
+    }
+
+    /// Whether [`Limits::judge`] looks up the address of a message.
+    #[inline]
+    pub(crate) fn needs_address(&self, direction: Direction, size: u64) -> bool {
+        !self.allow_anywhere(direction, size) || self.is_sampling(direction)
     }
 
     /// Whether a message of `size` bytes is within every limit that can apply to this client.

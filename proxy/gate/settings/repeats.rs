@@ -57,15 +57,9 @@ pub(crate) struct Attempt<'a> {
 
 impl PublisherKey {
     /// The client with these names.
-    pub(crate) fn of(identity: &Identity<'_>) -> Self {
+    pub(crate) fn of(who: &Identity<'_>) -> Self {
         let mut hasher = DefaultHasher::new();
-        let Identity {
-            peer,
-            vhost,
-            user,
-            client,
-        } = identity;
-        (peer, vhost, user, client).hash(&mut hasher);
+        (who.peer, who.vhost, who.user, who.client).hash(&mut hasher);
         Self(hasher.finish())
     }
 }

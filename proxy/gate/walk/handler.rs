@@ -2,7 +2,9 @@
 
 use std::time::Instant;
 
-use crate::contract::{Ceiling, Ending, Meter, PeerClose, Reason, Report, Side, Step};
+use parsers::Parsed;
+
+use crate::contract::{Ceiling, Ending, Meter, Reason, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
 /// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
@@ -112,7 +114,6 @@ pub(crate) trait FrameHandler {
     fn after_step(&mut self, _meter: &mut Meter) {}
 
     fn hang_up(&mut self);
-    fn closed_by(&self) -> Option<&PeerClose>;
     fn next_tick(&mut self, now: Instant) -> Option<Instant>;
     fn tick(&mut self, now: Instant);
     fn finish(&mut self, _meter: &mut Meter) {}
@@ -150,7 +151,7 @@ pub(crate) struct Stream<T> {
     /// Frames to send to this side at the next frame boundary.
     pub(crate) to_send: Vec<u8>,
     /// Bytes of `to_send` that the other side sent. The rest is sizegate's own.
-    pub(crate) released: usize,
+    pub(super) released: usize,
     /// Whether this side has stopped reading since `to_send` was last sent.
     pub(crate) is_stalled: bool,
     /// Decides when this side is sent a sign of life.
@@ -173,6 +174,21 @@ impl<T> Default for Stream<T> {
 }
 
 impl<T> Stream<T> {
+    /// The action of a decision that has been carried out otherwise.
+    pub(crate) fn next_action(&self) -> Option<&T> {
+        self.decision
+            .as_ref()
+            .filter(|it| it.is_done())?
+            .then
+            .as_ref()
+    }
+
+    /// Sends this side a frame of the other side that was held back.
+    pub(crate) fn release(&mut self, frame: &[u8]) {
+        self.to_send.extend_from_slice(frame);
+        self.released += frame.len();
+    }
+
     /// Forgets the decision on a frame whose rest will not arrive.
     pub(crate) fn abandon_frame(&mut self) {
         self.decision = None;
@@ -197,17 +213,22 @@ pub(crate) struct Decision<T> {
 
 impl<T> Default for Decision<T> {
     fn default() -> Self {
-        Self {
-            drop: 0,
-            is_kept: false,
-            inject: Vec::new(),
-            forward: 0,
-            then: None,
-        }
+        Self::replace(0, Vec::new(), 0)
     }
 }
 
 impl<T> Decision<T> {
+    /// Drops the next `len` bytes, sends `inject` in their place, and forwards `forward` bytes after them.
+    pub(crate) fn replace(len: usize, inject: Vec<u8>, forward: usize) -> Self {
+        Self {
+            drop: len as u64,
+            is_kept: false,
+            inject,
+            forward: forward as u64,
+            then: None,
+        }
+    }
+
     /// Whether the decision only drops bytes.
     pub(super) fn only_drops(&self) -> bool {
         !self.replaces() && self.then.is_none()
@@ -251,7 +272,16 @@ impl<T, F> From<Breach> for Halt<T, F> {
 impl<T, F> Halt<T, F> {
     /// Drops the next bytes.
     pub(crate) fn drop(len: usize) -> Self {
-        Self::replace(len, Vec::new(), 0)
+        Self::withhold(len, None)
+    }
+
+    /// Drops the next bytes, and then runs the action.
+    pub(crate) fn withhold(len: usize, then: Option<T>) -> Self {
+        Self::decided(Decision {
+            drop: len as u64,
+            then,
+            ..Decision::default()
+        })
     }
 
     /// Carries out this decision on the next bytes.
@@ -259,14 +289,17 @@ impl<T, F> Halt<T, F> {
         Self::Decided(Box::new(decision))
     }
 
-    /// Drops the next `len` bytes, sends `inject` in their place, and forwards `forward` bytes after
-    /// them.
+    /// See [`Decision::replace`].
     pub(crate) fn replace(len: usize, inject: Vec<u8>, forward: usize) -> Self {
-        Self::decided(Decision {
-            drop: len as u64,
-            inject,
-            forward: forward as u64,
-            ..Decision::default()
-        })
+        Self::decided(Decision::replace(len, inject, forward))
+    }
+}
+
+/// The parsed value, once its bytes have arrived.
+#[inline(always)]
+pub(crate) fn arrived<V, T, F>(parsed: Parsed<V>) -> Result<V, Halt<T, F>> {
+    match parsed {
+        Parsed::Value(value) => Ok(value),
+        Parsed::NeedMore(octets) => Err(Halt::NeedMore(octets)),
     }
 }

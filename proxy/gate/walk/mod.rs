@@ -14,14 +14,11 @@ mod handler;
 mod paced;
 mod walker;
 
-use std::sync::Arc;
-
-pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream};
+pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
 pub(crate) use self::paced::PacedHandler;
 pub(crate) use self::walker::Walker;
 use crate::contract::{Meter, Side, Step};
 use crate::guard::Breach;
-use crate::settings::Settings;
 
 /// The next step in the stream of a side.
 #[inline(never)]
@@ -32,10 +29,8 @@ fn step<P: FrameHandler>(
     meter: &mut Meter,
     inject: &mut Vec<u8>,
 ) -> Step {
-    if !input.is_empty()
-        && let Some(settings) = protocol.guard().settings().replacement()
-    {
-        refresh(protocol, from, settings, meter);
+    if !input.is_empty() {
+        refresh(protocol, meter);
     }
     for _ in 0..MOST_TURNS {
         let step = carry_out(protocol, from, input, meter, inject)
@@ -52,17 +47,14 @@ fn step<P: FrameHandler>(
     panic!("the protocol made too many decisions without a step");
 }
 
-/// Applies new settings.
-#[cold]
-fn refresh<P: FrameHandler>(
-    protocol: &mut P,
-    from: Side,
-    settings: Arc<Settings>,
-    meter: &mut Meter,
-) {
-    match protocol.guard_mut().replace_settings(settings) {
-        Ok(()) => protocol.apply_limits(),
-        Err(breach) => close_for(protocol, from, breach, meter),
+/// Applies the settings in force.
+#[inline]
+fn refresh<P: FrameHandler>(protocol: &mut P, meter: &mut Meter) {
+    if let Some(settings) = protocol.guard().settings().replacement() {
+        match protocol.guard_mut().replace_settings(settings) {
+            Ok(()) => protocol.apply_limits(),
+            Err(breach) => close_for(protocol, Side::Client, breach, meter),
+        }
     }
 }
 
@@ -79,19 +71,19 @@ fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
     let stream = protocol.stream(from);
     let is_decided = stream.decision.is_some() && !is_blocked(protocol, from);
     let is_ready = (is_decided || protocol.has_own_step(from)) && stream.dropping == 0;
-    let to = from.other();
-    is_ready || protocol.has_frames_for(to) && protocol.may_send(to)
+    is_ready || can_send(protocol, from.other())
+}
+
+/// Whether sizegate has frames for a side, and may send them now.
+#[inline(always)]
+fn can_send<P: FrameHandler>(protocol: &P, to: Side) -> bool {
+    protocol.has_frames_for(to) && protocol.may_send(to)
 }
 
 /// Whether only an action is left of the decision, and that has to wait.
 fn is_blocked<P: FrameHandler>(protocol: &P, from: Side) -> bool {
-    match &protocol.stream(from).decision {
-        Some(decision) if decision.is_done() => {
-            let then = decision.then.as_ref();
-            then.is_some_and(|then| !protocol.may_continue(from, then))
-        }
-        _ => false,
-    }
+    let then = protocol.stream(from).next_action();
+    then.is_some_and(|then| !protocol.may_continue(from, then))
 }
 
 /// Carries out the decision on the next bytes.
@@ -113,7 +105,18 @@ fn carry_out<P: FrameHandler>(
         }
         *dropping += std::mem::take(&mut decision.drop);
         if *dropping > 0 {
-            return Some(drop_arrived(protocol, from, input, meter, inject));
+            // Only the bytes that have arrived are dropped, so that the other side can be sent frames meanwhile.
+            let arrived = (*dropping).min(input.len() as u64);
+            if arrived < *dropping
+                && let Some(step) = send_frames(protocol, from.other(), meter, inject)
+            {
+                return Some(step);
+            }
+            count_dropped(protocol, from, arrived);
+            return Some(match arrived {
+                0 => Step::More(1),
+                _ => Step::Withhold(arrived),
+            });
         }
         if !decision.inject.is_empty() {
             std::mem::swap(inject, &mut decision.inject);
@@ -134,29 +137,6 @@ fn carry_out<P: FrameHandler>(
     None
 }
 
-/// Drops only the bytes that have arrived, so that the other side can be sent frames during a slow one.
-#[cold]
-fn drop_arrived<P: FrameHandler>(
-    protocol: &mut P,
-    from: Side,
-    input: &[u8],
-    meter: &mut Meter,
-    inject: &mut Vec<u8>,
-) -> Step {
-    let (to, left) = (from.other(), protocol.stream(from).dropping);
-    let arrived = left.min(input.len() as u64);
-    if arrived < left
-        && let Some(step) = send_frames(protocol, to, meter, inject)
-    {
-        return step;
-    }
-    if arrived == 0 {
-        return Step::More(1);
-    }
-    count_dropped(protocol, from, arrived);
-    Step::Withhold(arrived)
-}
-
 /// Counts bytes of the frame that is being dropped, and returns how many are left.
 fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u64 {
     if bytes > 0 {
@@ -174,7 +154,7 @@ fn send_frames<P: FrameHandler>(
     meter: &mut Meter,
     inject: &mut Vec<u8>,
 ) -> Option<Step> {
-    if !protocol.has_frames_for(to) || !protocol.may_send(to) {
+    if !can_send(protocol, to) {
         return None;
     }
     protocol.write_frames(to);
@@ -229,17 +209,12 @@ fn walk<P: FrameHandler>(
         }
     };
     if dropped > 0 {
-        let next = match halt {
-            Halt::Decided(next) => *next,
-            _ => Decision::default(),
+        let mut next = match halt {
+            Halt::Decided(next) => next,
+            _ => Box::default(),
         };
-        let drop = next.drop + dropped as u64;
-        let decision = Decision {
-            drop,
-            is_kept: false,
-            ..next
-        };
-        protocol.stream_mut(from).decision = Some(Box::new(decision));
+        (next.drop, next.is_kept) = (next.drop + dropped as u64, false);
+        protocol.stream_mut(from).decision = Some(next);
         return None;
     }
     let step = match halt {
@@ -269,9 +244,7 @@ fn walk<P: FrameHandler>(
     if run > 0 {
         return Some(Step::Forward(run as u64));
     }
-    let to = from.other();
-    let sends = protocol.has_frames_for(to) && protocol.may_send(to);
-    step.filter(|_| !sends)
+    step.filter(|_| !can_send(protocol, from.other()))
 }
 
 /// Bytes that may wait to be sent to a side. Above this, no more input is read from the side, so a peer

@@ -4,18 +4,13 @@ use std::time::{Duration, Instant};
 
 use super::{PacedHandler, count_dropped, is_pending, refresh, step};
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Side,
-    Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, SIDES,
+    Side, Step,
 };
+use crate::timer::earliest;
 
 /// Walks over the frames of the protocol `P`.
-pub(crate) struct Walker<P>(P);
-
-impl<P> Walker<P> {
-    pub(crate) fn new(protocol: P) -> Self {
-        Self(protocol)
-    }
-}
+pub(crate) struct Walker<P>(pub(crate) P);
 
 impl<P: PacedHandler + Send> Gate for Walker<P> {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
@@ -43,9 +38,7 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
     }
 
     fn refresh(&mut self, meter: &mut Meter) {
-        if let Some(settings) = self.0.guard().settings().replacement() {
-            refresh(&mut self.0, Side::Client, settings, meter);
-        }
+        refresh(&mut self.0, meter);
     }
 
     fn heartbeat(&self, from: Side) -> Option<Duration> {
@@ -58,18 +51,14 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let client = self.0.stream_mut(Side::Client).keep_alive.next_tick(now);
-        let broker = self.0.stream_mut(Side::Broker).keep_alive.next_tick(now);
-        client
-            .into_iter()
-            .chain(broker)
-            .chain(self.0.next_tick(now))
-            .min()
+        let mut sign = |to| self.0.stream_mut(to).keep_alive.next_tick(now);
+        let signs = earliest(sign(Side::Client), sign(Side::Broker));
+        earliest(signs, self.0.next_tick(now))
     }
 
     fn tick(&mut self, now: Instant) {
         self.0.tick(now);
-        for to in [Side::Client, Side::Broker] {
+        for to in SIDES {
             if self.0.stream_mut(to).keep_alive.take_due(now) && !self.0.guard().is_unread() {
                 self.0.write_sign_of_life(to);
             }
@@ -105,7 +94,7 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
     }
 
     fn closed_by(&self) -> Option<&PeerClose> {
-        self.0.closed_by()
+        self.0.guard().closed_by()
     }
 
     fn advertised(&self) -> Option<u64> {

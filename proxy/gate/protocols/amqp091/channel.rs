@@ -73,12 +73,9 @@ pub(super) enum ChannelMode {
     Plain,
     /// The broker confirms each.
     Confirm(Confirms),
-    /// They are part of a transaction.
-    Tx {
-        /// Acknowledgements and rejects that sizegate has sent in the client's place since the last
-        /// commit.
-        settled: Vec<u8>,
-    },
+    /// They are part of a transaction, in which sizegate has sent these acknowledgements and rejects in the
+    /// client's place.
+    Tx(Vec<u8>),
 }
 
 /// The content that a side is sending on a channel (AMQP 0-9-1 §4.2.6).
@@ -104,13 +101,8 @@ pub(super) enum Content {
     },
     /// There is a verdict, and the content header is next.
     Header(Fate),
-    /// The body is next.
-    Body {
-        /// Bytes of the body that have not arrived; at least 1 between frames.
-        left: u64,
-        /// What happens to the content.
-        fate: Fate,
-    },
+    /// The body is next. This many bytes of it have not arrived; at least 1 between frames.
+    Body(Fate, u64),
 }
 
 /// What happens to a content.
@@ -134,14 +126,6 @@ pub(super) struct Replies {
 }
 
 impl ChannelState {
-    /// A channel whose channel.open is forwarded.
-    pub(super) fn opened() -> Self {
-        Self {
-            awaited: 1,
-            ..Self::default()
-        }
-    }
-
     /// Whether nothing can be sent to a side on this channel now: a content is on its way to it, which
     /// no other frame may interrupt (AMQP 0-9-1 §4.2.6), or an answer of the broker has to come first.
     pub(super) fn must_wait(&self, to: Side) -> bool {
@@ -162,10 +146,7 @@ impl ChannelState {
     /// The bytes that are missing from a refused body. On a closing channel, they may never arrive.
     pub(super) fn refused_left(&self, from: Side) -> u64 {
         match self.contents.of(from) {
-            Content::Body {
-                left,
-                fate: Fate::Dropped(_),
-            } if self.close_state == CloseState::Open => *left,
+            Content::Body(Fate::Dropped(_), left) if self.close_state == CloseState::Open => *left,
             _ => 0,
         }
     }
@@ -175,7 +156,7 @@ impl ChannelState {
         let mode = match &self.mode {
             ChannelMode::Plain => 0,
             ChannelMode::Confirm(confirms) => confirms.weight(),
-            ChannelMode::Tx { settled } => settled.len(),
+            ChannelMode::Tx(settled) => settled.len(),
         };
         let contents = self.contents.client.weight() + self.contents.broker.weight();
         mode + contents
@@ -192,21 +173,16 @@ impl Content {
             self,
             Self::Held { passes: true, .. }
                 | Self::Header(Fate::Passes)
-                | Self::Body {
-                    fate: Fate::Passes,
-                    ..
-                }
+                | Self::Body(Fate::Passes, _)
         )
     }
 
     fn weight(&self) -> usize {
         match self {
             Self::Held { frame, .. } => frame.len(),
-            Self::Header(Fate::Dropped(replies))
-            | Self::Body {
-                fate: Fate::Dropped(replies),
-                ..
-            } => replies.client.len() + replies.settles.len(),
+            Self::Header(Fate::Dropped(replies)) | Self::Body(Fate::Dropped(replies), _) => {
+                replies.client.len() + replies.settles.len()
+            }
             _ => 0,
         }
     }

@@ -5,12 +5,12 @@
 //! early, and the broker would close the connection. Until close-ok, the broker's frames are forwarded,
 //! so no confirm is lost.
 
-use parsers::amqp091::{Channel, Close, Method, encode};
+use parsers::amqp091::{Channel, Method, encode};
 
 use super::Halt;
-use super::channel::{ChannelState, CloseState, Refused};
+use super::channel::{CloseState, Refused};
 use super::connection::Connection;
-use super::refuse::PRECONDITION_FAILED;
+use super::refuse::{PRECONDITION_FAILED, close};
 use crate::contract::{Ceiling, PerSide, Side};
 
 impl Connection {
@@ -25,8 +25,7 @@ impl Connection {
             }
             None => {}
         }
-        self.channels
-            .insert(channel, Box::new(ChannelState::opened()));
+        self.channels.entry(channel).or_default().awaited = 1;
         Ok(())
     }
 
@@ -79,11 +78,7 @@ impl Connection {
                 }
             }
             CloseState::Refused(refused) | CloseState::Left(refused) => {
-                let close = Close {
-                    reply_code: PRECONDITION_FAILED,
-                    reply_text: refused.text.as_bytes(),
-                    failed: refused.failed,
-                };
+                let close = close(PRECONDITION_FAILED, &refused.text, refused.failed);
                 if let Some(to_send) = self.sides.client.outgoing() {
                     to_send.append(&mut state.parked.client);
                     encode::channel_close(to_send, channel, &close);
@@ -101,52 +96,41 @@ impl Connection {
 
     /// Closes a channel on both sides because of a message.
     pub(super) fn refuse_channel(&mut self, channel: Channel, refused: Refused) {
-        let mut close = Vec::new();
-        encode::channel_close(
-            &mut close,
-            channel,
-            &Close {
-                reply_code: PRECONDITION_FAILED,
-                reply_text: refused.text.as_bytes(),
-                failed: (0, 0),
-            },
+        let (mut frame, why) = (
+            Vec::new(),
+            close(PRECONDITION_FAILED, &refused.text, (0, 0)),
         );
-        self.send(Side::Broker, channel, &close);
+        encode::channel_close(&mut frame, channel, &why);
+        self.send(Side::Broker, channel, &frame);
         if let Some(state) = self.channels.get_mut(&channel) {
             state.close_state = CloseState::Refused(refused);
         }
     }
 
-    /// Handles a method on a channel that is closed towards the other side. Only methods that belong to
-    /// the closing matter.
+    /// Handles a client's method on a channel that is closed towards the broker. Returns whether it is forwarded.
     pub(super) fn discarded_method(
         &mut self,
-        from: Side,
         channel: Channel,
         method: &Method<'_>,
-        len: usize,
-    ) -> Result<usize, Halt> {
+    ) -> Result<bool, Halt> {
         let Some(state) = self.channels.get_mut(&channel) else {
-            return Err(Halt::drop(len));
+            return Ok(false);
         };
-        match (from, &state.close_state, method) {
-            (Side::Client, CloseState::Refused(refused), Method::ChannelClose(_)) => {
+        match (&state.close_state, method) {
+            (CloseState::Refused(refused), Method::ChannelClose(_)) => {
                 state.close_state = CloseState::Left(refused.clone());
             }
-            (Side::Client, CloseState::AwaitingCloseOk, Method::ChannelClose(_)) => {
+            (CloseState::AwaitingCloseOk, Method::ChannelClose(_)) => {
                 if let Some(to_send) = self.sides.client.outgoing() {
                     encode::channel_close_ok(to_send, channel);
                 }
             }
-            (Side::Client, CloseState::AwaitingCloseOk, Method::ChannelCloseOk) => {
-                self.forget(channel)
-            }
-            (Side::Client, CloseState::AwaitingCloseOk, Method::ChannelOpen) => {
-                self.channel_open(channel)?;
-                return Ok(len);
+            (CloseState::AwaitingCloseOk, Method::ChannelCloseOk) => self.forget(channel),
+            (CloseState::AwaitingCloseOk, Method::ChannelOpen) => {
+                return self.channel_open(channel).map(|()| true);
             }
             _ => {}
         }
-        Err(Halt::drop(len))
+        Ok(false)
     }
 }

@@ -1,225 +1,92 @@
 //! Translates the numbers of publishes between the client and the broker.
 //!
-//! Both sides count publishes from confirm.select on. The broker does not count refused ones, so after a
-//! refusal its confirms have to be translated to the client's numbers. Before the first refusal, only
-//! two counts are kept.
+//! Both sides count publishes from confirm.select on. The broker does not count refused ones, so each refusal
+//! begins a stretch with a larger offset. A stretch is kept until all its publishes are confirmed.
+//!
+//! ```text
+//! The client's publishes 2, 4 and 5 are refused:
+//!     client  1  2  3  4  5  6  7
+//!     broker  1     2        3  4
+//! That makes three stretches, with the offsets 0, 1 and 3.
+//! ```
 
 use std::collections::VecDeque;
 
 /// The publishes of a channel in confirm mode.
 #[derive(Debug, Default)]
 pub(super) struct Confirms {
-    /// The client's number of the last publish.
-    published: u64,
-    /// The broker's number of the last publish. At most `published`.
-    forwarded: u64,
-    /// How the numbers differ; none before the first refusal.
-    renumbering: Option<Box<Renumbering>>,
+    /// The publishes since the last refusal.
+    latest: Forwarded,
+    /// Earlier stretches that may have unconfirmed publishes, in order.
+    earlier: VecDeque<Forwarded>,
+}
+
+/// A stretch of publishes that were forwarded without a refusal between them.
+#[derive(Clone, Copy, Debug, Default)]
+struct Forwarded {
+    /// The broker's number before the first one.
+    after: u64,
+    /// The broker's number of the last one; at least `after`.
+    last: u64,
+    /// What is added to the broker's numbers.
+    offset: u64,
+    /// At least the number of unconfirmed ones. It can be too high after a confirm with `multiple`, until the next.
+    open: u64,
 }
 
 impl Confirms {
     /// Counts a publish that is forwarded.
     #[inline]
     pub(super) fn forward(&mut self) {
-        self.published += 1;
-        self.forwarded += 1;
+        self.latest.last += 1;
+        self.latest.open += 1;
     }
 
     /// Counts a publish that is refused. Returns its number.
     pub(super) fn refuse(&mut self) -> u64 {
-        self.published += 1;
-        let offset = self.published - self.forwarded;
-        let forwarded = self.forwarded;
-        let renumbering = self
-            .renumbering
-            .get_or_insert_with(|| Box::new(Renumbering::from(forwarded)));
-        renumbering.begin(forwarded, offset);
-        self.published
+        let latest = &mut self.latest;
+        self.earlier.extend((latest.open > 0).then_some(*latest));
+        (latest.after, latest.offset, latest.open) = (latest.last, latest.offset + 1, 0);
+        self.published()
     }
 
     /// The client's number of the last publish.
     pub(super) fn published(&self) -> u64 {
-        self.published
+        self.latest.last + self.latest.offset
     }
 
     /// Records a confirm for a publish, or for all publishes up to it with `multiple`. Returns the
-    /// client's number.
+    /// client's number. Tag 0 stands for all outstanding publishes.
     #[inline]
     pub(super) fn confirm(&mut self, tag: u64, multiple: bool) -> u64 {
-        match &mut self.renumbering {
-            // Tag 0 stands for all outstanding publishes.
-            Some(renumbering) if tag > 0 => renumbering.confirm(tag, multiple),
-            _ => tag,
+        let at = match tag > self.latest.after {
+            true => Some(self.earlier.len()),
+            false => self
+                .earlier
+                .partition_point(|it| it.after < tag)
+                .checked_sub(1),
+        };
+        let Some(at) = at else {
+            return tag;
+        };
+        let stretch = self.earlier.get_mut(at).unwrap_or(&mut self.latest);
+        stretch.open = match multiple {
+            true => stretch.open.min(stretch.last.saturating_sub(tag)),
+            false => stretch.open.saturating_sub((tag <= stretch.last).into()),
+        };
+        let number = tag.saturating_add(stretch.offset);
+        if stretch.open == 0 {
+            self.earlier.remove(at);
         }
+        if multiple {
+            self.earlier.drain(..at);
+        }
+        number
     }
 
     /// The memory in bytes that grows with unconfirmed publishes.
     pub(super) fn weight(&self) -> usize {
-        self.renumbering.as_ref().map_or(0, |it| it.weight())
-    }
-}
-
-/// Translates the broker's numbers to the client's.
-#[derive(Debug)]
-struct Renumbering {
-    /// The offsets, in rising order. The last one also applies to all later publishes.
-    steps: VecDeque<Offset>,
-    /// The offset for numbers before the first step.
-    below: u64,
-    /// How many steps at the front are kept until a `multiple` confirm, because their confirms are no
-    /// longer tracked.
-    pinned: usize,
-    /// The confirmed numbers, which show which steps are no longer needed.
-    confirmed: Confirmed,
-}
-
-/// The difference between the numbers, from one publish on.
-#[derive(Clone, Copy, Debug)]
-struct Offset {
-    /// The broker's number before the first one that it applies to.
-    after: u64,
-    /// What is added to the broker's number.
-    offset: u64,
-}
-
-impl Renumbering {
-    /// Starts after numbers that are the same on both sides. Their confirms are not tracked.
-    fn from(same: u64) -> Self {
-        let none = Offset {
-            after: 0,
-            offset: 0,
-        };
-        Self {
-            steps: VecDeque::from([none]),
-            below: 0,
-            pinned: 1,
-            confirmed: Confirmed::after(same),
-        }
-    }
-
-    /// Adds an offset for the publishes that follow.
-    fn begin(&mut self, after: u64, offset: u64) {
-        match self.steps.back_mut() {
-            // No publish was forwarded between two refusals.
-            Some(last) if last.after == after => last.offset = offset,
-            _ => self.steps.push_back(Offset { after, offset }),
-        }
-    }
-
-    fn confirm(&mut self, tag: u64, multiple: bool) -> u64 {
-        let before = self.steps.partition_point(|step| step.after < tag);
-        let last = before.checked_sub(1).and_then(|last| self.steps.get(last));
-        let offset = last.map_or(self.below, |step| step.offset);
-        if multiple && tag > self.confirmed.all_up_to {
-            self.pinned = 0;
-        }
-        if self.confirmed.note(tag, multiple) == Noted::Anew {
-            self.pinned = before;
-        }
-        // A step is no longer needed once all numbers before the next one are confirmed.
-        while let Some(next) = self.steps.get(self.pinned + 1)
-            && next.after <= self.confirmed.all_up_to
-        {
-            let done = self.steps.remove(self.pinned);
-            if self.pinned == 0 {
-                self.below = done.map_or(0, |step| step.offset);
-            }
-        }
-        tag.saturating_add(offset)
-    }
-
-    fn weight(&self) -> usize {
-        self.steps.len() * size_of::<Offset>() + self.confirmed.beyond.len() * size_of::<u64>()
-    }
-}
-
-/// The confirmed numbers: all up to one, and some beyond it.
-#[derive(Debug)]
-struct Confirmed {
-    /// All numbers up to this one are confirmed or not tracked.
-    all_up_to: u64,
-    /// One bit for each number above `base`, set if it is confirmed. The lowest bit of the first word is
-    /// `base + 1`. At most [`Confirmed::MOST_WORDS`].
-    beyond: VecDeque<u64>,
-    /// The number before the first bit: a multiple of 64, less than 64 below `all_up_to`.
-    base: u64,
-}
-
-/// The result of recording a number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Noted {
-    /// The number was recorded.
-    InPlace,
-    /// The number was too far from the oldest unconfirmed number, so tracking started again at this
-    /// number.
-    Anew,
-}
-
-impl Confirmed {
-    /// Words of bits: 32,768 numbers.
-    const MOST_WORDS: u64 = 512;
-
-    /// Does not track numbers up to this one.
-    fn after(tag: u64) -> Self {
-        let mut confirmed = Self {
-            all_up_to: 0,
-            beyond: VecDeque::new(),
-            base: 0,
-        };
-        confirmed.skip_to(tag);
-        confirmed
-    }
-
-    fn note(&mut self, tag: u64, multiple: bool) -> Noted {
-        if tag <= self.all_up_to {
-            return Noted::InPlace;
-        }
-        let is_far = (tag - self.base - 1) / 64 >= Self::MOST_WORDS;
-        let noted = if is_far && !multiple {
-            *self = Self::after(tag - 1);
-            Noted::Anew
-        } else {
-            Noted::InPlace
-        };
-        if multiple {
-            self.skip_to(tag);
-        } else {
-            let at = tag - self.base - 1;
-            let word = (at / 64) as usize;
-            if self.beyond.len() <= word {
-                self.beyond.resize(word + 1, 0);
-            }
-            if let Some(bits) = self.beyond.get_mut(word) {
-                *bits |= 1 << (at % 64);
-            }
-        }
-        self.advance();
-        noted
-    }
-
-    /// All numbers up to this one are confirmed.
-    fn skip_to(&mut self, tag: u64) {
-        let words = (tag - self.base) / 64;
-        let known = usize::try_from(words).unwrap_or(usize::MAX);
-        self.beyond.drain(..known.min(self.beyond.len()));
-        self.base += words * 64;
-        let low = (1 << (tag - self.base)) - 1;
-        match self.beyond.front_mut() {
-            Some(bits) => *bits |= low,
-            None if low > 0 => self.beyond.push_back(low),
-            None => {}
-        }
-        self.all_up_to = tag;
-    }
-
-    /// Moves `all_up_to` to the first unconfirmed number.
-    fn advance(&mut self) {
-        while self.beyond.front() == Some(&u64::MAX) {
-            self.beyond.pop_front();
-            self.base += 64;
-        }
-        let ones = self.beyond.front().map_or(0, |bits| bits.trailing_ones());
-        self.all_up_to = self.base + u64::from(ones);
+        self.earlier.len() * size_of::<Forwarded>()
     }
 }
 
@@ -279,17 +146,30 @@ mod tests {
             confirms.forward();
             assert_eq!(confirms.confirm(tag, false), tag + 1);
         }
-        assert!(confirms.weight() <= 8 * 1_024, "{}", confirms.weight());
+        assert_eq!(confirms.weight(), 0);
         for tag in 500_001..=1_000_000 {
             let refused = confirms.refuse();
             confirms.forward();
             assert_eq!(confirms.confirm(tag, false), refused + 1);
         }
-        assert!(confirms.weight() <= 600 * 1_024, "{}", confirms.weight());
+        assert!(confirms.weight() <= 64, "{}", confirms.weight());
         assert_eq!(confirms.confirm(1, false), 2);
         confirms.forward();
         assert_eq!(confirms.confirm(1_000_001, true), 1_500_002);
         assert!(confirms.weight() <= 64, "{}", confirms.weight());
+    }
+
+    #[test]
+    fn a_repeated_confirm_covers_no_later_publish() {
+        let mut confirms = Confirms::default();
+        for _ in 0..3 {
+            confirms.forward();
+            confirms.refuse();
+        }
+        assert_eq!(confirms.confirm(2, false), 3);
+        assert!((1..=3).contains(&confirms.confirm(2, true)));
+        assert_eq!(confirms.confirm(3, false), 5);
+        assert_eq!(confirms.weight(), 0);
     }
 
     /// What happens on a channel: so many publishes that are forwarded, one that is refused, and
@@ -343,6 +223,7 @@ mod tests {
         while let Some((tag, number)) = outstanding.pop_last() {
             assert_eq!(confirms.confirm(tag, false), number);
         }
+        assert!(confirms.earlier.len() <= 1, "{confirms:?}");
     }
 
     proptest! {

@@ -12,7 +12,7 @@ use super::Halt;
 use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
-use crate::contract::{Ceiling, Ending, Meter, PeerClose, PerSide, Reason, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
@@ -47,8 +47,6 @@ pub(super) struct Connection {
     pub(super) pending_close: Option<(Ending, CloseReason)>,
     /// How the connection ends, once that is decided.
     pub(super) ending: Option<Ending>,
-    /// The first close that a peer sent.
-    pub(super) closed_by: Option<PeerClose>,
     /// Whether the client's open had to wait for a place.
     pub(super) was_held: bool,
 }
@@ -128,7 +126,6 @@ impl Connection {
             address: Vec::new(),
             pending_close: None,
             ending: None,
-            closed_by: None,
             was_held: false,
         }
     }
@@ -168,10 +165,8 @@ impl Connection {
             state.kept = weight;
         }
         if self.kept > Self::MOST_KEPT {
-            return Err(self.too_many(Ceiling::new(
-                "pending messages and requests",
-                Self::MOST_KEPT,
-            )));
+            let ceiling = Ceiling::new("pending messages and requests", Self::MOST_KEPT);
+            return Err(self.too_many(ceiling));
         }
         Ok(())
     }
@@ -185,15 +180,10 @@ impl Connection {
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
     pub(super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
-        let Some(ending) = self.exceed(ceiling) else {
-            return Halt::Over;
-        };
-        let why = CloseReason::Fault {
-            side: Side::Client,
-            code: RESOURCE_ERROR,
-            text: ceiling.text(),
-        };
-        self.end(ending, &why);
+        if let Some(ending) = self.exceed(ceiling) {
+            let why = CloseReason::fault(Side::Client, RESOURCE_ERROR, ceiling.text());
+            self.end(ending, &why);
+        }
         Halt::Over
     }
 }
@@ -304,10 +294,6 @@ impl FrameHandler for Connection {
             && !self.is_within_frame(Side::Client)
             && !self.is_within_frame(Side::Broker)
             && !self.has_frames_for(Side::Client)
-    }
-
-    fn closed_by(&self) -> Option<&PeerClose> {
-        self.closed_by.as_ref()
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {

@@ -1,26 +1,25 @@
-//! Keeps track of which deliveries a client acknowledges: by its consumers, and by its basic.get.
+//! Keeps track of the consumers and the basic.gets of a channel.
 //!
 //! If a delivery is dropped, sizegate rejects it in the client's place. It must not do so for a consumer
-//! with no-ack, because the broker would close the channel. Most consumers acknowledge, so only those
-//! with no-ack are kept.
+//! with no-ack, because the broker would close the channel. A delivery names only the exchange and the routing key
+//! of its publisher, but a receive limit may name the queue.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
-use parsers::amqp091::{Cancel, Consume, ConsumerTag, Get};
+use parsers::amqp091::{Consume, ConsumerTag, Get};
 
 use super::incoming::ContentMethod;
-use super::queues::Queues;
 
 /// The consumers and requests of a channel.
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
-    /// The consumers with no-ack.
-    no_ack: BTreeSet<Box<[u8]>>,
-    /// The latest of them that were cancelled with no-wait. Deliveries for them may still arrive. At
-    /// most [`Consumers::MOST_CANCELLED`].
+    /// The consumers with no-ack or with a known queue.
+    known: BTreeMap<Box<[u8]>, Consumer>,
+    /// Those that were cancelled with no-wait, because deliveries for them may still arrive. At most
+    /// [`MAX_CANCELLED`] with no-ack, and as many without.
     cancelled: VecDeque<Box<[u8]>>,
     /// Each basic.consume without an answer, in order.
-    consumes: VecDeque<Acknowledges>,
+    consumes: VecDeque<Consumer>,
     /// Each basic.get without an answer, in order.
     gets: VecDeque<PendingGet>,
     /// The names of their queues, joined.
@@ -30,26 +29,21 @@ pub(super) struct Consumers {
     /// Whether a consumer with no-ack was started without a name and with no-wait. Its name is unknown,
     /// so any delivery may belong to this consumer.
     any_may_be_no_ack: bool,
-    /// Bytes of all names.
-    names_len: usize,
-    /// The queues of all consumers, once there is one.
-    queues: Option<Box<Queues>>,
+    /// The memory of `known` and `consumes` in bytes.
+    weight: usize,
 }
 
-/// Whether deliveries are acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Acknowledges {
-    /// They are.
-    Each,
-    /// They are not (no-ack).
-    None,
+#[derive(Debug)]
+struct Consumer {
+    no_ack: bool,
+    /// Empty if it is unknown.
+    queue: Box<[u8]>,
 }
 
 /// A basic.get without an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PendingGet {
-    /// Whether the message is acknowledged.
-    acknowledges: Acknowledges,
+    no_ack: bool,
     /// The length of the name of the queue in bytes.
     queue_len: usize,
     /// The value of `requests` when it was sent.
@@ -66,94 +60,87 @@ pub(super) struct DroppedGet {
 impl DroppedGet {
     /// The basic.get as the client sent it.
     pub(super) fn get(&self) -> Get<'_> {
-        Get {
-            queue: &self.queue,
-            no_ack: self.get.acknowledges == Acknowledges::None,
-        }
-    }
-}
-
-impl Acknowledges {
-    fn of(no_ack: bool) -> Self {
-        if no_ack { Self::None } else { Self::Each }
+        let (queue, no_ack) = (&self.queue, self.get.no_ack);
+        Get { queue, no_ack }
     }
 }
 
 impl Consumers {
-    const MOST_CANCELLED: usize = 32;
-
     /// Records a basic.consume.
     pub(super) fn consume(&mut self, consume: &Consume<'_>) {
-        let acknowledges = Acknowledges::of(consume.no_ack);
-        let queues = self.queues.get_or_insert_default();
-        match consume.no_wait {
-            true => queues.begin(consume.consumer_tag, consume.queue),
-            false => queues.request(consume.queue),
-        }
+        let (no_ack, queue) = (consume.no_ack, consume.queue.into());
+        let consumer = Consumer { no_ack, queue };
         match (consume.no_wait, consume.consumer_tag) {
-            (false, _) => self.consumes.push_back(acknowledges),
-            (true, []) => self.any_may_be_no_ack |= consume.no_ack,
-            (true, tag) => self.begin(tag, acknowledges),
+            (false, _) => {
+                self.weight += size_of::<Consumer>() + consumer.queue.len();
+                self.consumes.push_back(consumer);
+            }
+            (true, []) => self.any_may_be_no_ack |= no_ack,
+            (true, tag) => self.begin(tag, consumer),
         }
     }
 
     /// Records a basic.consume-ok.
     pub(super) fn consume_ok(&mut self, tag: ConsumerTag<'_>) {
-        if let Some(acknowledges) = self.consumes.pop_front() {
-            self.queues.get_or_insert_default().confirm(tag);
-            self.begin(tag, acknowledges);
+        if let Some(consumer) = self.consumes.pop_front() {
+            self.weight -= size_of::<Consumer>() + consumer.queue.len();
+            self.begin(tag, consumer);
         }
     }
 
-    /// Records a basic.cancel. With no-wait it takes effect at once.
-    pub(super) fn cancel(&mut self, cancel: &Cancel<'_>) {
-        if let (true, Some(queues)) = (cancel.no_wait, &mut self.queues) {
-            queues.cancel(cancel.consumer_tag);
+    /// Records a basic.cancel with no-wait.
+    pub(super) fn cancel(&mut self, tag: ConsumerTag<'_>) {
+        let no_ack = |tag: &[u8]| self.known.get(tag).map(|it| it.no_ack);
+        if no_ack(tag).is_none() || self.cancelled.iter().any(|it| **it == *tag) {
+            return;
         }
-        if cancel.no_wait && self.remove_no_ack(cancel.consumer_tag) {
-            self.names_len += cancel.consumer_tag.len();
-            self.cancelled.push_back(cancel.consumer_tag.into());
-            if self.cancelled.len() > Self::MOST_CANCELLED {
-                let oldest = self.cancelled.pop_front();
-                self.names_len -= oldest.map_or(0, |tag| tag.len());
-            }
+        self.cancelled.push_front(tag.into());
+        let mut alike = self.cancelled.iter().filter(|it| no_ack(it) == no_ack(tag));
+        if let Some(oldest) = alike.nth(MAX_CANCELLED).cloned() {
+            self.end(&oldest);
         }
     }
 
     /// Records a basic.cancel-ok, or a basic.cancel from the broker.
-    pub(super) fn cancel_ok(&mut self, tag: ConsumerTag<'_>) {
-        if let Some(queues) = &mut self.queues {
-            queues.end(tag);
+    pub(super) fn end(&mut self, tag: ConsumerTag<'_>) {
+        if let Some(consumer) = self.known.remove(tag) {
+            self.weight -= consumer.weight(tag);
+            self.cancelled.retain(|it| **it != *tag);
         }
-        self.remove_no_ack(tag);
     }
 
     /// Appends the name of the queue that a message comes from, if it is known.
     pub(super) fn write_queue(&self, method: &ContentMethod<'_>, name: &mut Vec<u8>) {
-        match (method, &self.queues, self.gets.front()) {
-            (ContentMethod::Deliver(deliver), Some(queues), _) => {
-                name.extend(queues.of(deliver.consumer_tag))
+        match (method, self.gets.front()) {
+            (ContentMethod::Deliver(deliver), _) => {
+                let consumer = self.known.get(deliver.consumer_tag);
+                name.extend(consumer.map_or(&[][..], |it| &it.queue));
             }
-            (ContentMethod::GetOk(_), _, Some(get)) => {
+            (ContentMethod::GetOk(_), Some(get)) => {
                 name.extend(self.get_queues.iter().take(get.queue_len))
             }
             _ => {}
         }
     }
 
-    /// Returns whether the consumer had no-ack.
-    fn remove_no_ack(&mut self, tag: ConsumerTag<'_>) -> bool {
-        let was_there = self.no_ack.remove(tag);
-        if was_there {
-            self.names_len -= tag.len();
+    /// Whether the sender of a message expects an answer.
+    pub(super) fn is_answered(&self, method: &ContentMethod<'_>) -> bool {
+        match method {
+            ContentMethod::Publish(_) => true,
+            ContentMethod::Deliver(deliver) => {
+                let consumer = self.known.get(deliver.consumer_tag);
+                !self.any_may_be_no_ack && consumer.is_none_or(|it| !it.no_ack)
+            }
+            // An answer without a basic.get must not be rejected.
+            ContentMethod::GetOk(_) => self.gets.front().is_some_and(|get| !get.no_ack),
+            ContentMethod::Return => false,
         }
-        was_there
     }
 
     /// Records a basic.get that is sent to the broker.
     pub(super) fn get(&mut self, get: &Get<'_>) {
         self.gets.push_back(PendingGet {
-            acknowledges: Acknowledges::of(get.no_ack),
+            no_ack: get.no_ack,
             queue_len: get.queue.len(),
             requests: self.requests,
         });
@@ -163,14 +150,6 @@ impl Consumers {
     /// Records another method from the client that the broker answers.
     pub(super) fn request(&mut self) {
         self.requests += 1;
-    }
-
-    /// Whether the next answer to basic.get is acknowledged.
-    pub(super) fn next_get(&self) -> Acknowledges {
-        // An answer without a basic.get must not be rejected.
-        self.gets
-            .front()
-            .map_or(Acknowledges::None, |get| get.acknowledges)
     }
 
     /// Records an answer to basic.get.
@@ -198,39 +177,26 @@ impl Consumers {
             })
     }
 
-    /// Whether a delivery to a consumer is acknowledged.
-    pub(super) fn delivered(&self, tag: ConsumerTag<'_>) -> Acknowledges {
-        let is_no_ack = self.no_ack.contains(tag)
-            || self.cancelled.iter().any(|its| **its == *tag)
-            || self.any_may_be_no_ack;
-        Acknowledges::of(is_no_ack)
-    }
-
     /// The memory in bytes that grows with the client's requests.
     pub(super) fn weight(&self) -> usize {
-        let entries = self.no_ack.len() + self.cancelled.len();
-        let gets = self.gets.len() * size_of::<PendingGet>() + self.get_queues.len();
-        self.names_len
-            + entries * 64
-            + self.consumes.len()
-            + gets
-            + self.queues.as_ref().map_or(0, |it| it.weight())
+        let cancelled: usize = self.cancelled.iter().map(|tag| tag.len()).sum();
+        self.weight + cancelled + self.gets.len() * size_of::<PendingGet>() + self.get_queues.len()
     }
 
-    fn begin(&mut self, tag: ConsumerTag<'_>, acknowledges: Acknowledges) {
-        if let Some(at) = self.cancelled.iter().position(|its| **its == *tag) {
-            self.cancelled.remove(at);
-            self.names_len -= tag.len();
-        }
-        match acknowledges {
-            Acknowledges::None => {
-                if self.no_ack.insert(tag.into()) {
-                    self.names_len += tag.len();
-                }
-            }
-            Acknowledges::Each => {
-                self.remove_no_ack(tag);
-            }
+    fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {
+        self.end(tag);
+        if consumer.no_ack || !consumer.queue.is_empty() {
+            self.weight += consumer.weight(tag);
+            self.known.insert(tag.into(), consumer);
         }
     }
 }
+
+impl Consumer {
+    /// Its memory in bytes. Each of the two names has an allocation and a share of a tree node.
+    fn weight(&self, tag: ConsumerTag<'_>) -> usize {
+        64 + tag.len() + self.queue.len() + if self.queue.is_empty() { 0 } else { 32 }
+    }
+}
+
+const MAX_CANCELLED: usize = 32;

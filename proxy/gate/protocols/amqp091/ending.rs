@@ -1,10 +1,10 @@
 //! Ends a connection: sends the closes, and waits for the answers.
 
-use parsers::amqp091::{Close, Malformed, encode};
+use parsers::amqp091::Malformed;
 
 use super::connection::{Connection, Layer};
 use super::refuse::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
-use crate::contract::{Ending, Meter, PerSide, Reason, Side};
+use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side};
 use crate::guard::Breach;
 use crate::walk::FrameHandler;
 
@@ -18,7 +18,8 @@ impl Connection {
             return;
         }
         if !self.tolerate(side, fault.to_string(), meter) {
-            let why = CloseReason::malformed(side, fault);
+            let text = format!("{fault}, sent by the {}", side.as_str());
+            let why = CloseReason::fault(side, fault.what.reply_code(), text);
             self.end(Ending::by(side, Reason::Malformed), &why);
         }
     }
@@ -26,7 +27,7 @@ impl Connection {
     /// Ends the connection because of a shared rule.
     pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
         let side = Side::Client;
-        let fault = |code, text| CloseReason::Fault { side, code, text };
+        let fault = |code, text| CloseReason::fault(side, code, text);
         match breach {
             _ if self.ending.is_some() => self.end_half_close(),
             Breach::ControlSize { size, limit } => {
@@ -72,7 +73,7 @@ impl Connection {
         }
         let is_open = self.sides.client.layer == Layer::Opened;
         let is_closing = self.sides.client.is_closed || self.sides.broker.is_closed;
-        for to in [Side::Client, Side::Broker] {
+        for to in SIDES {
             let peer = self.sides.of_mut(to);
             if is_open && !is_closing && !peer.is_cut {
                 why.write(to, self.version, &mut peer.stream.to_send);
@@ -95,12 +96,8 @@ impl Connection {
         let is_closing = self.sides.client.is_closed;
         let broker = &mut self.sides.broker;
         if is_open && !is_closing && !broker.is_closed && !broker.is_cut {
-            let close = Close {
-                reply_code: REPLY_SUCCESS,
-                reply_text: text.as_bytes(),
-                failed: (0, 0),
-            };
-            encode::connection_close(&mut broker.stream.to_send, self.version, &close);
+            let why = CloseReason::new(REPLY_SUCCESS, text.into());
+            why.write(Side::Broker, self.version, &mut broker.stream.to_send);
             broker.is_closed = true;
         }
         broker.owes_close_ok = broker.is_closed && !broker.is_cut && broker.layer < Layer::Closed;

@@ -8,8 +8,8 @@ use parsers::amqp091::{
 use super::Halt;
 use super::connection::{Connection, Layer, Partial};
 use crate::contract::{Meter, Side};
-use crate::guard::observe_control_against;
-use crate::walk::FrameHandler;
+use crate::guard::observe_control;
+use crate::walk::{FrameHandler, arrived};
 
 impl Connection {
     /// A faster version of [`Connection::next_frame`] for complete messages in their most common form.
@@ -25,13 +25,9 @@ impl Connection {
             && peer.partial.is_none()
             && self.ending.is_none()
             && self.is_accepted();
-        let common = if is_plain {
-            common_content(input)?
-        } else {
-            return None;
-        };
-        let passes = self.common(from, &common, meter);
-        passes.then(|| common.total_len())
+        let common = is_plain.then(|| common_content(input))??;
+        self.common(from, &common, meter)
+            .then(|| common.total_len())
     }
 
     /// Reads the first frame of `input`. Returns its length if it is forwarded unchanged.
@@ -61,10 +57,7 @@ impl Connection {
             (Layer::Closed, _) if !input.is_empty() => return Err(Halt::drop(input.len())),
             _ => {}
         }
-        let header = match frame_header(input)? {
-            Parsed::Value(header) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
+        let header = arrived(frame_header(input)?)?;
         self.guard.admit(from, header.frame_len())?;
         let passing = self.frame(from, &header, input, meter)?;
         self.guard.admitted(from, header.frame_len(), meter);
@@ -79,14 +72,11 @@ impl Connection {
                 len => Halt::drop(len),
             });
         }
-        let header = match frame_header(input)? {
-            Parsed::Value(header) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
+        let header = arrived(frame_header(input)?)?;
         let is_method = header.frame_type == FrameType::Method && header.channel == Channel(0);
         let is_long = header.frame_len() > self.guard.ceiling();
         if is_method && !is_long {
-            let frame = whole(&header, input)?;
+            let frame = arrived(header.whole(input)?)?;
             if let Ok(Method::ConnectionCloseOk) = method(self.version, &header, frame) {
                 self.sides.of_mut(from).owes_close_ok = false;
             }
@@ -121,7 +111,7 @@ impl Connection {
                 if header.frame_len() > self.guard.ceiling() {
                     return self.long_method(from, header, input, meter);
                 }
-                let frame = whole(header, input)?;
+                let frame = arrived(header.whole(input)?)?;
                 let method = method(self.version, header, frame)?;
                 if header.channel == Channel(0) {
                     self.connection_method(from, &method)?;
@@ -155,8 +145,8 @@ impl Connection {
         if from == Side::Broker {
             return self.pass(from, header, input);
         }
-        let (len, ceiling) = (header.frame_len() as u64, self.guard.ceiling() as u64);
-        let streamed = self.guard.streamed_ceiling();
+        let (len, ceiling) = (header.frame_len(), self.guard.ceiling());
+        let streamed = self.guard.streamed_ceiling(len);
         let limit = match input.get(FrameHeader::LEN..FrameHeader::LEN + 4) {
             _ if streamed == ceiling => ceiling,
             // The classes exchange and queue, and connection.update-secret: their arguments never matter here.
@@ -164,9 +154,9 @@ impl Connection {
             Some(_) => ceiling,
             None => return Err(Halt::NeedMore(FrameHeader::LEN + 4)),
         };
-        self.guard.check_control_against(from, len, limit)?;
+        self.guard.check_control(from, len, limit)?;
         let passing = self.pass(from, header, input)?;
-        observe_control_against(from, len, limit, meter);
+        observe_control(from, len, limit, meter);
         if let Some(state) = self.channels.get_mut(&header.channel) {
             state.consumers.request();
         }
@@ -184,19 +174,13 @@ impl Connection {
         header: &FrameHeader,
         input: &[u8],
     ) -> Result<usize, Halt> {
-        match header.whole(input)? {
-            Parsed::Value(frame) => {
-                self.frame_ended(from, header)?;
-                Ok(frame.len())
-            }
-            Parsed::NeedMore(_) => {
-                self.sides.of_mut(from).partial = Some(Partial {
-                    header: *header,
-                    passes: true,
-                });
-                Ok(header.end_at())
-            }
+        if let Parsed::Value(frame) = header.whole(input)? {
+            self.frame_ended(from, header)?;
+            return Ok(frame.len());
         }
+        let (header, passes) = (*header, true);
+        self.sides.of_mut(from).partial = Some(Partial { header, passes });
+        Ok(header.end_at())
     }
 
     /// Drops a frame as it arrives.
@@ -206,19 +190,11 @@ impl Connection {
         header: &FrameHeader,
         input: &[u8],
     ) -> Result<usize, Halt> {
-        match header.whole(input)? {
-            Parsed::Value(frame) => {
-                self.frame_ended(from, header)?;
-                Err(Halt::drop(frame.len()))
-            }
-            Parsed::NeedMore(_) => {
-                self.sides.of_mut(from).partial = Some(Partial {
-                    header: *header,
-                    passes: false,
-                });
-                Err(Halt::drop(header.end_at()))
-            }
+        let len = self.pass(from, header, input)?;
+        if let Some(partial) = &mut self.sides.of_mut(from).partial {
+            partial.passes = false;
         }
+        Err(Halt::drop(len))
     }
 
     /// Reads the frame-end of a frame that has arrived in part.
@@ -243,31 +219,19 @@ impl Connection {
 
     /// Drops a frame after its channel or the connection was closed, unless it belongs to the closing.
     fn discard(&mut self, from: Side, header: &FrameHeader, input: &[u8]) -> Result<usize, Halt> {
-        if header.frame_type != FrameType::Method {
+        let len = header.frame_len();
+        if header.frame_type != FrameType::Method || len > self.guard.ceiling() {
             return self.drop_frame(from, header, input);
         }
-        if header.frame_len() > self.guard.ceiling() {
-            return self.drop_frame(from, header, input);
-        }
-        let frame = whole(header, input)?;
-        let method = method(self.version, header, frame)?;
-        if header.channel == Channel(0) {
-            match method {
-                Method::ConnectionCloseOk => self.sides.of_mut(from).layer = Layer::Closed,
-                _ => return Err(Halt::drop(frame.len())),
+        let method = method(self.version, header, arrived(header.whole(input)?)?)?;
+        match (header.channel, from, &method) {
+            (Channel(0), _, Method::ConnectionCloseOk) => {
+                self.sides.of_mut(from).layer = Layer::Closed
             }
-            return Ok(frame.len());
+            (channel, Side::Client, _) if self.discarded_method(channel, &method)? => {}
+            _ => return Err(Halt::drop(len)),
         }
-        self.discarded_method(from, header.channel, &method, frame.len())
-    }
-}
-
-/// The complete frame at the front of `input`.
-#[inline]
-pub(super) fn whole<'a>(header: &FrameHeader, input: &'a [u8]) -> Result<&'a [u8], Halt> {
-    match header.whole(input)? {
-        Parsed::Value(frame) => Ok(frame),
-        Parsed::NeedMore(octets) => Err(Halt::NeedMore(octets)),
+        Ok(len)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Begins and ends a connection: protocol headers, and the methods on channel 0.
 
-use parsers::Parsed;
 use parsers::amqp091::{
     Close, Fault, FrameHeader, Method, ProtocolHeader, StartOk, Tune, protocol_header,
 };
@@ -8,10 +7,11 @@ use parsers::amqp091::{
 use super::Halt;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
+use super::incoming::ContentMethod;
 use super::refuse::REPLY_SUCCESS;
-use crate::contract::{LoginRefusal, Meter, PeerClose, Side};
+use crate::contract::{LoginRefusal, Meter, Side};
 use crate::guard::{Login, cut};
-use crate::walk::FrameHandler;
+use crate::walk::{FrameHandler, arrived};
 
 impl Connection {
     /// Reads the protocol header of the client.
@@ -20,13 +20,7 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let header = match protocol_header(input) {
-            Parsed::Value(header) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
-        let Some(header) = header else {
-            return Err(unexpected());
-        };
+        let header = arrived(protocol_header(input))?.ok_or_else(unexpected)?;
         self.version = header.version();
         self.sides.client.layer = Layer::Start;
         self.guard
@@ -37,15 +31,10 @@ impl Connection {
     /// Reads a protocol header from the broker: the version that it supports. It then closes the
     /// connection (AMQP 0-9-1 §4.2.2).
     pub(super) fn other_protocol_header(&mut self, input: &[u8]) -> Result<usize, Halt> {
-        match protocol_header(input) {
-            Parsed::Value(Some(_)) => {
-                self.sides.broker.layer = Layer::Closed;
-                self.guard.end_handshake();
-                Ok(ProtocolHeader::LEN)
-            }
-            Parsed::Value(None) => Err(unexpected()),
-            Parsed::NeedMore(octets) => Err(Halt::NeedMore(octets)),
-        }
+        arrived(protocol_header(input))?.ok_or_else(unexpected)?;
+        self.sides.broker.layer = Layer::Closed;
+        self.guard.end_handshake();
+        Ok(ProtocolHeader::LEN)
     }
 
     /// Reads a method on channel 0.
@@ -58,8 +47,7 @@ impl Connection {
         use Method as M;
         let layer = match (from, self.sides.of(from).layer, method) {
             (_, _, M::ConnectionClose(close)) => {
-                self.closed_by
-                    .get_or_insert_with(|| peer_close(from, close));
+                self.guard.record_close(from, reason(close));
                 self.sides.of_mut(from.other()).is_closed = true;
                 L::Closing
             }
@@ -91,11 +79,7 @@ impl Connection {
                 self.guard.accept();
                 L::Opened
             }
-            (
-                _,
-                _,
-                M::BasicPublish(_) | M::BasicReturn(_) | M::BasicDeliver(_) | M::BasicGetOk(_),
-            ) => return Err(fault(1, Fault::ChannelZero)),
+            _ if ContentMethod::of(method).is_some() => return Err(fault(1, Fault::ChannelZero)),
             (Side::Client, L::Start, _) => return Ok(self.guard.check_logged_in()?),
             // The other side judges everything else.
             _ => return Ok(()),
@@ -144,15 +128,11 @@ pub(super) fn unexpected() -> Halt {
     fault(FrameHeader::LEN, Fault::UnexpectedFrame)
 }
 
-/// The close that a side sent, for the log.
-fn peer_close(side: Side, close: &Close<'_>) -> PeerClose {
+/// The reason in a close, for the log. Codes 0 and 200 are a normal close.
+fn reason(close: &Close<'_>) -> Option<Box<str>> {
     let text = String::from_utf8_lossy(close.reply_text);
     let why = format!("{} {text}", close.reply_code);
-    PeerClose {
-        side,
-        // Codes 0 and 200 are a normal close.
-        why: (close.reply_code > REPLY_SUCCESS).then(|| cut(&why, MOST_REASON).into()),
-    }
+    (close.reply_code > REPLY_SUCCESS).then(|| cut(&why, MOST_REASON).into())
 }
 
 /// The most bytes of the reason in a close.

@@ -1,15 +1,15 @@
 //! A content that arrives: its method, and its content header.
 
-use parsers::Parsed;
 use parsers::amqp091::{
-    Channel, ContentHeader, Deliver, FrameHeader, FrameType, GetOk, Publish, content_header,
-    copies, frame_header,
+    Channel, ContentHeader, Deliver, FrameHeader, FrameType, GetOk, Method, Publish,
+    content_header, copies, frame_header,
 };
 
 use super::Halt;
 use super::consumers::Consumers;
 use crate::contract::{Limits, Side};
 use crate::policy::Verdict;
+use crate::walk::arrived;
 
 /// A method with a content.
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +49,26 @@ impl<'a> IncomingContent<'a> {
 }
 
 impl<'a> ContentMethod<'a> {
+    /// The method, if it has a content.
+    pub(super) fn of(method: &Method<'a>) -> Option<Self> {
+        Some(match *method {
+            Method::BasicPublish(publish) => Self::Publish(publish),
+            Method::BasicDeliver(deliver) => Self::Deliver(deliver),
+            Method::BasicGetOk(get_ok) => Self::GetOk(get_ok),
+            Method::BasicReturn(_) => Self::Return,
+            _ => return None,
+        })
+    }
+
+    /// The side that may send it.
+    #[inline]
+    pub(super) fn sender(&self) -> Side {
+        match self {
+            Self::Publish(_) => Side::Client,
+            _ => Side::Broker,
+        }
+    }
+
     /// The exchange and the routing key.
     fn names(&self) -> (&'a [u8], &'a [u8]) {
         match *self {
@@ -64,24 +84,20 @@ impl<'a> ContentMethod<'a> {
     pub(super) fn judge<'l>(
         &self,
         limits: &'l Limits,
-        consumers: Option<&Consumers>,
+        consumers: &Consumers,
         properties: &[u8],
         size: u64,
         address: &mut Vec<u8>,
     ) -> Verdict<'l> {
         let (exchange, routing_key) = self.names();
-        let (from, copies) = match self {
-            Self::Publish(_) => (Side::Client, Some(copies(properties))),
-            _ => (Side::Broker, None),
-        };
-        let direction = from.direction();
-        if let (Side::Broker, Some(consumers)) = (from, consumers)
-            && (!limits.allow_anywhere(direction, size) || limits.is_sampling(direction))
-        {
+        let (from, direction) = (self.sender(), self.sender().direction());
+        if from == Side::Broker {
             write_address(exchange, routing_key, address);
             let len = address.len();
             address.push(b'/');
-            consumers.write_queue(self, address);
+            if limits.needs_address(direction, size) {
+                consumers.write_queue(self, address);
+            }
             let verdict = match address.split_at(len) {
                 (published, b"/") => limits.judge(direction, published, size),
                 (published, queue) => limits.judge_delivery(published, queue, size),
@@ -90,10 +106,7 @@ impl<'a> ContentMethod<'a> {
             return verdict;
         }
         let mut verdict = Verdict::Allowed;
-        for key in [routing_key]
-            .into_iter()
-            .chain(copies.into_iter().flatten())
-        {
+        for key in std::iter::once(routing_key).chain(copies(properties)) {
             write_address(exchange, key, address);
             verdict = limits.judge(direction, address, size);
             if verdict != Verdict::Allowed {
@@ -119,29 +132,16 @@ fn write_address(exchange: &[u8], routing_key: &[u8], address: &mut Vec<u8>) {
     address.extend_from_slice(routing_key);
 }
 
-/// What follows a method with a content.
-pub(super) enum Ahead {
-    /// Its content header, and the size of the message.
-    ContentHeader(FrameHeader, u64),
-    /// This many bytes are needed to find out.
-    NeedMore(usize),
-    /// Another frame. If it is not allowed there, that is reported when it is read.
-    Other,
-}
-
-/// Finds out what follows a method.
-pub(super) fn look_ahead(channel: Channel, input: &[u8]) -> Ahead {
-    let header = match frame_header(input) {
-        Ok(Parsed::Value(header)) => header,
-        Ok(Parsed::NeedMore(octets)) => return Ahead::NeedMore(octets),
-        Err(_) => return Ahead::Other,
-    };
+/// The content header at the front of `input`, and the size of its message. None for another frame: if it is not
+/// allowed there, that is reported when it is read.
+pub(super) fn look_ahead(
+    channel: Channel,
+    input: &[u8],
+) -> Result<Option<(FrameHeader, u64)>, Halt> {
+    let header = arrived(frame_header(input)?)?;
     if header.channel != channel || header.frame_type != FrameType::Header {
-        return Ahead::Other;
+        return Ok(None);
     }
-    match content_header(&header, input) {
-        Ok(Parsed::Value(content)) => Ahead::ContentHeader(header, content.message_size()),
-        Ok(Parsed::NeedMore(octets)) => Ahead::NeedMore(octets),
-        Err(_) => Ahead::Other,
-    }
+    let content = arrived(content_header(&header, input)?)?;
+    Ok(Some((header, content.message_size())))
 }

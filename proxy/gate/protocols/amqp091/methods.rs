@@ -1,15 +1,17 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, Consume, FrameHeader, Get, Method, encode};
+use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Get, Method, encode};
 
 use super::Halt;
 use super::channel::{ChannelMode, CloseState, Content};
 use super::confirms::Confirms;
 use super::connection::{Connection, Layer};
 use super::consumers::DroppedGet;
+use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
 use crate::contract::{Meter, Side};
+use crate::walk::MAX_TO_SEND;
 
 impl Connection {
     /// Reads a complete method on a channel.
@@ -21,64 +23,76 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        use Method as M;
+        use {ChannelMode as Mode, Method as M};
         let (channel, len) = (header.channel, header.frame_len());
         if self.sides.of(from).layer < Layer::Opened {
             return Err(unexpected());
         }
-        let state = self.channels.get(&channel);
-        if state.is_some_and(|state| !matches!(state.contents.of(from), Content::None)) {
-            // No method may interrupt a content (AMQP 0-9-1 §4.2.6).
+        let content = ContentMethod::of(method);
+        let Some(state) = self.channels.get_mut(&channel) else {
+            return match (from, method, content) {
+                (Side::Client, M::ChannelOpen, _) => self.channel_open(channel).map(|()| len),
+                (_, _, Some(it)) if it.sender() == from => {
+                    Err(fault(1, Fault::ChannelNotOpen(channel.0)))
+                }
+                (_, _, Some(_)) => Err(unexpected()),
+                _ => Ok(len),
+            };
+        };
+        // No method may interrupt a content (AMQP 0-9-1 §4.2.6).
+        if !matches!(state.contents.of(from), Content::None)
+            || content.is_some_and(|it| it.sender() != from)
+        {
             return Err(unexpected());
         }
-        let is_request = !matches!(
-            method,
-            M::BasicGet(_)
-                | M::BasicPublish(_)
-                | M::BasicAck(_)
-                | M::BasicReject(_)
-                | M::BasicNack(_)
-        );
-        if let (Side::Client, true, Some(state)) =
-            (from, is_request, self.channels.get_mut(&channel))
-        {
+        if let Some(content) = content {
+            if from == Side::Client && state.parked.client.len() > MAX_TO_SEND {
+                return Err(Halt::Wait);
+            }
+            return self.content_method(from, header, content, input, meter);
+        }
+        let is_settling = matches!(method, M::BasicAck(_) | M::BasicReject(_) | M::BasicNack(_));
+        if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {
             state.consumers.request();
         }
-        if let M::BasicConsume(Consume { no_ack: false, .. })
-        | M::BasicGet(Get { no_ack: false, .. }) = method
-            && let Some(state) = self.channels.get_mut(&channel)
-        {
-            state.acknowledges = true;
-        }
-        match (from, method) {
-            (Side::Client, M::ChannelOpen) => self.channel_open(channel)?,
-            (_, M::ChannelClose(_)) => return self.channel_close(from, channel, len),
-            (_, M::ChannelCloseOk) => return self.channel_close_ok(from, channel, len),
-            (Side::Broker, M::ChannelOpenOk | M::ConfirmSelectOk) => self.answered(channel),
-            (Side::Client, M::ConfirmSelect { no_wait }) => self.confirms(channel, *no_wait),
-            (Side::Broker, M::BasicAck(ack) | M::BasicNack(ack)) => {
-                return self.confirmed(channel, ack, input, len);
+        state.acknowledges |= matches!(
+            method,
+            M::BasicConsume(Consume { no_ack: false, .. }) | M::BasicGet(Get { no_ack: false, .. })
+        );
+        match (from, method, &mut state.mode) {
+            (Side::Client, M::ChannelOpen, _) => self.channel_open(channel)?,
+            (_, M::ChannelClose(_), _) => return self.channel_close(from, channel, len),
+            (_, M::ChannelCloseOk, _) => return self.channel_close_ok(from, channel, len),
+            (Side::Broker, M::ChannelOpenOk | M::ConfirmSelectOk, _) => {
+                state.awaited = state.awaited.saturating_sub(1);
+                self.send_parked(Side::Client, channel);
             }
-            (Side::Client, M::TxSelect | M::TxCommit | M::TxRollback) => {
-                self.transacts(channel, method);
+            // A second confirm.select changes nothing, and in a transaction the broker refuses it.
+            (Side::Client, M::ConfirmSelect { no_wait }, mode) => {
+                if matches!(mode, Mode::Plain) {
+                    *mode = Mode::Confirm(Confirms::default());
+                }
+                state.awaited = state.awaited.saturating_add(u32::from(!no_wait));
             }
-            (Side::Client, M::BasicPublish(publish)) => {
-                let method = ContentMethod::Publish(*publish);
-                return self.content_method(from, header, method, input, meter);
+            (Side::Broker, M::BasicAck(ack) | M::BasicNack(ack), Mode::Confirm(confirms)) => {
+                let tag = confirms.confirm(ack.delivery_tag, ack.multiple);
+                self.weigh(channel)?;
+                if tag != ack.delivery_tag {
+                    let mut frame = input.get(..len).unwrap_or_default().to_vec();
+                    frame.splice(
+                        Ack::DELIVERY_TAG_AT..Ack::DELIVERY_TAG_AT + 8,
+                        tag.to_be_bytes(),
+                    );
+                    self.sides.client.stream.release(&frame);
+                    return Err(Halt::drop(len));
+                }
             }
-            (Side::Broker, M::BasicDeliver(deliver)) => {
-                let method = ContentMethod::Deliver(*deliver);
-                return self.content_method(from, header, method, input, meter);
-            }
-            (Side::Broker, M::BasicGetOk(get_ok)) => {
-                let method = ContentMethod::GetOk(*get_ok);
-                return self.content_method(from, header, method, input, meter);
-            }
-            (Side::Broker, M::BasicReturn(_)) => {
-                return self.content_method(from, header, ContentMethod::Return, input, meter);
-            }
-            (_, M::BasicPublish(_) | M::BasicDeliver(_) | M::BasicGetOk(_) | M::BasicReturn(_)) => {
-                return Err(unexpected());
+            (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Vec::new()),
+            (Side::Client, M::TxCommit, Mode::Tx(settled)) => settled.clear(),
+            // A rollback also undoes what sizegate has settled in the client's place.
+            (Side::Client, M::TxRollback, Mode::Tx(settled)) => {
+                let again = settled.clone();
+                self.send(Side::Broker, channel, &again);
             }
             _ if self.answers_broker => self.consumes(from, channel, method)?,
             _ => {}
@@ -86,86 +100,12 @@ impl Connection {
         Ok(len)
     }
 
-    /// The broker has answered channel.open or confirm.select.
-    fn answered(&mut self, channel: Channel) {
-        if let Some(state) = self.channels.get_mut(&channel) {
-            state.awaited = state.awaited.saturating_sub(1);
-            self.send_parked(Side::Client, channel);
-        }
-    }
-
-    /// The client turns on confirms. A second confirm.select changes nothing, and in a transaction the
-    /// broker refuses it.
-    fn confirms(&mut self, channel: Channel, no_wait: bool) {
-        if let Some(state) = self.channels.get_mut(&channel) {
-            if matches!(state.mode, ChannelMode::Plain) {
-                state.mode = ChannelMode::Confirm(Confirms::default());
-            }
-            state.awaited = state.awaited.saturating_add(u32::from(!no_wait));
-        }
-    }
-
-    /// Forwards a confirm from the broker, with the client's number of the publish.
-    fn confirmed(
-        &mut self,
-        channel: Channel,
-        ack: &Ack,
-        input: &[u8],
-        len: usize,
-    ) -> Result<usize, Halt> {
-        let Some(ChannelMode::Confirm(confirms)) =
-            self.channels.get_mut(&channel).map(|state| &mut state.mode)
-        else {
-            return Ok(len);
-        };
-        let tag = confirms.confirm(ack.delivery_tag, ack.multiple);
-        self.weigh(channel)?;
-        if tag == ack.delivery_tag {
-            return Ok(len);
-        }
-        let client = &mut self.sides.client;
-        let (tag_at, start) = (Ack::DELIVERY_TAG_AT, client.stream.to_send.len());
-        client
-            .stream
-            .to_send
-            .extend_from_slice(input.get(..len).unwrap_or_default());
-        client.stream.released += len;
-        let place = start + tag_at..start + tag_at + 8;
-        if let Some(place) = client.stream.to_send.get_mut(place) {
-            place.copy_from_slice(&tag.to_be_bytes());
-        }
-        Err(Halt::drop(len))
-    }
-
-    /// The client begins or ends a transaction.
-    ///
-    /// A rollback also undoes the acknowledgements and rejects that sizegate sent in the client's place,
-    /// so they are sent again.
-    fn transacts(&mut self, channel: Channel, method: &Method<'_>) {
-        let Some(state) = self.channels.get_mut(&channel) else {
-            return;
-        };
-        match (&mut state.mode, method) {
-            (ChannelMode::Plain, Method::TxSelect) => {
-                state.mode = ChannelMode::Tx {
-                    settled: Vec::new(),
-                }
-            }
-            (ChannelMode::Tx { settled }, Method::TxCommit) => settled.clear(),
-            (ChannelMode::Tx { settled }, Method::TxRollback) => {
-                let again = settled.clone();
-                self.send(Side::Broker, channel, &again);
-            }
-            _ => {}
-        }
-    }
-
     /// Settles a delivery in the client's place. In a transaction the frame is kept, because a rollback
     /// undoes it.
     pub(super) fn settle(&mut self, channel: Channel, settles: &[u8]) {
         self.send(Side::Broker, channel, settles);
         let state = self.channels.get_mut(&channel);
-        if let Some(ChannelMode::Tx { settled }) = state.map(|state| &mut state.mode) {
+        if let Some(ChannelMode::Tx(settled)) = state.map(|state| &mut state.mode) {
             settled.extend_from_slice(settles);
         }
     }
@@ -189,11 +129,7 @@ impl Connection {
 
     /// Whether a receive limit may depend on the queue of a consumer.
     pub(super) fn needs_queues(&self) -> bool {
-        self.guard.settings().may_change
-            || self
-                .guard
-                .limits()
-                .is_some_and(|it| it.heeds_addresses(Side::Broker.direction()))
+        self.guard.settings().may_change || self.guard.heeds_addresses(Side::Broker)
     }
 
     /// Records which deliveries are acknowledged.
@@ -210,17 +146,13 @@ impl Connection {
                 consumers.consume(&Consume { queue, ..*consume });
             }
             (Side::Broker, Method::BasicConsumeOk(tag)) => consumers.consume_ok(tag),
-            (Side::Client, Method::BasicCancel(cancel)) => consumers.cancel(cancel),
-            (Side::Broker, Method::BasicCancelOk(consumer_tag)) => {
-                consumers.cancel_ok(consumer_tag);
+            (Side::Client, Method::BasicCancel(it)) if it.no_wait => {
+                consumers.cancel(it.consumer_tag)
             }
-            (Side::Broker, Method::BasicCancel(cancel)) => {
-                consumers.cancel_ok(cancel.consumer_tag);
-            }
+            (Side::Broker, Method::BasicCancelOk(tag)) => consumers.end(tag),
+            (Side::Broker, Method::BasicCancel(cancel)) => consumers.end(cancel.consumer_tag),
             (Side::Client, Method::BasicGet(get)) => consumers.get(get),
-            (Side::Broker, Method::BasicGetEmpty) => {
-                consumers.get_answered();
-            }
+            (Side::Broker, Method::BasicGetEmpty) => consumers.get_answered(),
             _ => return Ok(()),
         }
         self.weigh(channel)

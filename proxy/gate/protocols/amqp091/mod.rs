@@ -17,7 +17,6 @@ mod incoming;
 mod methods;
 mod oversize;
 mod paced;
-mod queues;
 mod refuse;
 mod streak;
 #[cfg(test)]
@@ -55,5 +54,5 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker::new(connection::Connection::new(opening)))
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }

@@ -1,13 +1,12 @@
 //! Refuses messages over their limit.
 
-use parsers::amqp091::{Ack, MethodId, Reject, Return, encode, headers};
+use parsers::amqp091::{Ack, Channel, MethodId, Reject, Return, encode, headers};
 
 use super::Halt;
 use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Replies};
 use super::connection::Connection;
-use super::consumers::Acknowledges;
 use super::incoming::{ContentMethod, IncomingContent};
-use super::refuse::{CONTENT_TOO_LARGE, CloseReason, precondition_failed, text};
+use super::refuse::{CONTENT_TOO_LARGE, CloseReason, NOT_ALLOWED, text};
 use crate::contract::{Meter, Reason, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize};
@@ -29,28 +28,29 @@ impl Connection {
             _ => NONE,
         };
         let refusal = excess.report(incoming.from, action, Some(&self.address));
-        meter.judged(refusal.direction, incoming.size, Some(refusal), || "");
+        meter.judged(
+            refusal.direction,
+            incoming.size,
+            Some(refusal),
+            Meter::no_address,
+        );
         let text = text(incoming.size, &excess.limit);
-        let mut replies = Replies::default();
+        let close_text = || format!("PRECONDITION_FAILED - {text}");
+        let (channel, mut replies) = (incoming.channel, Replies::default());
         match (action, incoming.method) {
             (Action::Close, _) => {
-                let why = CloseReason::Refused(precondition_failed(&text));
+                let why = CloseReason::new(NOT_ALLOWED, close_text());
                 self.end_if_accepted(incoming.from, Reason::Oversize, why);
                 return Err(Halt::Over);
             }
             (Action::Detach, method) => {
+                let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
                 let failed = match method {
-                    ContentMethod::Publish(_) => MethodId::BASIC_PUBLISH,
-                    _ => MethodId {
-                        class: 0,
-                        method: 0,
-                    },
+                    ContentMethod::Publish(_) => (class, id),
+                    _ => (0, 0),
                 };
-                let refused = Refused {
-                    text: precondition_failed(&text),
-                    failed: (failed.class, failed.method),
-                };
-                self.refuse_channel(incoming.channel, refused);
+                let text = close_text();
+                self.refuse_channel(channel, Refused { text, failed });
             }
             (Action::Reject, ContentMethod::Publish(publish)) => {
                 // Some clients never read a return. Their permitted messages must not wait for that.
@@ -63,29 +63,33 @@ impl Connection {
                         exchange: publish.exchange,
                         routing_key: publish.routing_key,
                     };
-                    encode::basic_return(&mut replies.client, incoming.channel, &returned);
-                    encode::content_header(&mut replies.client, incoming.channel, 0, properties);
+                    encode::basic_return(&mut replies.client, channel, &returned);
+                    encode::content_header(&mut replies.client, channel, 0, properties);
                 }
             }
             (Action::Reject, ContentMethod::Deliver(deliver)) => {
                 // Headers that are too long to be read may be those of a stream.
-                let is_unread =
-                    u64::from(incoming.header.size) > self.guard.settings().max_control_size.0;
+                let is_unread = incoming.header.size as usize > self.guard.ceiling();
                 let headers = headers(properties);
                 let is_of_stream = is_unread || headers.is_some_and(|it| it.has(STREAM_OFFSET));
-                settle(incoming, deliver.delivery_tag, is_of_stream, &mut replies);
+                // RabbitMQ 3 closes the connection after a reject from a stream, which keeps its messages anyway.
+                if is_of_stream {
+                    encode::basic_ack(&mut replies.settles, channel, &single(deliver.delivery_tag));
+                } else {
+                    reject(&mut replies.settles, channel, deliver.delivery_tag);
+                }
             }
             (Action::Reject, ContentMethod::GetOk(get_ok)) => {
-                settle(incoming, get_ok.delivery_tag, false, &mut replies);
+                reject(&mut replies.settles, channel, get_ok.delivery_tag);
             }
             (Action::Reject, ContentMethod::Return) | (Action::Drop, _) => {}
         }
         if let (ContentMethod::GetOk(_), Some(state)) =
-            (incoming.method, self.channels.get_mut(&incoming.channel))
+            (incoming.method, self.channels.get_mut(&channel))
         {
             replies.dropped_get = state.consumers.drop_get_ok();
         }
-        self.weigh(incoming.channel)?;
+        self.weigh(channel)?;
         Ok(Fate::Dropped(Box::new(replies)))
     }
 
@@ -103,12 +107,8 @@ impl Connection {
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
             return false;
         };
-        let number = confirms.refuse();
-        state.last_nacked = number;
-        let nack = Ack {
-            delivery_tag: number,
-            multiple: false,
-        };
+        state.last_nacked = confirms.refuse();
+        let nack = single(state.last_nacked);
         encode::basic_nack(&mut replies.client, incoming.channel, &nack);
         true
     }
@@ -137,10 +137,10 @@ impl Connection {
         let is_confirmed = state.is_some_and(|state| matches!(state.mode, ChannelMode::Confirm(_)));
         let most = match incoming.method {
             ContentMethod::Publish(_) if !is_confirmed => MOST_RETURNED,
-            ContentMethod::Deliver(_) => self.guard.settings().max_control_size.0,
+            ContentMethod::Deliver(_) => self.guard.ceiling(),
             _ => 0,
         };
-        if u64::from(incoming.header.size) > most {
+        if incoming.header.size as usize > most {
             return Ok(NONE);
         }
         incoming.properties()
@@ -162,7 +162,7 @@ impl Connection {
                 self.retries_nacks && !self.guard.is_action_chosen() || self.loops(incoming)
             }
             // No message may be missing from a transaction.
-            ChannelMode::Tx { .. } => true,
+            ChannelMode::Tx(_) => true,
         }
     }
 
@@ -178,57 +178,38 @@ impl Connection {
             // The channel is closed, so no answer is possible.
             _ if state.close_state != CloseState::Open => Action::Drop,
             OnOversize::Detach => Action::Detach,
-            OnOversize::Reject
-                if incoming.from == Side::Client && self.needs_close(incoming, state) =>
-            {
+            _ if incoming.from == Side::Client && self.needs_close(incoming, state) => {
                 Action::Detach
             }
-            OnOversize::Reject => {
-                let acknowledges = match incoming.method {
-                    ContentMethod::Publish(_) => Acknowledges::Each,
-                    ContentMethod::Deliver(deliver) => {
-                        state.consumers.delivered(deliver.consumer_tag)
-                    }
-                    ContentMethod::GetOk(_) => state.consumers.next_get(),
-                    ContentMethod::Return => Acknowledges::None,
-                };
-                match acknowledges {
-                    Acknowledges::Each => Action::Reject,
-                    Acknowledges::None => Action::Drop,
-                }
-            }
+            _ if state.consumers.is_answered(&incoming.method) => Action::Reject,
+            OnOversize::Reject => Action::Drop,
         }
     }
 }
 
-/// Settles a delivery in the client's place, so that the broker does not deliver it again.
-///
-/// It is rejected without requeue. A delivery from a stream is acknowledged instead: RabbitMQ 3 closes
-/// the connection after a reject, and a stream keeps its messages in any case.
-fn settle(
-    incoming: &IncomingContent<'_>,
-    delivery_tag: u64,
-    is_of_stream: bool,
-    replies: &mut Replies,
-) {
-    if is_of_stream {
-        let ack = Ack {
-            delivery_tag,
-            multiple: false,
-        };
-        encode::basic_ack(&mut replies.settles, incoming.channel, &ack);
-    } else {
-        let reject = Reject {
+/// Rejects a delivery in the client's place, so that the broker does not deliver it again.
+fn reject(out: &mut Vec<u8>, channel: Channel, delivery_tag: u64) {
+    encode::basic_reject(
+        out,
+        channel,
+        &Reject {
             delivery_tag,
             requeue: false,
-        };
-        encode::basic_reject(&mut replies.settles, incoming.channel, &reject);
+        },
+    );
+}
+
+/// The fields of an ack or a nack for one message.
+fn single(delivery_tag: u64) -> Ack {
+    Ack {
+        delivery_tag,
+        multiple: false,
     }
 }
 
 /// The property flags of a content without properties.
 const NONE: &[u8] = &[0, 0];
 /// The maximum length of a content header for which the properties are returned, in bytes.
-const MOST_RETURNED: u64 = 4 * 1_024;
+const MOST_RETURNED: usize = 4 * 1_024;
 /// The header that RabbitMQ adds to each message of a stream.
 const STREAM_OFFSET: &[u8] = b"x-stream-offset";

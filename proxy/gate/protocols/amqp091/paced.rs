@@ -5,7 +5,7 @@ use parsers::amqp091::{FrameType, frame_header};
 
 use super::connection::{Connection, Layer};
 use super::refuse::{CONNECTION_FORCED, CloseReason};
-use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason, Side};
+use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason};
 use crate::guard::cut;
 use crate::walk::PacedHandler;
 
@@ -49,11 +49,7 @@ impl PacedHandler for Connection {
         let rule = cut(rule, 128);
         let text =
             format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
-        let why = CloseReason::Fault {
-            side: Side::Client,
-            code: CONNECTION_FORCED,
-            text,
-        };
+        let why = CloseReason::new(CONNECTION_FORCED, text);
         // The broker has not seen the open.
         self.sides.broker.is_cut = true;
         self.end(Ending::ours(Reason::TooManyConnections), &why);

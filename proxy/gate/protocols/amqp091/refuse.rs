@@ -1,6 +1,6 @@
 //! The texts of refusals, and the closes that sizegate sends.
 
-use parsers::amqp091::{Close, Malformed, Version, encode};
+use parsers::amqp091::{Close, Version, encode};
 
 use crate::contract::Side;
 use crate::guard::cut;
@@ -13,50 +13,46 @@ pub(super) fn text(size: u64, limit: &Limit) -> String {
     format!("message size {size} is larger than configured max size {most}, set by {rule}")
 }
 
-/// The same text for a close.
-pub(super) fn precondition_failed(text: &str) -> String {
-    format!("PRECONDITION_FAILED - {text}")
+/// The fields of a close. `failed` is the class and the method that caused it.
+pub(super) fn close(reply_code: u16, text: &str, failed: (u16, u16)) -> Close<'_> {
+    Close {
+        reply_code,
+        reply_text: text.as_bytes(),
+        failed,
+    }
 }
 
 /// Why a connection is closed.
 #[derive(Clone, Debug)]
-pub(super) enum CloseReason {
-    /// A message was over its limit. Code 530 tells clients not to try again.
-    Refused(String),
-    /// A side sent something that is not allowed. It is sent this code, and the other side 320.
-    Fault {
-        /// The side at fault.
-        side: Side,
-        /// The reply code.
-        code: u16,
-        /// The reason as text.
-        text: String,
-    },
+pub(super) struct CloseReason {
+    /// The side at fault. The other side is sent code 320. Without one, both are sent `code`.
+    side: Option<Side>,
+    code: u16,
+    text: String,
 }
 
 impl CloseReason {
-    /// The fault of a side.
-    pub(super) fn malformed(side: Side, fault: &Malformed) -> Self {
-        Self::Fault {
-            side,
-            code: fault.what.reply_code(),
-            text: format!("{fault}, sent by the {}", side.as_str()),
-        }
+    /// A reason for both sides.
+    pub(super) fn new(code: u16, text: String) -> Self {
+        let side = None;
+        Self { side, code, text }
+    }
+
+    /// A side sent something that is not allowed.
+    pub(super) fn fault(side: Side, code: u16, text: String) -> Self {
+        let side = Some(side);
+        Self { side, code, text }
     }
 
     /// Appends connection.close for one side.
     pub(super) fn write(&self, to: Side, version: Version, out: &mut Vec<u8>) {
-        let (reply_code, text) = match self {
-            Self::Refused(text) => (NOT_ALLOWED, text),
-            Self::Fault { side, code, text } if *side == to => (*code, text),
-            Self::Fault { text, .. } => (CONNECTION_FORCED, text),
+        let is_other = self.side == Some(to.other());
+        let code = if is_other {
+            CONNECTION_FORCED
+        } else {
+            self.code
         };
-        let close = Close {
-            reply_code,
-            reply_text: text.as_bytes(),
-            failed: (0, 0),
-        };
-        encode::connection_close(out, version, &close);
+        encode::connection_close(out, version, &close(code, &self.text, (0, 0)));
     }
 }
 
@@ -74,5 +70,5 @@ pub(super) const PRECONDITION_FAILED: u16 = 406;
 pub(super) const FRAME_ERROR: u16 = 501;
 /// resource-error: too many channels or messages in progress.
 pub(super) const RESOURCE_ERROR: u16 = 506;
-/// not-allowed: a connection closed because of a message.
-const NOT_ALLOWED: u16 = 530;
+/// not-allowed: a connection closed because of a message. It tells clients not to try again.
+pub(super) const NOT_ALLOWED: u16 = 530;

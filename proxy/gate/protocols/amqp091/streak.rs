@@ -63,10 +63,8 @@ impl Streak {
         self.now = Some(now);
         if self.count > 0 && self.expires.is_none() {
             self.expires = Some(now + MAX_PAUSE);
-            guard
-                .settings()
-                .amqp091
-                .renew(PublisherKey::of(&guard.identity()), now);
+            let client = PublisherKey::of(&guard.identity());
+            guard.settings().amqp091.renew(client, now);
         }
         self.expires
     }

@@ -76,11 +76,6 @@ impl LinkCredit {
         self.unsettled
     }
 
-    /// Whether the last flow to the sender withheld credit.
-    pub(super) fn is_withheld(&self) -> bool {
-        self.withheld > 0
-    }
-
     /// Translates the sender's delivery-count for the receiver, by leaving out refused deliveries.
     /// `is_refusing` says whether the current delivery is refused.
     ///
@@ -98,9 +93,10 @@ impl LinkCredit {
         delivery_count.wrapping_sub(unseen)
     }
 
-    /// The link-credit to state in a flow from the sender to the receiver, with this delivery-count.
+    /// The link-credit to state in a flow from the sender to the receiver, with this delivery-count; none unless the
+    /// last flow to the sender withheld credit.
     pub(super) fn stated(&self, delivery_count: u32) -> Option<u32> {
-        let grant = self.grant?;
+        let grant = self.grant.filter(|_| self.withheld > 0)?;
         let known = grant.delivery_count.or(self.initial)?;
         let ahead = i64::from(delivery_count.wrapping_sub(known) as i32);
         u32::try_from((i64::from(grant.link_credit) - ahead).max(0)).ok()

@@ -3,7 +3,7 @@
 use parsers::amqp10::{Edit, Transfer};
 
 use super::incoming::txn_id;
-use super::presettled::{DeliveryChange, How, RESTORED, Rewrite};
+use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, close_for};
 use super::reports::Precision;
 use crate::contract::{Meter, Side};
@@ -11,7 +11,7 @@ use crate::guard::{Excess, Guard};
 use crate::policy::{Action, Limit, OnOversize};
 
 /// A delivery whose last frame has not arrived.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Delivery {
     /// The sender's delivery-id.
     id: u32,
@@ -37,7 +37,7 @@ pub(super) struct Delivery {
     /// The action, once it is over its limit. A dry run only reports it.
     action: Option<Action>,
     /// The change to make to it.
-    change: DeliveryChange,
+    change: Option<Box<Rewrite>>,
     /// Payload bytes that this change removes.
     shortening: u64,
     /// Whether its frames are dropped.
@@ -55,29 +55,22 @@ impl Delivery {
     ) -> Self {
         Self {
             id,
-            received_id: None,
-            octets: 0,
-            latest: 0,
             announced,
             settled: transfer.settled == Some(true),
-            is_aborted: false,
             second,
-            txn_id: None,
             limit,
-            action: None,
-            change: DeliveryChange::Nothing,
-            shortening: 0,
-            is_refused: false,
+            ..Self::default()
         }
     }
 
     /// Sets the change to make. Bytes that the change removes are not counted.
-    pub(super) fn set_change(&mut self, change: DeliveryChange) {
-        self.shortening = change.shortening();
+    pub(super) fn set_change(&mut self, change: Option<Box<Rewrite>>) {
+        let edit = change.as_ref().and_then(|it| it.edit.as_ref());
+        self.shortening = edit.map_or(0, Edit::growth).min(0).unsigned_abs() as u64;
+        self.change = change;
         // A delivery that is sent to the broker unsettled remains settled for its sender, even if
         // `settled` is missing in later frames.
-        self.settled |= change.unsettles();
-        self.change = change;
+        self.settled |= self.unsettles();
     }
 
     /// The size for the limit: the announced size, or the received size if that is larger. Bytes that
@@ -158,33 +151,31 @@ impl Delivery {
     /// The reason for its refusal, after its last frame.
     pub(super) fn final_cause(&self) -> Option<Cause> {
         let limit = self.limit.as_ref().filter(|_| self.is_refused)?;
-        Some(Cause::too_large(
-            self.size_so_far(),
-            Precision::Exact,
-            limit,
-        ))
+        let size = self.size_so_far();
+        Some(Cause::too_large(size, Precision::Exact, limit))
     }
 
     /// The outcome for its sender, if that is sent one.
     pub(super) fn rejection(&self, sender: Side, cause: &Cause) -> Option<OwnFrame> {
         // Without an outcome, the broker keeps the message when the connection closes.
         let stays_queued = sender == Side::Broker && self.action == Some(Action::Close);
-        (!(self.settled || self.is_aborted || stays_queued)).then(|| OwnFrame::Rejected {
-            id: self.id,
-            settled: !self.second,
-            txn_id: self.txn_id.clone(),
-            cause: cause.clone(),
-        })
+        let outcome = || self.outcome(self.txn_id.clone(), Some(cause.clone()));
+        (!(self.settled || self.is_aborted || stays_queued)).then(outcome)
     }
 
     /// The outcome for the broker, if the client receives the delivery settled.
     pub(super) fn acceptance(&self) -> Option<OwnFrame> {
-        (self.change.restores() && !self.settled && !self.is_aborted).then_some(
-            OwnFrame::Accepted {
-                id: self.id,
-                settled: !self.second,
-            },
-        )
+        let is_due = self.is(How::Restored) && !self.settled && !self.is_aborted;
+        is_due.then(|| self.outcome(None, None))
+    }
+
+    fn outcome(&self, txn_id: Option<Box<[u8]>>, cause: Option<Cause>) -> OwnFrame {
+        OwnFrame::Outcome {
+            id: self.id,
+            settled: !self.second,
+            txn_id,
+            cause,
+        }
     }
 
     /// The close for the client, if the delivery is over its limit.
@@ -194,31 +185,24 @@ impl Delivery {
 
     /// Turns a commit into a rollback. Returns the outcome for the client.
     pub(super) fn roll_back(&mut self, edit: Edit, cause: Cause) -> OwnFrame {
-        let (id, second) = (self.id, self.second);
-        let rewrite = Rewrite {
+        self.set_change(Some(Box::new(Rewrite {
             how: How::RolledBack,
-            second,
+            second: self.second,
             edit: Some(edit),
             address: None,
-        };
-        self.set_change(DeliveryChange::Made(Box::new(rewrite)));
-        OwnFrame::Rejected {
-            id,
-            settled: !second,
-            txn_id: None,
-            cause,
-        }
+        })));
+        self.outcome(None, Some(cause))
     }
 
     /// The changes to the current frame.
     pub(super) fn next_rewrite(&mut self) -> Option<Box<Rewrite>> {
-        self.change.for_frame()
+        self.change.as_mut().map(|it| it.for_frame())
     }
 
     /// Counts the complete message, unless it was aborted or has a report.
     pub(super) fn record(&self, sender: Side, address: Option<&str>, meter: &mut Meter) {
         if self.action.is_none() && !self.is_aborted {
-            meter.own[RESTORED] += i64::from(self.change.restores());
+            meter.own[RESTORED] += i64::from(self.is(How::Restored));
             meter.judged(sender.direction(), self.size_so_far(), None, || {
                 address.unwrap_or_default()
             });
@@ -254,13 +238,21 @@ impl Delivery {
         self.settled
     }
 
+    pub(super) fn is_second(&self) -> bool {
+        self.second
+    }
+
     pub(super) fn is_aborted(&self) -> bool {
         self.is_aborted
     }
 
     /// Whether it is pre-settled and sent to the broker unsettled.
     pub(super) fn unsettles(&self) -> bool {
-        self.change.unsettles()
+        self.is(How::Unsettled)
+    }
+
+    fn is(&self, how: How) -> bool {
+        self.change.as_ref().is_some_and(|it| it.how == how)
     }
 
     /// The limit, if the delivery exceeds it.

@@ -44,10 +44,7 @@ pub(super) fn head<'a>(
             Err(Halt::NeedMore(incoming.transfer.payload_at + octets))
         }
         Parsed::NeedMore(_) if payload.len() < len => Err(Halt::NeedMore(incoming.len())),
-        Parsed::NeedMore(_) => match spread(incoming, ceiling, frames)? {
-            Some(head) => Ok(head),
-            None => known(0),
-        },
+        Parsed::NeedMore(_) => spread(incoming, ceiling, frames)?.map_or_else(|| known(0), Ok),
     }
 }
 
@@ -75,9 +72,7 @@ fn spread<'a>(
         if end > ceiling {
             return Ok(None);
         }
-        let Some(frame) = frame.get(..header.frame_len()) else {
-            return Err(Halt::NeedMore(end));
-        };
+        let frame = frame.get(..header.frame_len()).ok_or(Halt::NeedMore(end))?;
         at = end;
         if header.is_empty() || header.channel != incoming.header.channel {
             continue;

@@ -1,6 +1,6 @@
 //! A received transfer, with its frame.
 
-use parsers::amqp10::{DeliveryState, FrameHeader, Performative, Transfer, delivery_state};
+use parsers::amqp10::{DeliveryState, FrameHeader, Transfer, delivery_state};
 
 use crate::contract::Side;
 
@@ -10,8 +10,6 @@ pub(super) struct IncomingTransfer<'a> {
     pub(super) from: Side,
     pub(super) header: &'a FrameHeader,
     pub(super) transfer: &'a Transfer<'a>,
-    /// The performative, if it was parsed completely.
-    pub(super) body: Option<&'a Performative<'a>>,
     /// The bytes of the frame that have arrived, possibly with later frames.
     pub(super) input: &'a [u8],
 }

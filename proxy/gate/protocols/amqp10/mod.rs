@@ -35,7 +35,7 @@ use self::store::{LinkId, SessionKey};
 use super::{OnUnknown, Opening, Recognition};
 use crate::contract::Gate;
 pub use crate::settings::amqp10::{Presettled, Settings};
-use crate::walk::{self, Decision};
+use crate::walk;
 
 /// The earlier name of [`OnUnknown`].
 #[deprecated = "use `OnUnknown`"]
@@ -56,13 +56,15 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 /// Why a run of frames ends before the next one.
 type Halt = walk::Halt<FollowUp, Malformed>;
 
+type Decision = walk::Decision<FollowUp>;
+
 /// The action after a decision on a frame.
 #[derive(Debug)]
 enum FollowUp {
     /// Send the outcome of a refused delivery on this link, after its last byte was dropped.
     Answer(LinkId),
     /// Send the second half of a divided frame once the receiver's window has room.
-    SecondHalf(SessionKey, Box<Decision<FollowUp>>),
+    SecondHalf(SessionKey, Box<Decision>),
 }
 
 impl<T> From<Malformed> for walk::Halt<T, Malformed> {
@@ -81,5 +83,5 @@ fn unexpected(header: &FrameHeader) -> Halt {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker::new(connection::Connection::new(opening)))
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }

@@ -10,43 +10,30 @@ use parsers::amqp10::{
 };
 
 use super::reports::Precision;
+use super::translate::IdRun;
 use crate::guard::{cut, size_exceeded};
 use crate::policy::Limit;
 
 /// A frame that sizegate sends on a session.
 #[derive(Clone, Debug)]
 pub(super) enum OwnFrame {
-    /// A disposition that rejects a delivery.
-    Rejected {
+    /// The receiver's outcome for a delivery.
+    Outcome {
         /// The sender's delivery-id.
         id: u32,
         /// Whether this settles the delivery.
         settled: bool,
         /// Its transaction.
         txn_id: Option<Box<[u8]>>,
-        cause: Cause,
+        /// Why it is rejected; none if it is accepted.
+        cause: Option<Cause>,
     },
-    /// A disposition that accepts a delivery.
-    Accepted {
-        /// The sender's delivery-id.
-        id: u32,
-        /// Whether this settles the delivery.
-        settled: bool,
-    },
-    /// A disposition of the sender that settles deliveries.
-    Settled {
-        /// The receiver's delivery-ids.
-        first: u32,
-        last: u32,
-    },
+    /// The sender's settlement of these delivery-ids of the receiver.
+    Settled(IdRun),
     /// A flow.
     Flow(Flow),
-    /// A detach that closes the link.
-    Detach {
-        /// The handle of the side in whose name it is sent.
-        handle: Handle,
-        cause: Cause,
-    },
+    /// A detach that closes the link, with the handle of the side in whose name it is sent.
+    Detach(Handle, Cause),
     /// An end of the session.
     End(Cause),
 }
@@ -55,61 +42,39 @@ impl OwnFrame {
     /// Appends the encoded frame.
     pub(super) fn write(&self, channel: Channel, out: &mut Vec<u8>) {
         match self {
-            Self::Rejected {
+            Self::Outcome {
                 id,
                 settled,
                 txn_id,
                 cause,
             } => {
-                let mut state = Vec::new();
-                let outcome = Outcome::Rejected(cause.error());
+                let (mut state, error) = (Vec::new(), cause.as_ref().map(Cause::error));
+                let outcome = error.map_or(Outcome::Accepted, Outcome::Rejected);
                 encode::state(&mut state, &outcome, txn_id.as_deref());
-                encode::disposition(
-                    out,
-                    channel,
-                    &Disposition {
-                        role: Role::Receiver,
-                        first: *id,
-                        last: None,
-                        settled: *settled,
-                        state: Some(&state),
-                        batchable: false,
-                    },
-                );
-            }
-            Self::Accepted { id, settled } => {
-                let mut state = Vec::new();
-                encode::state(&mut state, &Outcome::Accepted, None);
-                let one = Disposition {
-                    settled: *settled,
-                    state: Some(&state),
-                    ..of_run(Role::Receiver, *id, *id)
-                };
+                let mut one = of_run(Role::Receiver, (*id, *id));
+                (one.settled, one.state) = (*settled, Some(&state[..]));
                 encode::disposition(out, channel, &one);
             }
-            Self::Settled { first, last } => {
-                encode::disposition(out, channel, &of_run(Role::Sender, *first, *last));
-            }
+            Self::Settled(run) => encode::disposition(out, channel, &of_run(Role::Sender, *run)),
             Self::End(cause) => {
                 let error = Some(cause.error());
                 encode::end(out, channel, &End { error });
             }
             Self::Flow(flow) => encode::flow(out, channel, flow),
-            Self::Detach { handle, cause } => encode::detach(
-                out,
-                channel,
-                &Detach {
+            Self::Detach(handle, cause) => {
+                let detach = Detach {
                     handle: *handle,
                     closed: true,
                     error: Some(cause.error()),
-                },
-            ),
+                };
+                encode::detach(out, channel, &detach);
+            }
         }
     }
 }
 
 /// A disposition that settles deliveries.
-fn of_run(role: Role, first: u32, last: u32) -> Disposition<'static> {
+fn of_run(role: Role, (first, last): IdRun) -> Disposition<'static> {
     Disposition {
         role,
         first,
@@ -134,12 +99,8 @@ impl Cause {
             Precision::Exact => "",
             Precision::LowerBound => "at least ",
         };
-        let text = size_exceeded(
-            "Message",
-            format_args!("{at_least}{size}"),
-            limit.size,
-            short(&limit.rule),
-        );
+        let size = format!("{at_least}{size}");
+        let text = size_exceeded("Message", size, limit.size.0, short(&limit.rule));
         Self {
             condition: condition::MESSAGE_SIZE_EXCEEDED,
             text: text.into(),
@@ -166,6 +127,13 @@ impl Cause {
 /// The name of a rule, cut so that the frame fits the smallest maximum of a peer (AMQP 1.0 §2.4.1).
 fn short(rule: &str) -> &str {
     cut(rule, 128)
+}
+
+/// The close for a broker.
+pub(super) fn normal_close() -> Vec<u8> {
+    let mut octets = Vec::new();
+    encode::close(&mut octets, &Close { error: None });
+    octets
 }
 
 /// The close that gives a client the reason.

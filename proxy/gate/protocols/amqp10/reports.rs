@@ -56,7 +56,12 @@ impl Reports {
         if precision == Precision::LowerBound {
             self.lower_bounds.push(position);
         }
-        meter.judged(refusal.direction, refusal.size, Some(refusal), || "");
+        meter.judged(
+            refusal.direction,
+            refusal.size,
+            Some(refusal),
+            Meter::no_address,
+        );
         if self.waiting.is_empty() {
             self.timer = Timer::default();
         }

@@ -1,10 +1,11 @@
-//! Changes transfer frames: their delivery-id, their settlement, and the annotations of the message. If
+//! Changes fields of frames, and for transfers their delivery-id, their settlement, and the annotations of the message. If
 //! the result is too long for one frame, it is cut in two.
 
 use parsers::Parsed;
 use parsers::amqp10::encode::{self, boolean, null, uint};
-use parsers::amqp10::{Change, Edit, Performative, Scalar, Transfer, performative};
+use parsers::amqp10::{Edit, Performative, Scalar, Transfer, performative};
 
+use super::Decision;
 use super::incoming::IncomingTransfer;
 use super::presettled::{How, Rewrite, tag};
 
@@ -77,50 +78,29 @@ impl ChangedFields {
             (Transfer::SETTLED, self.settled.as_deref()),
             (Transfer::MORE, self.more.as_deref()),
         ];
-        let changes = changes.into_iter();
-        let changes: Vec<Change<'_>> = changes
-            .filter_map(|(index, value)| Some((index, value?)))
-            .collect();
-        let mut head = Vec::new();
-        body.patch(body.header.channel, payload_len, &changes, &mut head)?;
-        Some(head)
+        patched(body, payload_len, changes)
     }
 }
 
-/// The new front of a frame.
-#[derive(Debug)]
-pub(super) struct Front {
-    pub(super) octets: Vec<u8>,
-    /// Bytes of the old frame that it replaces.
-    pub(super) taken: usize,
-    /// Bytes of the old frame that follow it.
-    pub(super) rest: usize,
-    /// If one frame is not enough: the front of the second frame, and the bytes that follow it.
-    pub(super) second: Option<(Vec<u8>, usize)>,
-}
-
-/// Writes the changed front of a frame; `None` if nothing has to change.
+/// The decision on a changed frame, and on its second half if one frame is not enough; `None` if nothing has to
+/// change.
 ///
 /// ```text
 /// came:  | head | start | changed | payload |
 /// sent:  | head' | start | changed' | payload |
 ///     or | head' | start | changed' | pay |  | head'' | load |     where one frame is not enough
 /// ```
-pub(super) fn front(incoming: &IncomingTransfer<'_>, wanted: Wanted<'_>) -> Option<Front> {
+pub(super) fn front(
+    incoming: &IncomingTransfer<'_>,
+    wanted: Wanted<'_>,
+) -> Option<(Decision, Option<Decision>)> {
     let mut fields = wanted.fields(incoming.transfer);
     if fields.are_none() && wanted.edit().is_none() {
         return None;
     }
-    let read;
-    let body = match incoming.body {
-        Some(body) => body,
-        None => match performative(incoming.header, incoming.input, incoming.len()) {
-            Ok(Parsed::Value(body)) => {
-                read = body;
-                &read
-            }
-            _ => return None,
-        },
+    let Ok(Parsed::Value(body)) = &performative(incoming.header, incoming.input, incoming.len())
+    else {
+        return None;
     };
     let mut taken = incoming.transfer.payload_at;
     let mut start = Vec::new();
@@ -142,13 +122,7 @@ pub(super) fn front(incoming: &IncomingTransfer<'_>, wanted: Wanted<'_>) -> Opti
     }
     if octets.len() + payload_len <= wanted.ceiling {
         octets.append(&mut start);
-        let second = None;
-        return Some(Front {
-            octets,
-            taken,
-            rest,
-            second,
-        });
+        return Some((Decision::replace(taken, octets, rest), None));
     }
     fields.more = Some(boolean(true));
     let room = wanted.ceiling.checked_sub(fields.head(body, 0)?.len())?;
@@ -170,10 +144,25 @@ pub(super) fn front(incoming: &IncomingTransfer<'_>, wanted: Wanted<'_>) -> Opti
     let payload_len = behind.len() + rest - now;
     encode::transfer_head(&mut next, body.header.channel, &continuation, payload_len);
     next.extend_from_slice(&behind);
-    Some(Front {
-        octets,
-        taken,
-        rest: now,
-        second: Some((next, rest - now)),
-    })
+    let second = Decision::replace(0, next, rest - now);
+    Some((Decision::replace(taken, octets, now), Some(second)))
+}
+
+/// The header and the performative of a frame with this payload length, and with new values for these fields.
+pub(super) fn patched<'a>(
+    body: &Performative<'_>,
+    payload_len: usize,
+    changes: impl IntoIterator<Item = (usize, Option<&'a [u8]>)>,
+) -> Option<Vec<u8>> {
+    let changes = changes
+        .into_iter()
+        .filter_map(|(index, value)| Some((index, value?)));
+    let mut head = Vec::new();
+    body.patch(
+        body.header.channel,
+        payload_len,
+        &Vec::from_iter(changes),
+        &mut head,
+    )?;
+    Some(head)
 }

@@ -1,6 +1,5 @@
 //! The tables of sessions and links, with a type of key for each.
 
-use std::marker::PhantomData;
 use std::ops::{Index, IndexMut};
 
 use slab::Slab;
@@ -9,24 +8,17 @@ use slab::Slab;
 ///
 /// Keys never come from the network, so indexing with an invalid one is a bug, and panics.
 #[derive(Debug)]
-pub(super) struct Store<K, T, const MAX: usize> {
-    values: Slab<T>,
-    keys: PhantomData<K>,
-}
+pub(super) struct Store<T, const MAX: usize>(Slab<T>);
 
-/// The key of a [`Store`].
-pub(super) trait Key: Copy {
-    fn new(index: usize) -> Self;
-    fn index(self) -> usize;
-}
+/// The key of a [`Store`]. The keys of stores with different ceilings cannot be mixed up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key<const MAX: usize>(pub(super) usize);
 
 /// A session within its connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct SessionKey(usize);
+pub(super) type SessionKey = Key<MAX_SESSIONS>;
 
 /// A link within its session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LinkKey(usize);
+pub(super) type LinkKey = Key<MAX_LINKS>;
 
 /// A link within its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,85 +27,66 @@ pub(super) struct LinkId {
     pub(super) link: LinkKey,
 }
 
-impl<K: Key, T, const MAX: usize> Store<K, T, MAX> {
+impl<T, const MAX: usize> Store<T, MAX> {
     /// Adds a value; `None` if the store is full.
-    pub(super) fn insert(&mut self, value: T) -> Option<K> {
-        if self.values.capacity() == 0 {
+    pub(super) fn insert(&mut self, value: T) -> Option<Key<MAX>> {
+        if self.0.capacity() == 0 {
             // Most stores never get a second value.
-            self.values.reserve_exact(1);
+            self.0.reserve_exact(1);
         }
-        (self.values.len() < MAX).then(|| K::new(self.values.insert(value)))
+        (self.0.len() < MAX).then(|| Key(self.0.insert(value)))
     }
 
-    pub(super) fn remove(&mut self, key: K) -> T {
-        self.values.remove(key.index())
+    pub(super) fn remove(&mut self, key: Key<MAX>) -> T {
+        self.0.remove(key.0)
     }
 
     /// The value of a key that may be outdated.
-    pub(super) fn find(&self, key: K) -> Option<&T> {
-        self.values.get(key.index())
+    pub(super) fn find(&self, key: Key<MAX>) -> Option<&T> {
+        self.0.get(key.0)
     }
 
     /// The value, if there is exactly one.
     pub(super) fn only(&self) -> Option<&T> {
-        let first = (self.values.len() == 1).then(|| self.iter().next())?;
+        let first = (self.0.len() == 1).then(|| self.iter().next())?;
         first.map(|(_, value)| value)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.values.is_empty()
+        self.0.is_empty()
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (K, &T)> {
-        self.values
-            .iter()
-            .map(|(index, value)| (K::new(index), value))
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Key<MAX>, &T)> {
+        self.0.iter().map(|(index, value)| (Key(index), value))
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.values.iter_mut().map(|(_, value)| value)
+        self.0.iter_mut().map(|(_, value)| value)
     }
 }
 
-impl<K, T, const MAX: usize> Default for Store<K, T, MAX> {
+impl<T, const MAX: usize> Default for Store<T, MAX> {
     fn default() -> Self {
-        Self {
-            values: Slab::new(),
-            keys: PhantomData,
-        }
+        Self(Slab::new())
     }
 }
 
-impl<K: Key, T, const MAX: usize> Index<K> for Store<K, T, MAX> {
+impl<T, const MAX: usize> Index<Key<MAX>> for Store<T, MAX> {
     type Output = T;
 
-    fn index(&self, key: K) -> &T {
+    fn index(&self, key: Key<MAX>) -> &T {
         self.find(key).expect("a valid key")
     }
 }
 
-impl<K: Key, T, const MAX: usize> IndexMut<K> for Store<K, T, MAX> {
-    fn index_mut(&mut self, key: K) -> &mut T {
-        self.values.get_mut(key.index()).expect("a valid key")
+impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
+    fn index_mut(&mut self, key: Key<MAX>) -> &mut T {
+        self.0.get_mut(key.0).expect("a valid key")
     }
 }
 
-impl Key for SessionKey {
-    fn new(index: usize) -> Self {
-        Self(index)
-    }
+/// The most sessions of a connection.
+pub(super) const MAX_SESSIONS: usize = 1_024;
 
-    fn index(self) -> usize {
-        self.0
-    }
-}
-
-impl Key for LinkKey {
-    fn new(index: usize) -> Self {
-        Self(index)
-    }
-
-    fn index(self) -> usize {
-        self.0
-    }
-}
+/// The most links of a session.
+pub(super) const MAX_LINKS: usize = 4_096;

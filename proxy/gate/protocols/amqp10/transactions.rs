@@ -58,11 +58,7 @@ impl FailedTransactions {
 
     /// Decides on a transfer that cannot be read as a complete request.
     pub(super) fn judge_unread(&self) -> Request {
-        self.causes
-            .values()
-            .next()
-            .cloned()
-            .map_or(Request::Forward, Request::Detach)
+        detach_for(self.causes.values().next())
     }
 
     /// Decides on a request in one frame. Nothing is recorded before the frame is complete.
@@ -84,17 +80,17 @@ impl FailedTransactions {
         if incoming.transfer.aborted
             || incoming.transfer.settled == Some(true) && to_rollback.is_some()
         {
-            return Ok(self
-                .causes
-                .get(txn_id)
-                .cloned()
-                .map_or(Request::Forward, Request::Detach));
+            return Ok(detach_for(self.causes.get(txn_id)));
         }
         Ok(match (to_rollback, self.causes.remove(txn_id)) {
             (Some(edit), Some(cause)) => Request::RollBack(edit, cause),
             _ => Request::Forward,
         })
     }
+}
+
+fn detach_for(cause: Option<&Cause>) -> Request {
+    cause.cloned().map_or(Request::Forward, Request::Detach)
 }
 
 /// The part of a txn-id that is kept. A valid one has at most 32 bytes (AMQP 1.0 §4.5.4).

@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::store::LinkKey;
+use crate::contract::Ceiling;
 
 /// Translates between the sender's and the receiver's delivery-ids. Inside, ids have 64 bits and do not
 /// wrap.
@@ -61,10 +62,11 @@ pub(super) type IdRun = (u32, u32);
 
 impl Translator {
     /// The most stretches that may be unsettled at once.
-    pub(super) const MOST_STRETCHES: usize = 1 << 16;
+    pub(super) const MOST_STRETCHES: Ceiling = Ceiling::new("unsettled deliveries", 1 << 16);
     /// The most stretches in a disposition that does not settle them. A peer can repeat such a
     /// disposition at will, and each time all of its stretches are read.
-    pub(super) const MOST_NAMED: usize = 1 << 12;
+    pub(super) const MOST_NAMED: Ceiling =
+        Ceiling::new("deliveries of several links in a disposition", 1 << 12);
 
     /// Starts with a delivery whose first frame has arrived.
     pub(super) fn new(first: u32) -> Self {
@@ -106,11 +108,15 @@ impl Translator {
         let (sent, received) = (self.sent(id), self.next);
         self.next += 1;
         self.differs |= sent != received || link.is_none();
-        let is_full = self.stretches.len() >= Self::MOST_STRETCHES;
+        (link.is_none() || self.push(sent, received, link)).then_some(received as u32)
+    }
+
+    /// Remembers a forwarded delivery. Returns `false` if there are too many stretches.
+    fn push(&mut self, sent: u64, received: u64, link: Option<LinkKey>) -> bool {
+        let is_full = self.stretches.len() >= Self::MOST_STRETCHES.limit;
         match self.stretches.back_mut() {
-            _ if link.is_none() => {}
             Some(last) if last.is_followed_by(sent, received, link) => last.len += 1,
-            _ if is_full => return None,
+            _ if is_full => return false,
             _ => self.stretches.push_back(Stretch {
                 sent,
                 received,
@@ -118,26 +124,15 @@ impl Translator {
                 link,
             }),
         }
-        Some(received as u32)
+        true
     }
 
     /// Records a transfer on an unknown link, which is forwarded with the sender's id.
     pub(super) fn pass(&mut self, id: u32) {
         let sent = self.sent(id);
-        if !self.begin(id) || sent < self.next {
-            return;
-        }
-        self.next = sent + 1;
-        let is_full = self.stretches.len() >= Self::MOST_STRETCHES;
-        match self.stretches.back_mut() {
-            Some(last) if last.is_followed_by(sent, sent, None) => last.len += 1,
-            _ if is_full => {}
-            _ => self.stretches.push_back(Stretch {
-                sent,
-                received: sent,
-                len: 1,
-                link: None,
-            }),
+        if self.begin(id) && sent >= self.next {
+            self.next = sent + 1;
+            self.push(sent, sent, None);
         }
     }
 
@@ -176,22 +171,17 @@ impl Translator {
     pub(super) fn disposition(
         &mut self,
         origin: Origin,
-        (first, last): IdRun,
+        run: IdRun,
         settled: bool,
     ) -> Option<Vec<IdRun>> {
-        // RabbitMQ 3 sometimes sends the range backwards.
-        let (first, last) = if (last.wrapping_sub(first) as i32) < 0 {
-            (last, first)
-        } else {
-            (first, last)
-        };
+        let (first, last) = ascending(run);
         let unwrap = |id| match origin {
             Origin::Sender => self.sent(id),
             Origin::Receiver => near(self.next, id),
         };
         let (first, last) = (unwrap(first), unwrap(last));
         let named = self.places(origin, first, last);
-        if !settled && named.len() > Self::MOST_NAMED {
+        if !settled && named.len() > Self::MOST_NAMED.limit {
             return None;
         }
         let mut runs = Vec::new();
@@ -210,11 +200,8 @@ impl Translator {
         if settled {
             self.settle(origin, first, last);
         }
-        let ids = runs.into_iter();
-        Some(
-            ids.map(|(first, last)| (first as u32, last as u32))
-                .collect(),
-        )
+        let wrapped = |(first, last)| (first as u32, last as u32);
+        Some(runs.into_iter().map(wrapped).collect())
     }
 
     /// Removes the deliveries with these ids of a side.
@@ -277,4 +264,12 @@ impl Stretch {
 pub(super) fn near(around: u64, id: u32) -> u64 {
     let distance = id.wrapping_sub(around as u32) as i32;
     around.saturating_add_signed(i64::from(distance))
+}
+
+/// The ids of a disposition in ascending order. RabbitMQ 3 sometimes sends them backwards.
+pub(super) fn ascending((first, last): IdRun) -> IdRun {
+    match (last.wrapping_sub(first) as i32) < 0 {
+        true => (last, first),
+        false => (first, last),
+    }
 }

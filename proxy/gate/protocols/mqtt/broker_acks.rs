@@ -6,11 +6,14 @@
 
 use std::collections::VecDeque;
 
-use parsers::mqtt::{Acknowledgement, PacketType, QoS, acknowledgement};
+use parsers::mqtt::{PacketType, QoS, acknowledgement};
 
-use super::outstanding::{AcknowledgedBy, Outstanding};
-use super::packet_ids::PacketIds;
-use super::refuse::{Answer, QUOTA_EXCEEDED, SUCCESS};
+use super::client::Client;
+use super::connection::Stage;
+use super::outstanding::AcknowledgedBy::{self, Sizegate, SizegateRepeated};
+use super::outstanding::Outstanding;
+use super::peer::Peer;
+use super::refuse::{Answer, QUOTA_EXCEEDED, SUCCESS, bare_answer};
 
 /// The broker's PUBLISHes without an acknowledgement, and the PUBRELs that sizegate has to answer.
 #[derive(Debug, Default)]
@@ -47,15 +50,9 @@ impl BrokerAcks {
     /// Adds an acknowledgement that sizegate has to send to the broker.
     pub(super) fn owe(&mut self, answer: &Answer) {
         match *answer {
-            Answer::Puback { id, .. } => self.pubacks.push(id, AcknowledgedBy::Sizegate),
-            Answer::Pubrec { id, dup, .. } => {
-                let acknowledged_by = if dup {
-                    AcknowledgedBy::SizegateRepeated
-                } else {
-                    AcknowledgedBy::Sizegate
-                };
-                self.pubrecs.push(id, acknowledged_by);
-            }
+            Answer::Puback { id, .. } => self.pubacks.push(id, Sizegate),
+            Answer::Pubrec { id, dup: true, .. } => self.pubrecs.push(id, SizegateRepeated),
+            Answer::Pubrec { id, .. } => self.pubrecs.push(id, Sizegate),
             Answer::Pubcomp { id } => self.pubcomps.push_back(id),
             Answer::Close => unreachable!("the broker is sent no last packet"),
         }
@@ -67,36 +64,22 @@ impl BrokerAcks {
         self.pubacks.is_due() || self.pubrecs.is_due() || !self.pubcomps.is_empty()
     }
 
-    /// Appends all acknowledgements that can be sent now to `out`.
+    /// Writes all acknowledgements that can be sent now.
     ///
     /// Every PUBREC is a success. A reason code of 0x80 or more would end the exchange (MQTT 5.0 §4.3.3)
     /// and return the broker's send quota (§4.9). But mosquitto 2.0 does not return the quota, and stops
-    /// sending QoS 1 and 2 once it is used up. `refused` records which PUBRELs sizegate has to answer.
+    /// sending QoS 1 and 2 once it is used up.  sizegate then answers the PUBREL.
     /// The client itself answers the PUBREL of a repeated PUBLISH in a resumed session, because it may
     /// have received the first one.
-    pub(super) fn write(
-        &mut self,
-        context: AckContext,
-        refused: &mut PacketIds,
-        out: &mut Vec<u8>,
-    ) {
-        let mut write = |packet_type, packet_id, reason_code| {
-            let reason_code = if context.is_v5 { reason_code } else { SUCCESS };
-            acknowledgement(
-                out,
-                &Acknowledgement {
-                    packet_type,
-                    packet_id,
-                    reason_code,
-                    reason_string: None,
-                },
-            );
-        };
+    pub(super) fn write(&mut self, client: &Client, stage: Stage, to: &mut Peer) {
+        let (refused, out) = (&mut to.refused, &mut to.walk.to_send);
+        let is_resumed = stage == Stage::Connected { resumed: true };
+        let mut write = |kind, id, code| acknowledgement(out, &bare_answer(client, kind, id, code));
         while let Some(entry) = self.pubacks.pop_due() {
             write(PacketType::Puback, entry.id, QUOTA_EXCEEDED);
         }
         while let Some(entry) = self.pubrecs.pop_due() {
-            if entry.acknowledged_by == AcknowledgedBy::SizegateRepeated && context.is_resumed {
+            if entry.acknowledged_by == SizegateRepeated && is_resumed {
                 refused.remove(entry.id);
             } else {
                 refused.insert(entry.id);
@@ -107,13 +90,4 @@ impl BrokerAcks {
             write(PacketType::Pubcomp, id, SUCCESS);
         }
     }
-}
-
-/// What the form of an acknowledgement depends on.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct AckContext {
-    /// Whether the client uses MQTT 5.0, the only version with reason codes.
-    pub(super) is_v5: bool,
-    /// CONNACK's Session Present: the client may know packet identifiers from before.
-    pub(super) is_resumed: bool,
 }

@@ -1,8 +1,10 @@
 //! The client of a connection, as its CONNECT describes it.
 
-use parsers::mqtt::{Connect, Credentials, QoS, Version};
+use parsers::mqtt::{Connect, Credentials, QoS, Version, connack, disconnect};
 
 use super::VhostSource;
+use super::connection::Stage;
+use super::ending::NOT_AUTHORIZED;
 use crate::contract::{Limits, Side, VerdictKind};
 use crate::guard::{Breach, Guard, Login};
 use crate::policy::{ByteSize, Limit, OnOversize, Verdict};
@@ -16,25 +18,15 @@ pub(super) struct Client {
     pub(super) maximum_packet_size: u32,
     /// The same as a limit for messages from the broker.
     own_limit: Option<Box<Limit>>,
-    /// Whether acknowledgements to it may carry a reason string.
-    pub(super) reason_strings: ReasonStrings,
+    /// Whether acknowledgements to it may carry a reason string (MQTT 5.0 §3.1.2.11.7).
+    pub(super) takes_reasons: bool,
     /// Whether its Will shows it to be a mosquitto bridge.
     pub(super) is_bridge: bool,
-}
-
-/// Whether acknowledgements may carry a reason string (MQTT 5.0 §3.1.2.11.7).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReasonStrings {
-    /// The client accepts them.
-    Welcome,
-    /// The client declined them, or its version has none.
-    Unwanted,
 }
 
 impl Client {
     /// Reads a CONNECT.
     pub(super) fn new(version: Version, connect: &Connect<'_>) -> Self {
-        let welcome = version == Version::V5 && connect.request_problem_information;
         Self {
             version,
             maximum_packet_size: connect.maximum_packet_size.unwrap_or(u32::MAX),
@@ -45,11 +37,7 @@ impl Client {
                 will.topic.starts_with(b"$SYS/broker/connection/")
                     && will.topic.ends_with(b"/state")
             }),
-            reason_strings: if welcome {
-                ReasonStrings::Welcome
-            } else {
-                ReasonStrings::Unwanted
-            },
+            takes_reasons: version == Version::V5 && connect.request_problem_information,
         }
     }
 
@@ -60,7 +48,7 @@ impl Client {
             maximum_packet_size: u32::MAX,
             own_limit: None,
             is_bridge: false,
-            reason_strings: ReasonStrings::Unwanted,
+            takes_reasons: false,
         }
     }
 
@@ -77,6 +65,38 @@ impl Client {
     /// Whether it accepts a packet of this many bytes.
     pub(super) fn takes(&self, packet_len: usize) -> bool {
         u64::from(self.maximum_packet_size) >= packet_len as u64
+    }
+
+    /// Appends a packet with its reason string, or without it if the client would not accept it. Returns whether
+    /// one of the two fits.
+    pub(super) fn write_fitting(
+        &self,
+        out: &mut Vec<u8>,
+        text: Option<&str>,
+        write: impl Fn(&mut Vec<u8>, Option<&str>),
+    ) -> bool {
+        let start = out.len();
+        [text, None].into_iter().any(|text| {
+            write(out, text);
+            let fits = self.takes(out.len() - start);
+            out.truncate(if fits { out.len() } else { start });
+            fits
+        })
+    }
+
+    /// Appends the last packet, if its version has one and it fits.
+    pub(super) fn write_close(&self, stage: Stage, code: u8, text: &str, out: &mut Vec<u8>) {
+        let write = match stage {
+            Stage::AwaitingConnect | Stage::Connecting => connack,
+            Stage::Connected { .. } => disconnect,
+            Stage::Disconnected => return,
+        };
+        if self.is_v5() {
+            self.write_fitting(out, Some(text), |out, text| write(out, code, text));
+        } else if code == NOT_AUTHORIZED {
+            // A CONNACK with return code 5 (MQTT 3.1.1 §3.2.2.3).
+            out.extend([0x20, 2, 0, 5]);
+        }
     }
 
     /// Checks a packet from the broker against the client's own maximum, which applies to whole packets

@@ -1,73 +1,79 @@
 //! How a connection ends, and with which reason code.
 
-use parsers::mqtt::{Version, reason_name};
+use parsers::mqtt::reason_name;
 
+use super::Halt;
 use super::connection::{Connection, Stage};
-use super::fault::Fault;
-use super::refuse::{Answer, ClosePacket, PendingClose, SendClose};
+use super::packets::Fault;
+use super::refuse::Answer;
 use crate::contract::{Ending, Meter, Reason, Side};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::FrameHandler;
+
+/// A decision to end the connection.
+#[derive(Debug)]
+pub(super) struct PendingClose {
+    pub(super) ending: Ending,
+    /// Whether it waits until the broker has accepted the client and answered its earlier packets. RabbitMQ drops
+    /// the messages that it has not acknowledged when a connection ends.
+    pub(super) awaits_answers: bool,
+    /// The reason code and the text of the last packet to the client.
+    pub(super) why: Option<(u8, String)>,
+    pub(super) is_sent: bool,
+}
 
 impl Connection {
     /// Handles bytes of `side` that cannot be read.
     pub(super) fn on_malformed(&mut self, side: Side, fault: &Fault, meter: &mut Meter) {
         if !self.tolerate(side, fault.to_string(), meter) {
-            let packet = self.close_packet(MALFORMED_PACKET, fault.to_string());
-            self.end(Ending::by(side, Reason::Malformed), SendClose::Now, packet);
+            let why = (MALFORMED_PACKET, fault.to_string());
+            self.end(Ending::by(side, Reason::Malformed), Some(why));
         }
     }
 
     /// Ends the connection because of a shared rule.
     pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
-        let packet = match breach {
+        let why = match breach {
             Breach::ControlSize { size, limit } => {
                 let text = size_exceeded("Packet", size, limit, "--max-control-size");
-                self.close_packet(PACKET_TOO_LARGE, text)
+                Some((PACKET_TOO_LARGE, text))
             }
-            Breach::Login(_) if self.version() == Some(Version::V3) => ClosePacket::NotAuthorized,
-            Breach::Login(why) => self.close_packet(NOT_AUTHORIZED, why.text()),
-            Breach::Unread => ClosePacket::None,
+            Breach::Login(why) => Some((NOT_AUTHORIZED, why.text())),
+            Breach::Unread => None,
         };
-        // There is no CONNACK to wait for if the CONNECT is dropped, or if the broker is at fault.
-        let when = match (self.stage, ending.side) {
-            (Stage::Connecting | Stage::Connected { .. }, Some(Side::Client)) => {
-                SendClose::OnceAnswered
-            }
-            _ => SendClose::Now,
-        };
-        self.end(ending, when, packet);
+        self.end(ending, why);
     }
 
-    /// The last packet to the client. Only MQTT 5.0 has one.
-    pub(super) fn close_packet(&self, code: u8, text: String) -> ClosePacket {
-        match self.version() {
-            Some(Version::V5) => ClosePacket::WithReason { code, text },
-            _ => ClosePacket::None,
-        }
+    /// Ends the connection because a side's message is too large.
+    pub(super) fn too_large(&mut self, from: Side, text: String) -> Halt {
+        let ending = Ending::by(from, Reason::Oversize);
+        self.end(ending, Some((PACKET_TOO_LARGE, text)));
+        Halt::Over
     }
 
     /// Ends the connection. The first call decides how; a later one can only make it end sooner.
-    pub(super) fn end(&mut self, ending: Ending, when: SendClose, packet: ClosePacket) {
-        match &mut self.pending_close {
-            Some(pending_close) if when == SendClose::Now => pending_close.when = when,
-            Some(_) => {}
-            None => {
-                if when == SendClose::OnceAnswered && self.stage != Stage::Disconnected {
-                    self.answers.push(Answer::Close);
-                }
-                self.pending_close = Some(Box::new(PendingClose {
-                    ending,
-                    when,
-                    packet,
-                }))
-            }
+    pub(super) fn end(&mut self, ending: Ending, why: Option<(u8, String)>) {
+        // There is no CONNACK to wait for if the CONNECT is dropped.
+        let awaits_answers = ending == Ending::by(Side::Client, Reason::Oversize)
+            && matches!(self.stage, Stage::Connecting | Stage::Connected { .. });
+        if let Some(earlier) = &mut self.pending_close {
+            earlier.awaits_answers &= awaits_answers;
+            return;
         }
+        if awaits_answers {
+            self.answers.push(Answer::Close);
+        }
+        self.pending_close = Some(Box::new(PendingClose {
+            ending,
+            awaits_answers,
+            why,
+            is_sent: false,
+        }));
     }
 }
 
 /// CONNACK "Not authorized" (MQTT 5.0 §2.4).
-const NOT_AUTHORIZED: u8 = 0x87;
+pub(super) const NOT_AUTHORIZED: u8 = 0x87;
 /// CONNACK and DISCONNECT "Packet too large" (MQTT 5.0 §2.4).
 pub(super) const PACKET_TOO_LARGE: u8 = 0x95;
 /// CONNACK and DISCONNECT "Malformed Packet" (MQTT 5.0 §2.4).

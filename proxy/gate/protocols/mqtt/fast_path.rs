@@ -5,7 +5,7 @@
 use parsers::mqtt::{Version, common_publish};
 
 use super::connection::{Connection, Stage};
-use crate::contract::{Direction, Meter, Side, VerdictKind};
+use crate::contract::{Meter, Side};
 
 impl Connection {
     /// Counts the PUBLISHes at the front of `input` that can be forwarded. Returns their length.
@@ -22,10 +22,7 @@ impl Connection {
         else {
             return 0;
         };
-        let direction = match from {
-            Side::Client => Direction::ToBroker,
-            Side::Broker => Direction::ToClient,
-        };
+        let direction = from.direction();
         if limits.is_sampling(direction) {
             return 0;
         }
@@ -43,7 +40,7 @@ impl Connection {
             if !fits || size > largest {
                 break;
             }
-            meter.message(direction, VerdictKind::Allowed, size);
+            meter.judged(direction, size, None, Meter::no_address);
             run += len;
         }
         run

@@ -1,15 +1,18 @@
 //! Handles packets from the broker: CONNACK and all others except PUBLISH.
+//!
+//! CONNACK advertises the limit as Maximum Packet Size, which applies to every packet. With a limit that is smaller
+//! than a SUBSCRIBE, a client that respects it cannot subscribe.
 
 use parsers::mqtt::{
-    FixedHeader, PacketType, Version, assigned_client_id, maximum_packet_size, server_keep_alive,
-    with_maximum_packet_size,
+    FixedHeader, PacketType, Version, assigned_client_id, maximum_packet_size, packet_len,
+    server_keep_alive, with_maximum_packet_size,
 };
 
-use super::Halt;
 use super::connection::{Connection, Stage};
 use super::ending::{disconnect_reason, refusal_reason};
 use super::packets::{reason_code, two_octets};
-use crate::contract::{Meter, Side};
+use super::{Halt, MessageSize};
+use crate::contract::{Direction, Meter, Side};
 
 impl Connection {
     /// A packet from the broker other than PUBLISH.
@@ -21,25 +24,19 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         use PacketType as P;
-        let is_answer =
-            header.packet_type == P::Connack && !matches!(self.stage, Stage::Connected { .. });
-        let leaves = header.packet_type == P::Disconnect && version == Version::V5;
-        // Read the answer completely before the length check reports anything.
-        let answer = if is_answer {
-            two_octets(header, packet)?
-        } else {
-            None
-        };
-        let reason = if leaves {
-            reason_code(header, packet)?
-        } else {
-            0
-        };
-        if header.packet_type == P::Pubrel {
-            self.pubrel(Side::Broker, header, packet)?;
+        // All fields are read before the length check reports anything.
+        let (mut answer, mut reason) = (None, None);
+        match header.packet_type {
+            P::Connack if !matches!(self.stage, Stage::Connected { .. }) => {
+                answer = two_octets(header, packet)?
+            }
+            P::Disconnect if version == Version::V5 => reason = Some(reason_code(header, packet)?),
+            P::Pubrel => self.pubrel(Side::Broker, header, packet)?,
+            _ => {}
         }
         let len = header.packet_len();
-        self.guard.streamed_control(Side::Broker, len, meter)?;
+        let limit = self.guard.streamed_ceiling(len);
+        self.guard.control(Side::Broker, len, limit, meter)?;
         match header.packet_type {
             P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
             P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),
@@ -48,7 +45,7 @@ impl Connection {
         if let Some(answer) = answer {
             self.connack(version, header, packet, answer)?;
         }
-        if leaves {
+        if let Some(reason) = reason {
             self.disconnected(Side::Broker, disconnect_reason(reason));
         }
         Ok(len)
@@ -101,6 +98,30 @@ impl Connection {
         }
         result
     }
+
+    /// The Maximum Packet Size to advertise: the largest limit that applies to any message of the
+    /// client. `None` if there is nothing to advertise.
+    fn largest_packet(&self) -> Option<u32> {
+        // A bridge skips larger messages but counts them as in flight, until it stands still.
+        let is_told = self.client.as_ref().is_some_and(|it| !it.is_bridge);
+        let limits = self.guard.advertised_limits().filter(|_| is_told)?;
+        let limit = limits.largest(Direction::ToBroker).size.0;
+        let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;
+        let size = match self.guard.settings().mqtt.message_size {
+            MessageSize::Packet => limit,
+            // `packet_len` grows with the remaining length, so the largest message makes the largest
+            // packet.
+            MessageSize::RemainingLength if limit < LONGEST_PACKET => packet_len(limit),
+            MessageSize::RemainingLength => limit,
+            // The length of the packet around the payload is unknown.
+            MessageSize::Payload => return None,
+        };
+        let size = u32::try_from(size).ok()?;
+        (size < LONGEST_PACKET as u32).then_some(size)
+    }
 }
 
 const SESSION_PRESENT: u8 = 0x01;
+
+/// No control packet is longer (MQTT 5.0 §1.5.5), so a larger maximum has no effect.
+pub(super) const LONGEST_PACKET: usize = 268_435_460;

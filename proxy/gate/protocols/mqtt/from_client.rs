@@ -1,6 +1,5 @@
 //! Handles packets from the client: CONNECT and all others except PUBLISH.
 
-use parsers::Parsed;
 use parsers::mqtt::{
     FixedHeader, PacketType, Version, connect, connect_start, credentials, keep_alive, packet_len,
 };
@@ -8,13 +7,12 @@ use parsers::mqtt::{
 use super::Halt;
 use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
-use super::ending::{PACKET_TOO_LARGE, disconnect_reason};
-use super::fault::Fault;
-use super::packets::{packet_id, reason_code};
-use super::refuse::SendClose;
-use crate::contract::{Direction, Ending, Meter, Reason, Side};
+use super::ending::disconnect_reason;
+use super::packets::{Fault, packet_id, reason_code};
+use crate::contract::{Direction, Meter, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
+use crate::walk::arrived;
 
 impl Connection {
     /// A packet from the client other than PUBLISH.
@@ -38,7 +36,8 @@ impl Connection {
         }
         let len = header.packet_len();
         self.guard.admit(Side::Client, len)?;
-        self.guard.streamed_control(Side::Client, len, meter)?;
+        let limit = self.guard.streamed_ceiling(len);
+        self.guard.control(Side::Client, len, limit, meter)?;
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
         }
@@ -53,39 +52,24 @@ impl Connection {
 
     /// The first packet of the client.
     pub(super) fn connect(&mut self, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
-        let start = match connect_start(input) {
-            Parsed::Value(Some(start)) => start,
-            Parsed::Value(None) => return Err(Halt::Malformed(Fault::UnreadableConnect)),
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
+        let start =
+            arrived(connect_start(input))?.ok_or(Halt::Malformed(Fault::UnreadableConnect))?;
         let len = start.header.packet_len();
-        let is_long = len > self.guard.ceiling();
-        match (start.version, input.get(..len)) {
-            (Some(version), Some(packet)) if !is_long => {
-                self.whole_connect(&start.header, version, packet, meter)
-            }
-            (Some(_), None) if !is_long => Err(Halt::NeedMore(len)),
-            (version, _) => self.unread_connect(version, len, meter),
+        let limit = self.guard.ceiling();
+        if let Some(version) = start.version.filter(|_| len <= limit) {
+            let packet = input.get(..len).ok_or(Halt::NeedMore(len))?;
+            return self.whole_connect(&start.header, version, packet, meter);
         }
-    }
-
-    /// A CONNECT that is too long to be read, or of an unknown version. It is forwarded, and further
-    /// packets wait for the broker's answer.
-    fn unread_connect(
-        &mut self,
-        version: Option<Version>,
-        len: usize,
-        meter: &mut Meter,
-    ) -> Result<usize, Halt> {
-        // The version is in the first bytes, so a refusal can have the right format.
-        self.client = Some(Client::unread(version.unwrap_or(Version::V3)));
+        // A CONNECT that is too long to be read, or of an unknown version, is forwarded. Further packets wait for
+        // the broker's answer. The version is in the first bytes, so a refusal can have the right format.
+        self.client = Some(Client::unread(start.version.unwrap_or(Version::V3)));
         self.guard.check_unreadable(Side::Client)?;
-        self.guard.control(Side::Client, len, meter)?;
+        self.guard.control(Side::Client, len, limit, meter)?;
         self.guard.identify();
         self.guard.admit_no_more();
         // Its topic alias settings are unknown.
-        self.from_client.has_aliases = true;
-        self.from_broker.has_aliases = true;
+        self.sides.client.has_aliases = true;
+        self.sides.broker.has_aliases = true;
         self.stage = Stage::Connecting;
         Ok(len)
     }
@@ -98,19 +82,11 @@ impl Connection {
         packet: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let connect = match connect(header, version, packet) {
-            Ok(connect) => connect,
-            Err(fault) => {
-                self.client = Some(Client::unread(version));
-                return Err(fault.into());
-            }
-        };
+        self.client = Some(Client::unread(version));
+        let connect = connect(header, version, packet)?;
         let client = self.client.insert(Client::new(version, &connect));
-        log_in(
-            &mut self.guard,
-            &connect,
-            credentials(header, version, packet),
-        )?;
+        let credentials = credentials(header, version, packet);
+        log_in(&mut self.guard, &connect, credentials)?;
         self.guard.identify();
         if let (Some(will), Some(limits)) = (&connect.will, self.guard.limits()) {
             let topic = will.topic;
@@ -127,20 +103,14 @@ impl Connection {
                 meter.note(Direction::ToBroker, size, topic);
             }
             if let Some(excess) = excess.filter(Excess::is_denied) {
-                let packet = self.close_packet(PACKET_TOO_LARGE, excess.text());
-                self.end(
-                    Ending::by(Side::Client, Reason::Oversize),
-                    SendClose::Now,
-                    packet,
-                );
-                return Err(Halt::Over);
+                return Err(self.too_large(Side::Client, excess.text()));
             }
         }
         self.stage = Stage::Connecting;
         self.answers_broker =
             self.guard.settings().may_change || client.can_lose_messages(&self.guard);
-        self.from_client.has_aliases = true;
-        self.from_broker.has_aliases = connect.topic_alias_maximum > 0;
+        self.sides.client.has_aliases = true;
+        self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));
         self.guard.admitted(Side::Client, packet.len(), meter);
         Ok(packet.len())

@@ -2,16 +2,16 @@
 
 use std::num::NonZeroU16;
 
-use parsers::Parsed;
 use parsers::mqtt::packet_len;
 
-use super::Halt;
 use super::aliases::{Aliases, ReceiverAlias};
 use super::connection::Connection;
 use super::publish::PublishHead;
-use crate::contract::{Direction, Side};
+use super::{Halt, MessageSize};
+use crate::contract::Side;
 use crate::guard::Excess;
 use crate::policy::{ByteSize, Limit, OnOversize};
+use crate::walk::arrived;
 
 /// A PUBLISH with its sizes.
 pub(super) struct Measured<'a> {
@@ -53,25 +53,13 @@ impl<'a> Topic<'a> {
 
 impl Connection {
     /// Measures a PUBLISH once its properties have arrived.
-    pub(super) fn measure<'a>(
-        &'a self,
-        from: Side,
-        head: PublishHead<'a>,
-    ) -> Result<Measured<'a>, Halt> {
-        let PublishHead {
-            header,
-            publish,
-            packet,
-        } = head;
-        let stream = match from {
-            Side::Client => &self.from_client,
-            Side::Broker => &self.from_broker,
-        };
+    pub(super) fn measure<'a>(&'a self, head: &PublishHead<'a>) -> Result<Measured<'a>, Halt> {
+        let (from, header, publish, packet) = (head.from, head.header, head.publish, head.packet);
+        let stream = self.sides.of(from);
         let is_long = publish.properties_len > self.guard.ceiling();
-        let alias = match publish.topic_alias(header, packet) {
-            _ if is_long || publish.properties_len == 0 => None,
-            Parsed::Value(alias) => alias.filter(|_| stream.has_aliases),
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
+        let alias = match is_long || publish.properties_len == 0 {
+            true => None,
+            false => arrived(publish.topic_alias(header, packet))?.filter(|_| stream.has_aliases),
         };
         let by_alias = alias.and_then(|alias| stream.aliases.as_ref()?.get(alias));
         let (topic, topic_len, is_alias_unknown) = match by_alias {
@@ -85,10 +73,9 @@ impl Connection {
             }
         };
         let whole = header.remaining_length + topic_len;
-        let whole_len = if topic_len == 0 {
-            header.packet_len()
-        } else {
-            packet_len(whole)
+        let whole_len = match topic_len {
+            0 => header.packet_len(),
+            _ => packet_len(whole),
         };
         let counts = self.guard.settings().mqtt.message_size;
         // Properties can be as long as a packet. Without this, a limit for payloads could be evaded with
@@ -102,10 +89,9 @@ impl Connection {
                 counts.of(packet_len(publishers), publishers, publish.payload_len)
             }
         };
-        let len = if is_alias_unknown {
-            whole_len
-        } else {
-            header.packet_len()
+        let len = match is_alias_unknown {
+            true => whole_len,
+            false => header.packet_len(),
         };
         Ok(Measured {
             alias,
@@ -121,53 +107,55 @@ impl Connection {
     /// Judges a PUBLISH, and chooses what is done about an excess; `None` if it may pass.
     pub(super) fn excess(
         &self,
-        from: Side,
-        head: PublishHead<'_>,
+        head: &PublishHead<'_>,
         measured: &Measured<'_>,
     ) -> Option<(Excess, OnOversize)> {
         let client = self.client.as_ref()?;
         let limits = self.guard.limits()?;
-        let direction = match from {
-            Side::Client => Direction::ToBroker,
-            Side::Broker => Direction::ToClient,
-        };
+        let direction = head.from.direction();
         let is_judged_by_topic = || {
             limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, measured.judged)
         };
         // The topic is needed, but not known.
         let missing = match measured.topic {
-            Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => Some((
-                head.publish.properties_len,
-                Limit::new(self.guard.settings().max_control_size, "--max-control-size"),
-            )),
-            Topic::Forgotten(len) if measured.is_alias_unknown || is_judged_by_topic() => Some((
-                len,
-                Limit::new(
-                    ByteSize(Aliases::LONGEST as u64),
-                    "the topics kept for aliases",
-                ),
-            )),
+            Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => {
+                let most = self.guard.ceiling();
+                Some((head.publish.properties_len, most, "--max-control-size"))
+            }
+            Topic::Forgotten(len) if measured.is_alias_unknown || is_judged_by_topic() => {
+                Some((len, Aliases::LONGEST, "the topics kept for aliases"))
+            }
             _ => None,
         };
-        if let Some((size, limit)) = missing {
+        if let Some((size, most, rule)) = missing {
+            let limit = Limit::new(ByteSize(most as u64), rule);
             let verdict = limits.weigh(&limit, u64::MAX);
             return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
         let verdict = limits.judge(direction, measured.topic.text(), measured.judged);
-        let on_oversize = self.guard.on_oversize();
-        Excess::of(verdict, measured.size)
-            .zip(Some(on_oversize))
-            .or_else(|| {
-                // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
-                // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
-                let verdict = match from {
-                    Side::Client => return None,
-                    Side::Broker => client.own_verdict(limits, measured.len),
-                };
-                Excess::of(verdict, measured.len as u64).zip(Some(OnOversize::Reject))
-            })
+        let excess = Excess::of(verdict, measured.size);
+        if excess.is_some() || head.from == Side::Client {
+            return excess.zip(Some(self.guard.on_oversize()));
+        }
+        // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
+        // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
+        let verdict = client.own_verdict(limits, measured.len);
+        Excess::of(verdict, measured.len as u64).zip(Some(OnOversize::Reject))
     }
 }
 
 /// Bytes before the payload that are not counted if only the payload counts.
 const LONGEST_HEAD: usize = 128 * 1024;
+
+impl MessageSize {
+    /// The size by this setting: the whole packet, the packet without its fixed header, or the payload.
+    #[inline]
+    pub(super) fn of(self, packet_len: usize, remaining_length: usize, payload_len: usize) -> u64 {
+        let size = match self {
+            Self::Packet => packet_len,
+            Self::RemainingLength => remaining_length,
+            Self::Payload => payload_len,
+        };
+        size as u64
+    }
+}

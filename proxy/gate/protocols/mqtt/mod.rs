@@ -4,17 +4,14 @@
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
 //! The receiver checks whether a packet is valid, and the policy holds the limits.
 
-mod advertise;
 mod aliases;
 mod broker_acks;
 mod client;
 mod connection;
 mod ending;
 mod fast_path;
-mod fault;
 mod from_broker;
 mod from_client;
-mod long_properties;
 mod measure;
 mod outstanding;
 mod paced;
@@ -26,17 +23,16 @@ mod publish;
 mod refuse;
 #[cfg(test)]
 mod tests;
-mod verdict;
 
 use parsers::Parsed;
 use parsers::mqtt::connect_start;
 
-use self::fault::Fault;
+use self::packets::Fault;
 use self::refuse::Answer;
 use super::{Opening, Recognition};
 use crate::contract::Gate;
 pub use crate::settings::mqtt::{MessageSize, Settings, VhostSource};
-use crate::walk::{self, Decision};
+use crate::walk;
 
 /// Whether a client's first bytes are a CONNECT. This includes a CONNECT that cannot be read, because a
 /// broker may accept it and messages may follow. A TLS ClientHello (`16 03`) would be too short for a
@@ -52,7 +48,7 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker::new(connection::Connection::new(opening)))
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }
 
 /// Why a run of packets ends before the next one.
@@ -62,13 +58,4 @@ impl<T> From<parsers::mqtt::Fault> for walk::Halt<T, Fault> {
     fn from(fault: parsers::mqtt::Fault) -> Self {
         Self::Malformed(Fault::Packet(fault))
     }
-}
-
-/// Drops the next bytes, and then sends the answer to their sender, if there is one.
-fn withhold(len: usize, owed: Option<Box<Answer>>) -> Halt {
-    Halt::decided(Decision {
-        drop: len as u64,
-        then: owed,
-        ..Decision::default()
-    })
 }

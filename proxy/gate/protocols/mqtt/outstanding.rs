@@ -62,26 +62,18 @@ impl Outstanding {
     /// Removes an entry that the client has acknowledged.
     pub(super) fn acknowledged(&mut self, id: u16) {
         match self.position(id) {
-            Some(0) => {
-                self.pop();
-            }
-            Some(at) if self.index.is_none() => {
-                self.queue.remove(at);
-            }
-            Some(at) => self.leave_gap(at, id),
+            Some(0) => _ = self.pop(),
+            Some(at) => match (&mut self.index, self.queue.get_mut(at)) {
+                (Some(index), Some(entry)) => {
+                    entry.acknowledged_by = AcknowledgedBy::Gap;
+                    index.remove(&id);
+                    if index.len() < self.queue.len() / 2 {
+                        self.close_gaps();
+                    }
+                }
+                _ => _ = self.queue.remove(at),
+            },
             None => {}
-        }
-    }
-
-    fn leave_gap(&mut self, at: usize, id: u16) {
-        if let Some(entry) = self.queue.get_mut(at) {
-            entry.acknowledged_by = AcknowledgedBy::Gap;
-        }
-        if let Some(index) = &mut self.index {
-            index.remove(&id);
-            if index.len() < self.queue.len() / 2 {
-                self.close_gaps();
-            }
         }
     }
 
@@ -108,28 +100,17 @@ impl Outstanding {
     #[inline]
     fn pop(&mut self) -> Option<OutstandingPublish> {
         let entry = self.queue.pop_front()?;
-        if self.index.is_some() {
-            self.took_out_first(entry.id);
+        if let Some(index) = &mut self.index {
+            index.remove(&entry.id);
+            let is_gap = |it: &&OutstandingPublish| it.acknowledged_by == AcknowledgedBy::Gap;
+            let gaps = self.queue.iter().take_while(is_gap).count();
+            self.queue.drain(..gaps);
+            self.first = self.first.wrapping_add(1 + gaps as u32);
+            if index.is_empty() {
+                *self = Self::default();
+            }
         }
         Some(entry)
-    }
-
-    #[inline(never)]
-    fn took_out_first(&mut self, id: u16) {
-        let Some(index) = &mut self.index else {
-            return;
-        };
-        index.remove(&id);
-        if index.is_empty() {
-            *self = Self::default();
-            return;
-        }
-        self.first = self.first.wrapping_add(1);
-        let is_gap = |entry: &OutstandingPublish| entry.acknowledged_by == AcknowledgedBy::Gap;
-        while self.queue.front().is_some_and(is_gap) {
-            self.queue.pop_front();
-            self.first = self.first.wrapping_add(1);
-        }
     }
 
     /// The position of an identifier in the queue.

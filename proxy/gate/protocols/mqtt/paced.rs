@@ -12,7 +12,7 @@ impl PacedHandler for Connection {
 
     fn next_outline(&self, input: &[u8]) -> Outline {
         use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
-        if let Some(properties) = &self.from_client.long_properties {
+        if let Some(properties) = &self.sides.client.long_properties {
             return Outline::Part(properties.left);
         }
         match fixed_header(input) {
@@ -43,6 +43,6 @@ impl PacedHandler for Connection {
 
     fn reassure_client(&mut self) {
         self.pings.may_be_unread();
-        self.from_client.walk.keep_alive.dropped();
+        self.sides.client.walk.keep_alive.dropped();
     }
 }

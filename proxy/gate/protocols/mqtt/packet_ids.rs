@@ -13,13 +13,6 @@ impl PacketIds {
         }
     }
 
-    /// Whether an identifier is in the set.
-    #[inline]
-    pub(super) fn contains(&self, id: u16) -> bool {
-        let word = self.0.as_ref().and_then(|words| words.get(word_of(id)));
-        word.is_some_and(|word| word & bit_of(id) != 0)
-    }
-
     /// Removes an identifier. Returns whether it was in the set.
     #[inline]
     pub(super) fn remove(&mut self, id: u16) -> bool {

@@ -1,13 +1,27 @@
 //! Reads the next packet of a side.
 
-use parsers::Parsed;
 use parsers::mqtt::{FixedHeader, PacketType, Version, fixed_header, publish};
 
+use super::Halt;
 use super::connection::{Connection, Stage};
 use super::publish::PublishHead;
 use super::refuse::Answer;
-use super::{Halt, withhold};
 use crate::contract::{Meter, Side};
+use crate::walk::arrived;
+
+/// Why the messages of a side can no longer be counted.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Fault {
+    /// The end of a packet or the topic of a message cannot be found.
+    #[error(transparent)]
+    Packet(#[from] parsers::mqtt::Fault),
+    /// The protocol name or its length is unknown. Some brokers may accept it all the same.
+    #[error("CONNECT with an unknown protocol name or length")]
+    UnreadableConnect,
+    /// A second CONNECT could name another client, and its Will is another message.
+    #[error("second CONNECT on one connection")]
+    SecondConnect,
+}
 
 impl Connection {
     /// Reads the first packets of `input`. Returns their length if they are forwarded unchanged.
@@ -18,10 +32,10 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        if self.side(from).long_properties.is_some() {
-            return self.side(from).read_properties(input);
+        if self.sides.of_mut(from).long_properties.is_some() {
+            return self.sides.of_mut(from).read_properties(input);
         }
-        let version = match (self.stage, from, self.version()) {
+        let version = match (self.stage, from, &self.client) {
             // A client may send nothing after its DISCONNECT (MQTT 5.0 §3.14.4).
             (Stage::Disconnected, Side::Client, _) => {
                 return match input.len() {
@@ -31,7 +45,7 @@ impl Connection {
                 };
             }
             (Stage::AwaitingConnect, Side::Client, _) => return self.connect(input, meter),
-            (stage, _, Some(version)) if stage != Stage::AwaitingConnect => version,
+            (stage, _, Some(client)) if stage != Stage::AwaitingConnect => client.version,
             _ if input.is_empty() => return Err(Halt::NeedMore(1)),
             // The broker may not send anything before the CONNECT.
             _ => return Err(Halt::Wait),
@@ -56,27 +70,22 @@ impl Connection {
         packet: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let header = match fixed_header(packet)? {
-            Parsed::Value(header) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
-        if header.packet_type == PacketType::Publish {
-            return match publish(&header, version, packet)? {
-                Parsed::Value(publish) => {
-                    let (header, publish) = (&header, &publish);
-                    let head = PublishHead {
+        let header = &arrived(fixed_header(packet)?)?;
+        match (header.packet_type, from) {
+            (PacketType::Publish, _) => {
+                let publish = &arrived(publish(header, version, packet)?)?;
+                self.publish(
+                    &PublishHead {
+                        from,
                         header,
                         publish,
                         packet,
-                    };
-                    self.publish(from, head, meter)
-                }
-                Parsed::NeedMore(octets) => Err(Halt::NeedMore(octets)),
-            };
-        }
-        match from {
-            Side::Client => self.client_control(&header, packet, meter),
-            Side::Broker => self.broker_control(version, &header, packet, meter),
+                    },
+                    meter,
+                )
+            }
+            (_, Side::Client) => self.client_control(header, packet, meter),
+            (_, Side::Broker) => self.broker_control(version, header, packet, meter),
         }
     }
 
@@ -87,14 +96,13 @@ impl Connection {
         header: &FixedHeader,
         packet: &[u8],
     ) -> Result<(), Halt> {
-        let id = packet_id(header, packet)?;
-        let stream = self.side(from);
-        let Some(id) = id.filter(|&id| stream.refused.contains(id)) else {
-            return Ok(());
-        };
-        stream.refused.remove(id);
-        let answer = Box::new(Answer::Pubcomp { id });
-        Err(withhold(header.packet_len(), Some(answer)))
+        match packet_id(header, packet)? {
+            Some(id) if self.sides.of_mut(from).refused.remove(id) => {
+                let answer = Box::new(Answer::Pubcomp { id });
+                Err(Halt::withhold(header.packet_len(), Some(answer)))
+            }
+            _ => Ok(()),
+        }
     }
 }
 

@@ -1,7 +1,14 @@
 //! The state of one side's packets.
+//!
+//! Properties that are too long to be buffered are read as they arrive, because one of them may set a topic alias
+//! that later messages use.
 
-use super::aliases::Aliases;
-use super::long_properties::LongProperties;
+use std::num::NonZeroU16;
+
+use parsers::mqtt::publish_properties;
+
+use super::Halt;
+use super::aliases::{Aliases, ReceiverAlias};
 use super::packet_ids::PacketIds;
 use super::refuse::Answer;
 use crate::walk;
@@ -20,3 +27,56 @@ pub(super) struct Peer {
     /// Properties that are read as they arrive.
     pub(super) long_properties: Option<Box<LongProperties>>,
 }
+
+/// The rest of a PUBLISH after its verdict, starting with its properties.
+#[derive(Debug)]
+pub(super) struct LongProperties {
+    pub(super) topic: Box<[u8]>,
+    /// Whether the PUBLISH is forwarded.
+    pub(super) receiver: ReceiverAlias,
+    /// The last topic alias so far.
+    pub(super) alias: Option<u16>,
+    /// Bytes of the properties that have not been read; at least 1.
+    pub(super) left: usize,
+    /// Bytes of the payload after them.
+    pub(super) payload_len: usize,
+    /// The answer to its sender, sent after its last byte.
+    pub(super) owed: Option<Box<Answer>>,
+}
+
+impl Peer {
+    /// Reads the next properties of such a PUBLISH.
+    #[cold]
+    pub(super) fn read_properties(&mut self, input: &[u8]) -> Result<usize, Halt> {
+        let rest = self.long_properties.as_mut();
+        let rest = rest.expect("properties that are read as they go by");
+        let there = input.get(..rest.left).unwrap_or(input);
+        let read = publish_properties(there);
+        let mut len = match read.len {
+            // After an unknown property, the next one cannot be found.
+            0 if there.len() == rest.left || there.len() >= LONGEST => rest.left,
+            0 => return Err(Halt::NeedMore(input.len() + 1)),
+            len => len,
+        };
+        rest.alias = read.alias.or(rest.alias);
+        rest.left -= len;
+        let receiver = rest.receiver;
+        let mut owed = None;
+        if let Some(rest) = self.long_properties.take_if(|rest| rest.left == 0) {
+            len += rest.payload_len;
+            if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
+                self.aliases
+                    .get_or_insert_default()
+                    .set(alias, &rest.topic, receiver);
+            }
+            owed = rest.owed;
+        }
+        match receiver {
+            ReceiverAlias::Known => Ok(len),
+            ReceiverAlias::Unknown => Err(Halt::withhold(len, owed)),
+        }
+    }
+}
+
+/// The longest property: a User Property of two strings behind a padded identifier.
+const LONGEST: usize = 4 + 2 * (2 + 65_535);

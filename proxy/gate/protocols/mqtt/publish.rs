@@ -7,22 +7,20 @@ use std::num::NonZeroU16;
 
 use parsers::mqtt::{FixedHeader, Publish, QoS, publish_head};
 
-use super::advertise::LONGEST_PACKET;
+use super::Halt;
 use super::aliases::ReceiverAlias;
 use super::connection::Connection;
-use super::ending::PACKET_TOO_LARGE;
-use super::long_properties::LongProperties;
-use super::measure::Measured;
-use super::refuse::{Answer, SendClose};
-use super::verdict::{action, message_size};
-use super::{Halt, withhold};
-use crate::contract::{Ceiling, Direction, Ending, Meter, Reason, Side};
+use super::from_broker::LONGEST_PACKET;
+use super::peer::LongProperties;
+use super::refuse::Answer;
+use crate::contract::{Ceiling, Meter, Side};
 use crate::guard::Excess;
-use crate::policy::{OnOversize, Verdict};
+use crate::policy::{Action, OnOversize, Verdict};
 
 /// A PUBLISH with a known topic.
 #[derive(Clone, Copy)]
 pub(super) struct PublishHead<'a> {
+    pub(super) from: Side,
     pub(super) header: &'a FixedHeader,
     pub(super) publish: &'a Publish<'a>,
     /// The bytes of the packet that have arrived, possibly with later packets.
@@ -34,61 +32,45 @@ impl Connection {
     #[inline]
     pub(super) fn publish(
         &mut self,
-        from: Side,
-        head: PublishHead<'_>,
+        head: &PublishHead<'_>,
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let (direction, stream) = match from {
-            Side::Client => (Direction::ToBroker, &self.from_client),
-            Side::Broker => (Direction::ToClient, &self.from_broker),
-        };
+        let (from, publish, len) = (head.from, head.publish, head.header.packet_len());
+        let (direction, stream) = (from.direction(), self.sides.of(from));
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
-        let PublishHead {
-            header, publish, ..
-        } = head;
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let is_unlimited =
             || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
         if may_have_alias && !(stream.aliases.is_none() && is_unlimited()) {
-            return self.publish_with_properties(from, head, meter);
+            return self.publish_with_properties(head, meter);
         }
-        let size = message_size(self.guard.settings().mqtt.message_size, header, publish);
-        let fits = from == Side::Client
-            || self
-                .client
-                .as_ref()
-                .is_some_and(|it| it.takes(header.packet_len()));
-        match limits.judge(direction, publish.topic, size) {
-            Verdict::Allowed if fits => {
-                self.guard.admit(from, header.packet_len())?;
-                meter.judged(direction, size, None, || publish.topic);
-                self.passes(from, publish);
-                Ok(header.packet_len())
-            }
-            _ => self.publish_with_properties(from, head, meter),
+        let counts = self.guard.settings().mqtt.message_size;
+        let size = counts.of(len, head.header.remaining_length, publish.payload_len);
+        let fits = from == Side::Client || self.client.as_ref().is_some_and(|it| it.takes(len));
+        if !matches!(
+            limits.judge(direction, publish.topic, size),
+            Verdict::Allowed
+        ) || !fits
+        {
+            return self.publish_with_properties(head, meter);
         }
+        self.guard.admit(from, len)?;
+        meter.judged(direction, size, None, || publish.topic);
+        self.passes(from, publish);
+        Ok(len)
     }
 
     /// Reads a PUBLISH whose properties matter: a topic alias, or properties added by the broker.
     #[inline(never)]
     fn publish_with_properties(
         &mut self,
-        from: Side,
-        head: PublishHead<'_>,
+        head: &PublishHead<'_>,
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let PublishHead {
-            header, publish, ..
-        } = head;
-        let direction = match from {
-            Side::Client => Direction::ToBroker,
-            Side::Broker => Direction::ToClient,
-        };
-        let measured = self.measure(from, head)?;
-        let excess = self.excess(from, head, &measured);
-        let is_denied = excess
-            .as_ref()
-            .is_some_and(|(excess, _)| excess.is_denied());
+        let (from, publish) = (head.from, head.publish);
+        let measured = self.measure(head)?;
+        let excess = self.excess(head, &measured);
+        let is_denied = excess.as_ref().is_some_and(|(it, _)| it.is_denied());
         if !is_denied {
             self.guard.admit(from, measured.len)?;
         }
@@ -99,31 +81,44 @@ impl Connection {
             let action = action(*on_oversize, publish.qos, takes_error);
             excess.report(from, action, Some(topic()))
         });
-        meter.judged(direction, measured.size, refusal, topic);
-        let Measured {
-            alias,
-            may_hide_alias,
-            is_alias_unknown,
-            ..
-        } = measured;
-        if let Some(excess) = excess.filter(|_| is_denied) {
-            return Err(self.refuse(from, head, alias, excess, may_hide_alias));
-        }
-        self.passes(from, publish);
-        let alias_is_set = !publish.topic.is_empty();
+        meter.judged(from.direction(), measured.size, refusal, topic);
+        let (alias, may_hide_alias) = (measured.alias, measured.may_hide_alias);
+        let is_alias_unknown = measured.is_alias_unknown;
+        let (receiver, mut owed) = match excess.filter(|_| is_denied) {
+            Some((excess, OnOversize::Reject)) => (ReceiverAlias::Unknown, answer(publish, excess)),
+            Some((excess, _)) => return Err(self.too_large(from, excess.text())),
+            None => {
+                self.passes(from, publish);
+                if let Some(alias) = alias.filter(|_| is_alias_unknown) {
+                    return Err(self.repair(head, alias, meter));
+                }
+                (ReceiverAlias::Known, None)
+            }
+        };
+        let (peer, mut len) = (self.sides.of_mut(from), head.header.packet_len());
         match alias {
-            Some(alias) if is_alias_unknown => return Err(self.repair(from, head, alias, meter)),
-            Some(alias) if alias_is_set => {
-                let aliases = self.side(from).aliases.get_or_insert_default();
-                aliases.set(alias, publish.topic, ReceiverAlias::Known);
+            _ if publish.topic.is_empty() => {}
+            Some(alias) => {
+                let aliases = peer.aliases.get_or_insert_default();
+                aliases.set(alias, publish.topic, receiver);
             }
-            None if may_hide_alias && alias_is_set => {
-                let len = self.read_later(from, head, ReceiverAlias::Known, None);
-                return Ok(len);
+            None if may_hide_alias => {
+                len = publish.head_len(head.header) - publish.properties_len;
+                peer.long_properties = Some(Box::new(LongProperties {
+                    topic: publish.topic.into(),
+                    receiver,
+                    alias: None,
+                    left: publish.properties_len,
+                    payload_len: publish.payload_len,
+                    owed: owed.take(),
+                }));
             }
-            _ => {}
+            None => {}
         }
-        Ok(header.packet_len())
+        match receiver {
+            ReceiverAlias::Known => Ok(len),
+            ReceiverAlias::Unknown => Err(Halt::withhold(len, owed)),
+        }
     }
 
     /// Records that a PUBLISH is forwarded.
@@ -131,7 +126,7 @@ impl Connection {
     fn passes(&mut self, from: Side, publish: &Publish<'_>) {
         if let QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) = publish.qos {
             // The identifier is in use again, and now the receiver knows it (MQTT 5.0 §4.3.3).
-            self.side(from).refused.remove(id);
+            self.sides.of_mut(from).refused.remove(id);
             if from == Side::Client {
                 self.answers.forwarded();
             } else if let Some(broker_acks) = self.broker_acks() {
@@ -140,88 +135,12 @@ impl Connection {
         }
     }
 
-    /// Refuses a PUBLISH and decides how to answer it.
-    #[cold]
-    fn refuse(
-        &mut self,
-        from: Side,
-        head: PublishHead<'_>,
-        alias: Option<NonZeroU16>,
-        (oversize, on_oversize): (Excess, OnOversize),
-        may_hide_alias: bool,
-    ) -> Halt {
-        let PublishHead {
-            header, publish, ..
-        } = head;
-        if on_oversize != OnOversize::Reject {
-            let packet = self.close_packet(PACKET_TOO_LARGE, oversize.text());
-            self.end(
-                Ending::by(from, Reason::Oversize),
-                when_to_close(from),
-                packet,
-            );
-            return Halt::Over;
-        }
-        let answer = match publish.qos {
-            QoS::AtMostOnce => None,
-            QoS::AtLeastOnce(id) => Some(Answer::Puback { id, oversize }),
-            QoS::ExactlyOnce(id) => Some(Answer::Pubrec {
-                id,
-                dup: publish.dup,
-                oversize,
-            }),
-        };
-        let answer = answer.map(Box::new);
-        if may_hide_alias && !publish.topic.is_empty() {
-            return Halt::drop(self.read_later(from, head, ReceiverAlias::Unknown, answer));
-        }
-        if let Some(alias) = alias.filter(|_| !publish.topic.is_empty()) {
-            let aliases = self.side(from).aliases.get_or_insert_default();
-            aliases.set(alias, publish.topic, ReceiverAlias::Unknown);
-        }
-        withhold(header.packet_len(), answer)
-    }
-
-    /// Starts to read the properties of a PUBLISH as they arrive. Returns the length of the bytes before
-    /// them.
-    #[cold]
-    fn read_later(
-        &mut self,
-        from: Side,
-        head: PublishHead<'_>,
-        receiver: ReceiverAlias,
-        owed: Option<Box<Answer>>,
-    ) -> usize {
-        let PublishHead {
-            header, publish, ..
-        } = head;
-        self.side(from).long_properties = Some(Box::new(LongProperties {
-            topic: publish.topic.into(),
-            receiver,
-            alias: None,
-            left: publish.properties_len,
-            payload_len: publish.payload_len,
-            owed,
-        }));
-        publish.head_len(header) - publish.properties_len
-    }
-
     /// Inserts the topic into a PUBLISH whose alias the receiver does not know.
     #[cold]
-    fn repair(
-        &mut self,
-        from: Side,
-        head: PublishHead<'_>,
-        alias: NonZeroU16,
-        meter: &mut Meter,
-    ) -> Halt {
-        let PublishHead {
-            header,
-            publish,
-            packet,
-        } = head;
+    fn repair(&mut self, head: &PublishHead<'_>, alias: NonZeroU16, meter: &mut Meter) -> Halt {
+        let (from, header, publish, packet) = (head.from, head.header, head.publish, head.packet);
         let mut octets = Vec::new();
-        let stream = self.side(from);
+        let stream = self.sides.of_mut(from);
         let known = stream.aliases.as_ref().and_then(|it| it.get(alias));
         let written = known.and_then(|(_, topic)| topic).and_then(|topic| {
             let properties = publish.properties(header, packet)?;
@@ -230,14 +149,7 @@ impl Connection {
         if written.is_none() {
             self.guard
                 .record_exceeded(Ceiling::new("bytes of an MQTT packet", LONGEST_PACKET));
-            let text = String::from("No packet is long enough for its topic");
-            let packet = self.close_packet(PACKET_TOO_LARGE, text);
-            self.end(
-                Ending::by(from, Reason::Oversize),
-                when_to_close(from),
-                packet,
-            );
-            return Halt::Over;
+            return self.too_large(from, "No packet is long enough for its topic".into());
         }
         if let Some(aliases) = &mut stream.aliases {
             aliases.receiver_knows(alias);
@@ -248,10 +160,26 @@ impl Connection {
     }
 }
 
-/// When a client may be sent the reason that its connection ends, by the side that caused it.
-fn when_to_close(from: Side) -> SendClose {
-    match from {
-        Side::Client => SendClose::OnceAnswered,
-        Side::Broker => SendClose::Now,
+/// The action on a refused PUBLISH, as its sender sees it.
+///
+/// MQTT has no links or channels, so `detach` is `close`. MQTT 3.x can only acknowledge a dropped
+/// message as a success, and that counts as a drop.
+fn action(on_oversize: OnOversize, qos: QoS, takes_error: bool) -> Action {
+    match (on_oversize, qos) {
+        (OnOversize::Detach | OnOversize::Close, _) => Action::Close,
+        (OnOversize::Reject, QoS::AtLeastOnce(_) | QoS::ExactlyOnce(_)) if takes_error => {
+            Action::Reject
+        }
+        (OnOversize::Reject, _) => Action::Drop,
     }
+}
+
+/// The answer to a refused PUBLISH, if its sender expects one.
+fn answer(publish: &Publish<'_>, oversize: Excess) -> Option<Box<Answer>> {
+    let dup = publish.dup;
+    Some(Box::new(match publish.qos {
+        QoS::AtMostOnce => return None,
+        QoS::AtLeastOnce(id) => Answer::Puback { id, oversize },
+        QoS::ExactlyOnce(id) => Answer::Pubrec { id, dup, oversize },
+    }))
 }

@@ -1,16 +1,15 @@
-//! Answers to refused packets, and the last packet to a client.
+//! Answers to the client's refused packets.
 //!
-//! Both are sent between packets of the broker, and answers only after the broker has accepted the
-//! client. None may be larger than the client's Maximum Packet Size.
+//! They are sent between packets of the broker, after it has accepted the client. None may be larger than the
+//! client's Maximum Packet Size.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement, connack, disconnect};
+use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement};
 
-use super::client::{Client, ReasonStrings};
-use super::packet_ids::PacketIds;
-use crate::contract::Ending;
+use super::client::Client;
+use super::peer::Peer;
 use crate::guard::Excess;
 use crate::timer::Timer;
 
@@ -106,11 +105,8 @@ impl Answers {
 
     /// Ends the wait for the broker if its time is over.
     pub(super) fn tick(&mut self, now: Instant) {
-        if self
-            .waiting
-            .as_mut()
-            .is_some_and(|it| it.timer.is_over(now))
-        {
+        let waiting = self.waiting.as_mut();
+        if waiting.is_some_and(|it| it.timer.is_over(now)) {
             self.stop_waiting();
         }
     }
@@ -130,66 +126,57 @@ impl Answers {
         self.waiting = None;
     }
 
-    /// Appends the due answers to `out`. Fails if one is larger than the client accepts.
-    ///
-    /// `resumed` is CONNACK's Session Present. `refused` records which PUBRELs sizegate has to answer.
-    pub(super) fn write(
-        &mut self,
-        client: &Client,
-        resumed: bool,
-        refused: &mut PacketIds,
-        out: &mut Vec<u8>,
-    ) -> Result<(), DoesNotFit> {
+    /// Writes the due answers. Returns `false` if one is larger than the client accepts. `resumed` is CONNACK's
+    /// Session Present.
+    pub(super) fn write(&mut self, client: &Client, resumed: bool, to: &mut Peer) -> bool {
+        use PacketType::{Puback, Pubcomp, Pubrec};
+
+        let (refused, out) = (&mut to.refused, &mut to.walk.to_send);
         while self.is_due()
             && let Some(waiting) = &mut self.waiting
             && let Some((_, answer)) = waiting.queue.pop_front()
         {
             let (packet_type, packet_id, reason_code, text) = match answer {
                 Answer::Close => continue,
-                Answer::Puback { id, oversize } => (
-                    PacketType::Puback,
-                    id,
-                    QUOTA_EXCEEDED,
-                    Some(oversize.text()),
-                ),
+                Answer::Puback { id, oversize } => {
+                    (Puback, id, QUOTA_EXCEEDED, Some(oversize.text()))
+                }
                 Answer::Pubrec { id, dup: true, .. } if resumed => {
                     refused.remove(id);
-                    (PacketType::Pubrec, id, SUCCESS, None)
+                    (Pubrec, id, SUCCESS, None)
                 }
                 // mosquitto 2.0 does not return its send quota after a PUBREC with an error.
                 Answer::Pubrec { id, .. } if client.is_bridge => {
                     refused.insert(id);
-                    (PacketType::Pubrec, id, SUCCESS, None)
+                    (Pubrec, id, SUCCESS, None)
                 }
-                Answer::Pubcomp { id } if client.is_bridge => {
-                    (PacketType::Pubcomp, id, SUCCESS, None)
-                }
+                Answer::Pubcomp { id } if client.is_bridge => (Pubcomp, id, SUCCESS, None),
                 Answer::Pubrec { id, oversize, .. } => {
                     refused.insert(id);
                     let text = oversize.text();
                     waiting.await_release(id, oversize);
-                    (PacketType::Pubrec, id, QUOTA_EXCEEDED, Some(text))
+                    (Pubrec, id, QUOTA_EXCEEDED, Some(text))
                 }
                 Answer::Pubcomp { id } => {
                     let text = waiting.release(id).map(|it| it.text());
-                    (PacketType::Pubcomp, id, PACKET_IDENTIFIER_NOT_FOUND, text)
+                    (Pubcomp, id, PACKET_IDENTIFIER_NOT_FOUND, text)
                 }
             };
-            let text = text.filter(|_| client.reason_strings == ReasonStrings::Welcome);
-            let reason_code = if client.is_v5() { reason_code } else { SUCCESS };
-            fitting(client, out, text.as_deref(), |out, reason_string| {
+            let text = text.as_deref().filter(|_| client.takes_reasons);
+            let ack = bare_answer(client, packet_type, packet_id, reason_code);
+            if !client.write_fitting(out, text, |out, reason_string| {
                 acknowledgement(
                     out,
                     &Acknowledgement {
-                        packet_type,
-                        packet_id,
-                        reason_code,
                         reason_string,
+                        ..ack
                     },
-                );
-            })?;
+                )
+            }) {
+                return false;
+            }
         }
-        Ok(())
+        true
     }
 }
 
@@ -210,87 +197,19 @@ impl WaitingAnswers {
     }
 }
 
-/// A decision to end the connection, with the last packet to the client.
-#[derive(Debug)]
-pub(super) struct PendingClose {
-    /// Which side ended the connection, and why.
-    pub(super) ending: Ending,
-    /// When the packet may be sent.
-    pub(super) when: SendClose,
-    /// The last packet.
-    pub(super) packet: ClosePacket,
-}
-
-/// When the last packet may be sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SendClose {
-    /// At the next packet boundary.
-    Now,
-    /// After the broker has accepted the client and answered its earlier packets; never, if it does not accept it.
-    /// RabbitMQ drops the messages that it has not acknowledged when a connection ends.
-    OnceAnswered,
-}
-
-/// The last packet to a client.
-#[derive(Debug)]
-pub(super) enum ClosePacket {
-    /// None: the connection just ends.
-    None,
-    /// A CONNACK with return code 5 (MQTT 3.1.1 §3.2.2.3).
-    NotAuthorized,
-    /// A CONNACK or a DISCONNECT with a reason code (MQTT 5.0).
-    WithReason { code: u8, text: String },
-}
-
-impl PendingClose {
-    /// Appends the last packet to `out`, unless the client accepts no packet of that size.
-    pub(super) fn write(&self, client: Option<&Client>, connack_state: Connack, out: &mut Vec<u8>) {
-        let (code, text) = match &self.packet {
-            ClosePacket::None => return,
-            ClosePacket::NotAuthorized => return out.extend_from_slice(&[0x20, 2, 0, 5]),
-            ClosePacket::WithReason { code, text } => (code, text),
-        };
-        let say = |out: &mut Vec<u8>, text: Option<&str>| match connack_state {
-            Connack::Awaited => connack(out, *code, text),
-            Connack::Sent => disconnect(out, *code, text),
-        };
-        if let Some(client) = client {
-            // If even the bare reason code is too large for the client, the connection ends without it.
-            let _ = fitting(client, out, Some(text), say);
-        }
-    }
-}
-
-/// Whether the client still waits for its CONNACK.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Connack {
-    /// The CONNACK can carry the reason.
-    Awaited,
-    /// The CONNACK was sent.
-    Sent,
-}
-
-/// An answer that is larger than the client's Maximum Packet Size.
-#[derive(Debug)]
-pub(super) struct DoesNotFit;
-
-/// Appends a packet with its reason string, or without it if the packet would be too large for the
-/// client.
-fn fitting(
+/// An acknowledgement without a reason string. Only MQTT 5.0 has reason codes.
+pub(super) fn bare_answer(
     client: &Client,
-    out: &mut Vec<u8>,
-    text: Option<&str>,
-    write: impl Fn(&mut Vec<u8>, Option<&str>),
-) -> Result<(), DoesNotFit> {
-    let start = out.len();
-    for text in [text, None] {
-        write(out, text);
-        if client.takes(out.len() - start) {
-            return Ok(());
-        }
-        out.truncate(start);
+    packet_type: PacketType,
+    id: u16,
+    code: u8,
+) -> Acknowledgement<'static> {
+    Acknowledgement {
+        packet_type,
+        packet_id: id,
+        reason_code: if client.is_v5() { code } else { SUCCESS },
+        reason_string: None,
     }
-    Err(DoesNotFit)
 }
 
 /// How long answers wait for a broker that acknowledges nothing.

@@ -4,9 +4,7 @@ use parsers::amqp10::{Channel, FrameHeader};
 
 use super::super::pending_close::PendingClose;
 use super::super::refuse::OwnFrame;
-use super::super::reports::Reports;
 use super::super::store::{LinkId, LinkKey, SessionKey};
-use super::super::transactions::FailedTransactions;
 use super::super::{Halt, unexpected};
 use super::{Layer, Peer, Shared};
 use crate::contract::{Ceiling, PerSide, Side};
@@ -14,55 +12,19 @@ use crate::guard::Guard;
 
 /// A connection as one of its sessions sees it.
 pub(in super::super) struct Context<'a> {
-    session: SessionKey,
-    guard: &'a Guard,
-    sides: &'a mut PerSide<Peer>,
-    shared: &'a mut Shared,
+    pub(super) session: SessionKey,
+    pub(in super::super) guard: &'a Guard,
+    pub(super) sides: &'a mut PerSide<Peer>,
+    pub(in super::super) shared: &'a mut Shared,
     /// The table that the frame has overfilled.
-    exceeded: Option<Ceiling>,
+    pub(super) exceeded: Option<Ceiling>,
 }
 
-impl<'a> Context<'a> {
-    pub(super) fn new(
-        session: SessionKey,
-        guard: &'a Guard,
-        sides: &'a mut PerSide<Peer>,
-        shared: &'a mut Shared,
-    ) -> Self {
-        Self {
-            session,
-            guard,
-            sides,
-            shared,
-            exceeded: None,
-        }
-    }
-
-    pub(super) fn exceeded(&self) -> Option<Ceiling> {
-        self.exceeded
-    }
-
+impl Context<'_> {
     /// Ends the connection after this call, because a table is full.
     pub(in super::super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
         self.exceeded = Some(ceiling);
         Halt::Over
-    }
-
-    pub(in super::super) fn guard(&self) -> &'a Guard {
-        self.guard
-    }
-
-    pub(in super::super) fn reports(&mut self) -> &mut Reports {
-        &mut self.shared.reports
-    }
-
-    pub(in super::super) fn transactions(&mut self) -> &mut FailedTransactions {
-        &mut self.shared.transactions
-    }
-
-    /// Whether `--presettled unsettled` applies.
-    pub(in super::super) fn unsettles(&self) -> bool {
-        self.shared.unsettles
     }
 
     /// A link of this session within the connection.
@@ -86,16 +48,6 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Records the max-message-size that the client is sent.
-    pub(in super::super) fn advertise(&mut self, size: Option<u64>) {
-        self.shared.advertised = size.or(self.shared.advertised);
-    }
-
-    /// Records that the session has new credit to send.
-    pub(in super::super) fn release_credit(&mut self) {
-        self.shared.presettled.release_credit();
-    }
-
     /// Closes the connection after the current delivery of a link, unless an earlier close waits.
     pub(in super::super) fn close_after(&mut self, from: Side, link: LinkKey, close: Vec<u8>) {
         let close = PendingClose::new(from, self.link_id(link), close);
@@ -115,15 +67,6 @@ impl<'a> Context<'a> {
         self.shared
             .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
     }
-
-    /// Decides on a transfer with an unknown link.
-    pub(in super::super) fn unknown(
-        &self,
-        from: Side,
-        header: &FrameHeader,
-    ) -> Result<usize, Halt> {
-        self.shared.unknown(from, header, self.guard)
-    }
 }
 
 impl Shared {
@@ -139,7 +82,7 @@ impl Shared {
 
     /// A frame with an unknown link or descriptor. It is malformed if it comes from the client, because the
     /// broker could read it as part of a message that was not counted.
-    pub(super) fn unknown(
+    pub(in super::super) fn unknown(
         &self,
         from: Side,
         header: &FrameHeader,

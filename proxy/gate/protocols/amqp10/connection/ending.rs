@@ -1,12 +1,10 @@
 //! Ends a connection: sends each side a close, and waits for the broker's answer.
 
 use parsers::Parsed;
-use parsers::amqp10::{
-    Close, Descriptor, Malformed, condition, encode, frame_header, performative,
-};
+use parsers::amqp10::{Descriptor, Malformed, condition, frame_header, performative};
 
 use super::super::Halt;
-use super::super::refuse::close;
+use super::super::refuse::{close, normal_close};
 use super::{Connection, Layer};
 use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step};
 use crate::guard::{Breach, size_exceeded};
@@ -45,16 +43,11 @@ impl Connection {
             return;
         }
         // Before the open no close is possible, and the connection just ends.
-        if self.is_opened(Side::Client) && !self.sides.client.is_closed {
-            self.sides.client.stream.to_send.extend_from_slice(close);
-            self.sides.client.is_closed = true;
+        if self.is_opened(Side::Client) {
+            self.sides.client.close(close);
         }
-        if self.is_opened(Side::Broker) && !self.sides.broker.is_closed {
-            encode::close(
-                &mut self.sides.broker.stream.to_send,
-                &Close { error: None },
-            );
-            self.sides.broker.is_closed = true;
+        if self.is_opened(Side::Broker) {
+            self.sides.broker.close(&normal_close());
         }
         self.ending = Some(ending);
     }
@@ -122,19 +115,15 @@ impl Connection {
 
     /// Whether a side has been sent an open, so that it can be sent a close.
     pub(super) fn is_opened(&self, side: Side) -> bool {
-        matches!(
-            self.sides.of(side.other()).layer,
-            Layer::Opened | Layer::Closed
-        )
+        let layer = self.sides.of(side.other()).layer;
+        matches!(layer, Layer::Opened | Layer::Closed)
     }
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
     pub(super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
         if let Some(ending) = self.exceed(ceiling) {
-            self.end(
-                ending,
-                &close(condition::RESOURCE_LIMIT_EXCEEDED, &ceiling.text(), &[]),
-            );
+            let close = close(condition::RESOURCE_LIMIT_EXCEEDED, &ceiling.text(), &[]);
+            self.end(ending, &close);
         }
         Halt::Over
     }

@@ -1,20 +1,19 @@
 //! Reads the next frame of a side.
 
-use parsers::Parsed;
 use parsers::amqp10::{
-    Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role,
+    Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role, Transfer,
     common_transfer, frame_header, performative, whole_delivery,
 };
 
 use super::super::Presettled;
 use super::super::incoming::IncomingTransfer;
 use super::super::session::Session;
-use super::super::store::SessionKey;
+use super::super::store::{MAX_SESSIONS, SessionKey};
 use super::super::{Halt, unexpected};
-use super::{Connection, Layer, MAX_SESSIONS};
-use crate::contract::{Ceiling, Meter, PeerClose, Side};
+use super::{Connection, Layer};
+use crate::contract::{Ceiling, Meter, Side};
 use crate::policy::OnOversize;
-use crate::walk::FrameHandler;
+use crate::walk::{FrameHandler, arrived};
 
 impl Connection {
     /// Counts the deliveries at the front of `input` that can be forwarded. Returns their length.
@@ -46,22 +45,17 @@ impl Connection {
         self.sides.of_mut(from).waits_on = None;
         match self.sides.of(from).layer {
             Layer::Header => return self.protocol_header(from, input, meter),
-            Layer::Sasl if input.first() == Some(&b'A') => {
-                // A SASL frame with this first byte would be too long.
+            // A SASL frame with this first byte would be too long.
+            Layer::Sasl if input.starts_with(b"A") => {
                 return self.protocol_header(from, input, meter);
             }
-            Layer::Opaque if input.is_empty() => return Err(Halt::NeedMore(1)),
-            Layer::Opaque => return Ok(input.len()),
-            Layer::Closed if input.is_empty() => return Err(Halt::NeedMore(1)),
-            Layer::Closed if self.guard.only_observes() => return Ok(input.len()),
+            Layer::Opaque | Layer::Closed if input.is_empty() => return Err(Halt::NeedMore(1)),
             // Nothing may follow a close (AMQP 1.0 §2.4.3).
-            Layer::Closed => return Err(Halt::drop(input.len())),
+            Layer::Closed if !self.guard.only_observes() => return Err(Halt::drop(input.len())),
+            Layer::Opaque | Layer::Closed => return Ok(input.len()),
             Layer::Sasl | Layer::Open | Layer::Opened => {}
         }
-        let header = match frame_header(input)? {
-            Parsed::Value(header) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
+        let header = arrived(frame_header(input)?)?;
         let len = header.frame_len();
         let agreed = self.sides.of(from.other()).frame_ceiling();
         if self.sides.of(from.other()).max_frame_size.is_some() && len > agreed {
@@ -93,44 +87,28 @@ impl Connection {
         }
         let opened = self.sides.of(from).layer == Layer::Opened;
         if opened && let Some(transfer) = common_transfer(header, input) {
-            let incoming = IncomingTransfer {
-                from,
-                header,
-                transfer: &transfer,
-                body: None,
-                input,
-            };
-            return self.transfer(&incoming, meter);
+            return self.transfer(from, header, &transfer, input, meter);
         }
         let ceiling = self.guard.ceiling();
         let body = match performative(header, input, ceiling) {
-            Ok(Parsed::Value(body)) => body,
-            Ok(Parsed::NeedMore(octets)) => return Err(Halt::NeedMore(octets)),
             Err(fault) if fault.what == Fault::OverCeiling => {
-                self.guard.control(from, len, meter)?;
+                self.guard.control(from, len, ceiling, meter)?;
                 // The connection cannot be followed without its open.
                 if !opened && self.forward_unread() {
                     return Err(Halt::Over);
                 }
                 return Ok(len);
             }
-            Err(fault) => return Err(fault.into()),
+            body => arrived(body?)?,
         };
         if opened != (body.descriptor != Descriptor::Open) && body.descriptor != Descriptor::Close {
             return Err(unexpected(header));
         }
         if body.descriptor == Descriptor::Transfer {
-            let transfer = body.transfer()?;
-            let incoming = IncomingTransfer {
-                from,
-                header,
-                transfer: &transfer,
-                body: Some(&body),
-                input,
-            };
-            return self.transfer(&incoming, meter);
+            return self.transfer(from, header, &body.transfer()?, input, meter);
         }
-        self.guard.control(from, len, meter)?;
+        self.guard.control(from, len, ceiling, meter)?;
+        let broker = self.sides.broker.layer;
         match (body.descriptor, self.place(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
             (Descriptor::Begin, _) => self.begin(from, &body, meter)?,
@@ -151,19 +129,14 @@ impl Connection {
             (Descriptor::Detach, Some(at)) => {
                 return self.with_session(at, |it, cx| it.detach(from, &body, cx, meter));
             }
-            // A worker must not accept its job while the close for its result waits.
-            (Descriptor::Disposition, Some(_))
-                if from == Side::Client
-                    && self
-                        .shared
-                        .pending_close
-                        .as_ref()
-                        .is_some_and(|it| it.is_for_client())
-                    && body.disposition()?.role == Role::Receiver =>
-            {
-                return Err(Halt::drop(len));
-            }
             (Descriptor::Disposition, Some(at)) => {
+                // A worker must not accept its job while the close for its result waits.
+                let is_closing =
+                    (self.shared.pending_close.as_ref()).is_some_and(|it| it.is_for_client());
+                if from == Side::Client && is_closing && body.disposition()?.role == Role::Receiver
+                {
+                    return Err(Halt::drop(len));
+                }
                 let next = self.with_session(at, |it, cx| it.disposition(from, &body, cx, meter));
                 self.close_if_settled();
                 return next;
@@ -171,20 +144,14 @@ impl Connection {
             (Descriptor::End, Some(at)) => {
                 let session = Some(&self.sessions[at]).filter(|it| !it.is_ended(Side::Broker));
                 let outcomes = session.map_or(0, Session::unsettled);
-                if self
-                    .shared
-                    .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
-                {
+                if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
                 }
                 self.end_session(from, header.channel, meter);
             }
             (Descriptor::Close, _) => {
                 let outcomes = self.unsettled_deliveries();
-                if self
-                    .shared
-                    .waits_for_outcomes(from, outcomes, self.sides.broker.layer)
-                {
+                if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
                 }
                 self.sides.of_mut(from).layer = Layer::Closed;
@@ -195,7 +162,7 @@ impl Connection {
                 let is_answer = self.sides.of(from).is_closed;
                 if !is_answer {
                     let why = body.close()?.error.map(|error| error.to_string().into());
-                    self.closed_by = Some(PeerClose { side: from, why });
+                    self.guard.record_close(from, why);
                 }
             }
             // A broker might read it as part of a message.
@@ -207,10 +174,18 @@ impl Connection {
 
     fn transfer(
         &mut self,
-        incoming: &IncomingTransfer<'_>,
+        from: Side,
+        header: &FrameHeader,
+        transfer: &Transfer<'_>,
+        input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let IncomingTransfer { from, header, .. } = *incoming;
+        let incoming = &IncomingTransfer {
+            from,
+            header,
+            transfer,
+            input,
+        };
         let Some(at) = self.place(from, header.channel) else {
             return self.shared.unknown(from, header, &self.guard);
         };
@@ -235,23 +210,17 @@ impl Connection {
             self.shared.unsettles |= self.guard.begin_rewriting();
         }
         let channel = body.header.channel;
-        if let Some(&at) = self.sides.of(from).channels.get(&channel) {
+        if let Some(at) = self.place(from, channel) {
             if !self.sessions[at].is_ended(from.other()) {
                 return Err(unexpected(&body.header));
             }
             // The other side has ended that session. RabbitMQ 3 does not answer this end.
             self.end_session(from, channel, meter);
         }
-        let at = match begin.remote_channel {
-            Some(theirs) => *self
-                .sides
-                .of(from.other())
-                .channels
-                .get(&theirs)
-                .ok_or_else(|| unexpected(&body.header))?,
-            None => self
-                .sessions
-                .insert(Session::default())
+        let theirs = |channel| self.place(from.other(), channel);
+        let at = match begin.remote_channel.map(theirs) {
+            Some(at) => at.ok_or_else(|| unexpected(&body.header))?,
+            None => (self.sessions.insert(Session::default()))
                 .ok_or_else(|| self.too_many(Ceiling::new("sessions", MAX_SESSIONS)))?,
         };
         if self.sessions[at].has_begun(from) {

@@ -1,6 +1,5 @@
 //! Begins a connection: protocol headers, the SASL layer, and open.
 
-use parsers::Parsed;
 use parsers::amqp10::{
     Channel, Descriptor, Fault, FrameHeader, Malformed, Mechanism, Open, Performative, Protocol,
     ProtocolHeader, encode, performative, protocol_header,
@@ -13,7 +12,7 @@ use super::{Connection, Layer};
 use crate::contract::{Ending, LoginRefusal, Meter, Reason, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
-use crate::walk::FrameHandler;
+use crate::walk::{FrameHandler, arrived};
 
 /// The choices of a handshake that its later frames depend on.
 #[derive(Debug, Default)]
@@ -34,16 +33,9 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let header = match protocol_header(input) {
-            Parsed::Value(Some(header)) => header,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-            Parsed::Value(None) => {
-                return Err(Halt::Malformed(Malformed {
-                    at: 0,
-                    what: Fault::UnexpectedPerformative,
-                }));
-            }
-        };
+        let fault = |at, what| Halt::Malformed(Malformed { at, what });
+        let header =
+            arrived(protocol_header(input))?.ok_or(fault(0, Fault::UnexpectedPerformative))?;
         self.sides.of_mut(from).layer = match header.protocol() {
             Protocol::Amqp10 => {
                 if from == Side::Client {
@@ -57,12 +49,7 @@ impl Connection {
                 self.guard.end_handshake();
                 Layer::Opaque
             }
-            _ => {
-                return Err(Halt::Malformed(Malformed {
-                    at: 4,
-                    what: Fault::UnknownChoice,
-                }));
-            }
+            _ => return Err(fault(4, Fault::UnknownChoice)),
         };
         self.guard.admitted(from, ProtocolHeader::LEN, meter);
         Ok(ProtocolHeader::LEN)
@@ -76,15 +63,12 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let len = header.frame_len();
-        self.guard.control(from, len, meter)?;
-        if len > self.guard.ceiling() && self.forward_unread() {
+        let (len, ceiling) = (header.frame_len(), self.guard.ceiling());
+        self.guard.control(from, len, ceiling, meter)?;
+        if len > ceiling && self.forward_unread() {
             return Err(Halt::Over);
         }
-        let body = match performative(header, input, self.guard.ceiling())? {
-            Parsed::Value(body) => body,
-            Parsed::NeedMore(octets) => return Err(Halt::NeedMore(octets)),
-        };
+        let body = arrived(performative(header, input, ceiling)?)?;
         match (from, body.descriptor) {
             (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body, meter)?,
             (Side::Broker, Descriptor::SaslOutcome) => {

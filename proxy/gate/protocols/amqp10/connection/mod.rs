@@ -12,21 +12,23 @@ mod paced;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use parsers::amqp10::{Channel, Close, Malformed, encode};
+use parsers::amqp10::{Channel, Malformed, encode};
 
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
+use super::refuse::normal_close;
 use super::reports::Reports;
 use super::session::Session;
-use super::store::{SessionKey, Store};
+use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
-use crate::contract::{Ending, Meter, PeerClose, PerSide, Reason, Side, Step};
+use crate::contract::{Ending, Meter, PerSide, Reason, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
+use crate::timer::earliest;
 use crate::walk::{self, Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 1.0 connection.
@@ -36,7 +38,7 @@ pub(super) struct Connection {
     guard: Guard,
     /// The state of each side.
     sides: PerSide<Peer>,
-    sessions: Store<SessionKey, Session, MAX_SESSIONS>,
+    sessions: Store<Session, MAX_SESSIONS>,
     shared: Shared,
     /// The choices of the handshake.
     negotiation: HandshakeChoices,
@@ -44,23 +46,21 @@ pub(super) struct Connection {
     ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
     client_has_left: bool,
-    /// Which side closed the connection first, and why.
-    closed_by: Option<PeerClose>,
 }
 
 /// The state that all sessions of a connection share.
 #[derive(Debug, Default)]
-struct Shared {
+pub(super) struct Shared {
     /// A refusal that closes the connection after the end of the message.
     pending_close: Option<PendingClose>,
     /// The max-message-size that was last sent to the client.
-    advertised: Option<u64>,
+    pub(super) advertised: Option<u64>,
     /// Whether the client's pre-settled deliveries are sent to the broker unsettled, and restored later.
-    unsettles: bool,
+    pub(super) unsettles: bool,
     /// What is waiting because of such deliveries.
-    presettled: PresettledState,
-    transactions: FailedTransactions,
-    reports: Reports,
+    pub(super) presettled: PresettledState,
+    pub(super) transactions: FailedTransactions,
+    pub(super) reports: Reports,
 }
 
 /// One side of the connection.
@@ -99,6 +99,13 @@ enum Layer {
 }
 
 impl Peer {
+    /// Sends it a close, unless it has been sent one.
+    fn close(&mut self, close: &[u8]) {
+        if !std::mem::replace(&mut self.is_closed, true) {
+            self.stream.to_send.extend_from_slice(close);
+        }
+    }
+
     /// The largest frame that it accepts.
     fn frame_ceiling(&self) -> usize {
         let size = self.max_frame_size.unwrap_or(0);
@@ -120,7 +127,6 @@ impl Connection {
             negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
-            closed_by: None,
         }
     }
 
@@ -131,9 +137,15 @@ impl Connection {
         key: SessionKey,
         handle: impl FnOnce(&mut Session, &mut Context<'_>) -> T,
     ) -> T {
-        let mut cx = Context::new(key, &self.guard, &mut self.sides, &mut self.shared);
+        let mut cx = Context {
+            session: key,
+            guard: &self.guard,
+            sides: &mut self.sides,
+            shared: &mut self.shared,
+            exceeded: None,
+        };
         let result = handle(&mut self.sessions[key], &mut cx);
-        if let Some(ceiling) = cx.exceeded() {
+        if let Some(ceiling) = cx.exceeded {
             self.too_many(ceiling);
         }
         result
@@ -160,11 +172,8 @@ impl Connection {
     /// stream. Then one of the frames is sent although the window is full.
     fn waits_for_window(&self, from: Side) -> bool {
         let peer = self.sides.of(from);
-        let at = match &peer.stream.decision {
-            Some(decision) if decision.is_done() => match &decision.then {
-                Some(FollowUp::SecondHalf(at, _)) => Some(*at),
-                _ => None,
-            },
+        let at = match peer.stream.next_action() {
+            Some(FollowUp::SecondHalf(at, _)) => Some(*at),
             _ => peer.waits_on,
         };
         at.and_then(|at| self.sessions.find(at))
@@ -326,11 +335,7 @@ impl FrameHandler for Connection {
         self.client_has_left = true;
         // The rest of an incomplete frame will not arrive.
         self.sides.client.stream.abandon_frame();
-        let broker = &mut self.sides.broker;
-        if !broker.is_closed {
-            encode::close(&mut broker.stream.to_send, &Close { error: None });
-            broker.is_closed = true;
-        }
+        self.sides.broker.close(&normal_close());
         self.awaits_close()
     }
 
@@ -342,33 +347,19 @@ impl FrameHandler for Connection {
         self.ending == Some(Ending::ours(Reason::Drain)) && !self.has_frames_for(Side::Client)
     }
 
-    fn closed_by(&self) -> Option<&PeerClose> {
-        self.closed_by.as_ref()
-    }
-
     fn advertised(&self) -> Option<u64> {
         self.shared.advertised
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let timers = [
-            self.shared.reports.next_tick(now),
-            self.shared
-                .pending_close
-                .as_mut()
-                .and_then(|it| it.next_tick(now)),
-            self.shared.presettled.next_tick(now),
-        ];
-        timers.into_iter().flatten().min()
+        let shared = &mut self.shared;
+        let close = (shared.pending_close.as_mut()).and_then(|it| it.next_tick(now));
+        let reports = earliest(close, shared.reports.next_tick(now));
+        earliest(reports, shared.presettled.next_tick(now))
     }
 
     fn tick(&mut self, now: Instant) {
-        if self
-            .shared
-            .pending_close
-            .as_mut()
-            .is_some_and(|it| it.is_due(now))
-        {
+        if (self.shared.pending_close.as_mut()).is_some_and(|it| it.is_due(now)) {
             self.close_now();
         }
         self.shared.presettled.tick(now);
@@ -376,8 +367,6 @@ impl FrameHandler for Connection {
     }
 }
 
-/// The most sessions of a connection.
-const MAX_SESSIONS: usize = 1_024;
 /// The largest frame that every peer has to accept (AMQP 1.0 §2.4.1).
 const MIN_MAX_FRAME_SIZE: u32 = 512;
 

@@ -36,14 +36,7 @@ impl LinkLimit {
         ceiling: usize,
         frames: i64,
     ) -> Result<(Option<Limit>, u64), Halt> {
-        if matches!(
-            self,
-            Self::Control
-                | Self::One(Limit {
-                    size: ByteSize(0),
-                    ..
-                })
-        ) {
+        if matches!(self, Self::Control) || matches!(self, Self::One(it) if it.size.0 == 0) {
             return Ok((None, 0));
         }
         let head = head(incoming, ceiling, frames)?;
@@ -90,16 +83,12 @@ pub(super) fn link_limit(
     match (terminus, limits) {
         (Terminus::Coordinator, _) | (_, None) => LinkLimit::Control,
         // The anonymous terminus (AMQP 1.0 §2.6.3, "Using the Anonymous Terminus").
-        (
-            Terminus::Node {
-                address: None,
-                dynamic: false,
-            },
-            Some(_),
-        ) if sender == Side::Client => LinkLimit::ByMessage,
-        (terminus, Some(limits)) => {
-            named_limit(sender, terminus.address().unwrap_or_default(), limits)
+        (Terminus::Node { address, dynamic }, _)
+            if address.is_none() && !dynamic && sender == Side::Client =>
+        {
+            LinkLimit::ByMessage
         }
+        (_, Some(limits)) => named_limit(sender, terminus.address().unwrap_or_default(), limits),
     }
 }
 

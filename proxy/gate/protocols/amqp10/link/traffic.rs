@@ -6,7 +6,6 @@ use parsers::amqp10::{Flow, ReceiverSettleMode, Scalar, Transfer, WholeDelivery,
 use super::super::Halt;
 use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
-use super::super::presettled::{DeliveryChange, change};
 use super::super::refuse::Cause;
 use super::{Link, LinkLimit, LinkState};
 use crate::contract::{Meter, Side};
@@ -37,7 +36,12 @@ impl Link {
             && delivery.frame_len <= ceiling
             && delivery.payload_len as u64 <= most
         {
-            meter.judged(direction, delivery.payload_len as u64, None, || "");
+            meter.judged(
+                direction,
+                delivery.payload_len as u64,
+                None,
+                Meter::no_address,
+            );
             if carries_jobs {
                 *jobs += u64::from(!input.get(run..).is_some_and(|it| delivery.is_settled(it)));
             }
@@ -58,6 +62,8 @@ impl Link {
         frames: i64,
     ) -> Result<Delivery, Halt> {
         let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
+        let mode = incoming.transfer.rcv_settle_mode;
+        let second = mode.map_or(self.second, |mode| mode == ReceiverSettleMode::Second);
         let (limit, announced) = match guard.limits() {
             Some(limits) => {
                 self.limit
@@ -68,36 +74,10 @@ impl Link {
         Ok(Delivery::new(
             id,
             incoming.transfer,
-            self.is_second(incoming.transfer),
+            second,
             limit,
             announced,
         ))
-    }
-
-    /// Applies `--presettled unsettled` to a delivery that has not begun.
-    pub(in super::super) fn change_settlement(
-        &self,
-        delivery: &mut Delivery,
-        incoming: &IncomingTransfer<'_>,
-        guard: &Guard,
-    ) -> Result<(), Halt> {
-        let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
-        if let Some(change) = change(
-            incoming,
-            self,
-            self.is_second(incoming.transfer),
-            ceiling,
-            delivery.size(),
-        )? {
-            delivery.set_change(change);
-        }
-        Ok(())
-    }
-
-    fn is_second(&self, transfer: &Transfer<'_>) -> bool {
-        transfer
-            .rcv_settle_mode
-            .map_or(self.second, |mode| mode == ReceiverSettleMode::Second)
     }
 
     /// Makes a delivery the current one.
@@ -134,7 +114,7 @@ impl Link {
             return;
         }
         if delivery.unsettles() {
-            delivery.set_change(DeliveryChange::Nothing);
+            delivery.set_change(None);
             self.credit.settle(1);
         }
         self.credit.refuse();
@@ -165,17 +145,14 @@ impl Link {
         }
         let mut changes = Vec::new();
         if let Some(count) = flow.delivery_count {
-            let is_refusing = self
-                .current()
-                .is_some_and(|it| it.is_refused() && it.received_id().is_none());
+            let current = self.current();
+            let is_refusing =
+                current.is_some_and(|it| it.is_refused() && it.received_id().is_none());
             let seen = self.credit.seen(count, is_refusing);
             if seen != count {
                 changes.push((Flow::DELIVERY_COUNT, uint(seen)));
             }
-            let credit = self
-                .credit
-                .stated(seen)
-                .filter(|_| self.credit.is_withheld());
+            let credit = self.credit.stated(seen);
             changes.extend(credit.map(|credit| (Flow::LINK_CREDIT, uint(credit))));
         }
         changes

@@ -6,20 +6,11 @@ use parsers::Parsed;
 use parsers::amqp10::{Edit, SenderSettleMode, Transfer, annotations};
 
 use super::super::Halt;
+use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
 use super::super::link::Link;
 use super::KEY;
 use crate::contract::Side;
-
-/// The change to make to a delivery.
-#[derive(Debug, Default)]
-pub(in super::super) enum DeliveryChange {
-    /// Nothing.
-    #[default]
-    Nothing,
-    /// These changes.
-    Made(Box<Rewrite>),
-}
 
 /// The changes to a delivery.
 #[derive(Debug)]
@@ -45,51 +36,14 @@ pub(in super::super) enum How {
     RolledBack,
 }
 
-impl DeliveryChange {
-    /// Whether the delivery is sent to the broker unsettled.
-    pub(in super::super) fn unsettles(&self) -> bool {
-        matches!(self, Self::Made(rewrite) if rewrite.how == How::Unsettled)
-    }
-
-    /// Whether the change makes a message of this many bytes larger than its receiver accepts.
-    fn outgrows(&self, octets: u64, max_message_size: Option<u64>) -> bool {
-        let Self::Made(rewrite) = self else {
-            return false;
-        };
-        let Some(edit) = &rewrite.edit else {
-            return false;
-        };
-        let grown = octets.saturating_add_signed(edit.growth() as i64);
-        edit.growth() > 0 && max_message_size.is_some_and(|most| grown > most)
-    }
-
-    /// Whether the delivery becomes settled again.
-    pub(in super::super) fn restores(&self) -> bool {
-        matches!(self, Self::Made(rewrite) if rewrite.how == How::Restored)
-    }
-
+impl Rewrite {
     /// The changes to the current frame.
-    pub(in super::super) fn for_frame(&mut self) -> Option<Box<Rewrite>> {
-        let Self::Made(rewrite) = self else {
-            return None;
-        };
-        let frame = Rewrite {
-            edit: rewrite.edit.take(),
-            address: rewrite.address.take(),
-            ..**rewrite
-        };
-        Some(Box::new(frame))
-    }
-
-    /// The number of bytes that the change removes.
-    pub(in super::super) fn shortening(&self) -> u64 {
-        match self {
-            Self::Made(rewrite) => {
-                let growth = rewrite.edit.as_ref().map_or(0, Edit::growth);
-                growth.min(0).unsigned_abs() as u64
-            }
-            _ => 0,
-        }
+    pub(in super::super) fn for_frame(&mut self) -> Box<Self> {
+        Box::new(Self {
+            edit: self.edit.take(),
+            address: self.address.take(),
+            ..*self
+        })
     }
 }
 
@@ -126,17 +80,16 @@ fn candidate(from: Side, link: &Link, transfer: &Transfer<'_>) -> Option<How> {
 pub(in super::super) fn change(
     incoming: &IncomingTransfer<'_>,
     link: &Link,
-    second: bool,
+    delivery: &Delivery,
     ceiling: usize,
-    announced: u64,
-) -> Result<Option<DeliveryChange>, Halt> {
+) -> Result<Option<Box<Rewrite>>, Halt> {
     let Some(how) = candidate(incoming.from, link, incoming.transfer) else {
         return Ok(None);
     };
     let (payload, payload_len) = (incoming.payload(), incoming.payload_len());
     // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was
     // cut.
-    let most = payload_len.min(ceiling);
+    let most = payload_len.min(ceiling.saturating_sub(incoming.transfer.payload_at));
     let found = match annotations(payload.get(..most).unwrap_or(payload)) {
         Ok(Parsed::Value(found)) => found,
         Ok(Parsed::NeedMore(more)) if more <= most => {
@@ -161,12 +114,15 @@ pub(in super::super) fn change(
         // An empty frame is never sent, because some receivers take it for the last one.
         return Ok(None);
     }
-    let change = DeliveryChange::Made(Box::new(Rewrite {
+    // The mark must not make a message larger than its receiver accepts.
+    let grown = (delivery.size().max(payload_len as u64)).saturating_add_signed(growth as i64);
+    if growth > 0 && link.max_message_size().is_some_and(|most| grown > most) {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(Rewrite {
         how,
-        second,
+        second: delivery.is_second(),
         edit,
         address: link.own_address(),
-    }));
-    let outgrows = change.outgrows(announced.max(payload_len as u64), link.max_message_size());
-    Ok(Some(change).filter(|_| !outgrows))
+    })))
 }

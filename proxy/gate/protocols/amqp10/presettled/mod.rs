@@ -14,12 +14,12 @@ mod unsettled;
 
 use parsers::amqp10::encode::binary;
 
-pub(super) use change::{DeliveryChange, How, Rewrite, change};
+pub(super) use change::{How, Rewrite, change};
 pub(crate) use metrics::{DROPPED, METRICS, RESTORED};
 #[cfg(test)]
 pub(super) use metrics::{PresettledOutcome, UNSETTLED};
 pub(super) use outcomes::{PresettledState, note, outcome};
-pub(super) use unsettled::Unsettled;
+pub(super) use unsettled::{Settlements, Unsettled};
 
 /// The key of the message annotation that marks a delivery as pre-settled.
 const KEY: &str = "x-opt-sizegate-presettled";

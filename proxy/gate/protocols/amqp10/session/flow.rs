@@ -6,12 +6,13 @@ use parsers::amqp10::{Disposition, Flow, Performative, Role, Scalar};
 use super::super::Halt;
 use super::super::connection::Context;
 use super::super::link::Link;
-use super::super::presettled::{note, outcome};
+use super::super::presettled::{Settlements, note, outcome};
 use super::super::refuse::OwnFrame;
+use super::super::rewrite::patched;
 use super::super::store::LinkKey;
 use super::super::translate::{Origin, Translator};
 use super::Session;
-use crate::contract::{Ceiling, Meter, Side};
+use crate::contract::{Meter, Side};
 
 impl Session {
     /// A flow (AMQP 1.0 §2.5.6, §2.6.7).
@@ -22,7 +23,10 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<usize, Halt> {
         let flow = body.flow()?;
-        self.note_flow(from, &flow);
+        let sends = &mut self.deliveries.of_mut(from).window;
+        sends.set_outgoing(flow.outgoing_window);
+        let receives = &mut self.deliveries.of_mut(from.other()).window;
+        receives.set_incoming(flow.next_incoming_id, flow.incoming_window);
         let mut changes: Vec<(usize, Scalar)> = Vec::new();
         // First the window for frames to this side, then the ids of the frames from it.
         if let Some((expected, window)) = self.deliveries.of(from.other()).window.advertised() {
@@ -51,15 +55,11 @@ impl Session {
                 _ => changes.extend((Flow::HANDLE..=Flow::DRAIN).map(|field| (field, null()))),
             }
         }
-        changed(body, &changes)
-    }
-
-    /// Records the session fields of a side's flow.
-    fn note_flow(&mut self, side: Side, flow: &Flow) {
-        let sends = &mut self.deliveries.of_mut(side).window;
-        sends.set_outgoing(flow.outgoing_window);
-        let receives = &mut self.deliveries.of_mut(side.other()).window;
-        receives.set_incoming(flow.next_incoming_id, flow.incoming_window);
+        let values = changes.iter().map(|(at, value)| (*at, Some(&**value)));
+        match (!changes.is_empty()).then(|| patched(body, 0, values)) {
+            Some(Some(head)) => Err(Halt::replace(body.header.frame_len(), head, 0)),
+            _ => Ok(body.header.frame_len()),
+        }
     }
 
     /// A flow with these link fields that renews the window of `from`, in the name of the other side.
@@ -121,24 +121,24 @@ impl Session {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let disposition = body.disposition()?;
-        let len = body.header.frame_len();
+        let (len, first) = (body.header.frame_len(), disposition.first);
+        let last = disposition.last.unwrap_or(first);
         let (sender, origin) = match disposition.role {
             Role::Sender => (from, Origin::Sender),
             Role::Receiver => (from.other(), Origin::Receiver),
         };
         if (from, origin) == (Side::Broker, Origin::Receiver) {
-            if cx.unsettles() {
-                self.take_outcomes(&disposition, cx, meter);
+            if cx.shared.unsettles {
+                let outcome = disposition.state.and_then(outcome);
+                let unsettled = &mut self.deliveries.client.unsettled;
+                let answer = unsettled.disposition((first, last), disposition.settled, outcome);
+                self.take_outcomes(answer, cx, meter);
             }
-            cx.transactions().note_outcome(disposition.state);
+            cx.shared.transactions.note_outcome(disposition.state);
             if !self.rollbacks.is_empty() {
                 self.answer_rollbacks(&disposition, cx);
             }
         }
-        let (first, last) = (
-            disposition.first,
-            disposition.last.unwrap_or(disposition.first),
-        );
         if (from, origin) == (Side::Client, Origin::Receiver) && disposition.settled {
             let settled = u64::from(last.wrapping_sub(first)) + 1;
             self.jobs = self.jobs.saturating_sub(settled);
@@ -148,55 +148,30 @@ impl Session {
         };
         let differs = translator.differs();
         let runs = translator.disposition(origin, (first, last), disposition.settled);
-        let Some(runs) = runs else {
-            return Err(cx.too_many(Ceiling::new(
-                "deliveries of several links in a disposition",
-                Translator::MOST_NAMED,
-            )));
-        };
-        if !differs {
+        let runs = runs.ok_or_else(|| cx.too_many(Translator::MOST_NAMED))?;
+        if !differs || runs == [(first, last)] {
             return Ok(len);
         }
-        match *runs {
-            [] => Err(Halt::drop(len)),
-            [run] if run == (first, last) => Ok(len),
-            _ => {
-                let mut frames = Vec::new();
-                for (first, last) in runs {
-                    let (first, last) = (uint(first), uint(last));
-                    let changes = [(Disposition::FIRST, &*first), (Disposition::LAST, &*last)];
-                    if body
-                        .patch(body.header.channel, 0, &changes, &mut frames)
-                        .is_none()
-                    {
-                        return Ok(len);
-                    }
-                }
-                Err(Halt::replace(len, frames, 0))
-            }
-        }
+        let frames = runs.into_iter().map(|(first, last)| {
+            let (first, last) = (uint(first), uint(last));
+            let changes = [
+                (Disposition::FIRST, Some(&*first)),
+                (Disposition::LAST, Some(&*last)),
+            ];
+            patched(body, 0, changes)
+        });
+        let frames = Option::<Vec<_>>::from_iter(frames);
+        frames.map_or(Ok(len), |it| Err(Halt::replace(len, it.concat(), 0)))
     }
 
-    /// Reads the outcomes of pre-settled deliveries from a disposition of the broker.
-    fn take_outcomes(
-        &mut self,
-        disposition: &Disposition<'_>,
-        cx: &mut Context<'_>,
-        meter: &mut Meter,
-    ) {
-        let run = (
-            disposition.first,
-            disposition.last.unwrap_or(disposition.first),
-        );
-        let outcome = disposition.state.and_then(outcome);
-        let unsettled = &mut self.deliveries.client.unsettled;
-        let answer = unsettled.disposition(run, disposition.settled, outcome);
+    /// Records the outcomes of pre-settled deliveries.
+    fn take_outcomes(&mut self, answer: Settlements, cx: &mut Context<'_>, meter: &mut Meter) {
         for settled in &answer.settled {
             note(meter, settled, self.links[settled.link].address());
             self.release_credit(settled.link, settled.deliveries, cx);
         }
-        for (first, last) in answer.to_settle {
-            self.send(Side::Broker, OwnFrame::Settled { first, last }, cx);
+        for run in answer.to_settle {
+            self.send(Side::Broker, OwnFrame::Settled(run), cx);
         }
     }
 
@@ -210,7 +185,7 @@ impl Session {
     fn release_credit(&mut self, key: LinkKey, deliveries: u64, cx: &mut Context<'_>) {
         self.links[key].settle(deliveries);
         self.links_with_new_credit.push(key);
-        cx.release_credit();
+        cx.shared.presettled.release_credit();
     }
 
     /// Rejects the commits whose rollbacks the broker answers with this disposition.
@@ -223,32 +198,8 @@ impl Session {
         for (id, answer) in Vec::from_iter(answered) {
             self.send(Side::Client, answer, cx);
             if !disposition.settled {
-                self.send(
-                    Side::Broker,
-                    OwnFrame::Settled {
-                        first: id,
-                        last: id,
-                    },
-                    cx,
-                );
+                self.send(Side::Broker, OwnFrame::Settled((id, id)), cx);
             }
         }
-    }
-}
-
-/// The frame with these changes, or unchanged if there are none.
-fn changed(body: &Performative<'_>, changes: &[(usize, Scalar)]) -> Result<usize, Halt> {
-    let len = body.header.frame_len();
-    if changes.is_empty() {
-        return Ok(len);
-    }
-    let changes: Vec<_> = changes
-        .iter()
-        .map(|(field, value)| (*field, &**value))
-        .collect();
-    let mut head = Vec::new();
-    match body.patch(body.header.channel, 0, &changes, &mut head) {
-        Some(()) => Err(Halt::replace(len, head, 0)),
-        None => Ok(len),
     }
 }

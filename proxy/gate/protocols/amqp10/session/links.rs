@@ -5,8 +5,10 @@ use parsers::amqp10::{Attach, Performative, Role, encode};
 use super::super::connection::Context;
 use super::super::link::Link;
 use super::super::refuse::OwnFrame;
+use super::super::rewrite::patched;
+use super::super::store::MAX_LINKS;
 use super::super::{Halt, unexpected};
-use super::{MAX_LINKS, RetiredLink, Session};
+use super::{RetiredLink, Session};
 use crate::contract::{Ceiling, Meter, Side};
 
 impl Session {
@@ -32,20 +34,20 @@ impl Session {
         self.retired.of_mut(from).remove(&handle);
         self.handles.of_mut(from).insert(handle, key);
         let link = &mut self.links[key];
-        link.attach(from, &attach, cx.guard().limits());
+        link.attach(from, &attach, cx.guard.limits());
         if let Some(cause) = link.closed_for().cloned() {
             // sizegate detached the link before this side answered the attach.
-            self.send(from.other(), OwnFrame::Detach { handle, cause }, cx);
+            self.send(from.other(), OwnFrame::Detach(handle, cause), cx);
             return Ok(len);
         }
-        let mode = link.shown_mode(from, &attach).filter(|_| cx.unsettles());
+        let mode = link
+            .shown_mode(from, &attach)
+            .filter(|_| cx.shared.unsettles);
         let mut size = None;
         if from == Side::Broker && attach.role == Role::Receiver {
-            size = cx
-                .guard()
-                .advertised_limits()
-                .and_then(|limits| link.advertised_size(limits));
-            cx.advertise(size.or(link.max_message_size()));
+            let limits = cx.guard.advertised_limits();
+            size = limits.and_then(|limits| link.advertised_size(limits));
+            cx.shared.advertised = size.or(link.max_message_size()).or(cx.shared.advertised);
         }
         let size = size.map(encode::ulong);
         let mode = mode.map(|mode| encode::ubyte(mode as u8));
@@ -53,19 +55,12 @@ impl Session {
             (Attach::SND_SETTLE_MODE, mode.as_deref()),
             (Attach::MAX_MESSAGE_SIZE, size.as_deref()),
         ];
-        let changes = changes.into_iter();
-        let changes: Vec<_> = changes
-            .filter_map(|(index, value)| Some((index, value?)))
-            .collect();
-        if changes.is_empty() {
+        if size.is_none() && mode.is_none() {
             return Ok(len);
         }
-        let mut head = Vec::new();
-        let payload_len = body.payload_len();
-        let patched = body.patch(body.header.channel, payload_len, &changes, &mut head);
-        let fits = head.len() + payload_len <= cx.frame_ceiling(from.other());
-        match patched.filter(|()| fits) {
-            Some(()) => Err(Halt::replace(body.payload_at, head, payload_len)),
+        let (payload_len, ceiling) = (body.payload_len(), cx.frame_ceiling(from.other()));
+        match patched(body, payload_len, changes).filter(|it| it.len() + payload_len <= ceiling) {
+            Some(head) => Err(Halt::replace(body.payload_at, head, payload_len)),
             None => Ok(len),
         }
     }
@@ -109,14 +104,12 @@ impl Session {
             if retired.len() >= MAX_LINKS {
                 retired.pop_first();
             }
-            retired.insert(
-                detach.handle,
-                RetiredLink {
-                    cause,
-                    unfinished,
-                    address,
-                },
-            );
+            let link = RetiredLink {
+                cause,
+                unfinished,
+                address,
+            };
+            retired.insert(detach.handle, link);
         }
         // This side answers sizegate's detach, so the other side is not sent it.
         Err(Halt::drop(len))

@@ -13,7 +13,7 @@ use super::connection::Context;
 use super::link::Link;
 use super::presettled::{Unsettled, note};
 use super::refuse::{Cause, OwnFrame};
-use super::store::{LinkKey, Store};
+use super::store::{LinkKey, MAX_LINKS, Store};
 use super::translate::Translator;
 use super::windows::Window;
 use crate::contract::{Limits, Meter, PerSide, Side};
@@ -25,7 +25,7 @@ pub(super) struct Session {
     channels: PerSide<Option<Channel>>,
     /// The deliveries of each direction, by their sender.
     deliveries: PerSide<Deliveries>,
-    links: Store<LinkKey, Link, MAX_LINKS>,
+    links: Store<Link, MAX_LINKS>,
     /// The link of each handle, for each side.
     handles: PerSide<BTreeMap<Handle, LinkKey>>,
     /// Frames that wait for the begin of the side in whose name they are sent.
@@ -132,11 +132,8 @@ impl Session {
 
     /// Whether the receiver accepts no frame of this sender now.
     pub(super) fn is_window_closed(&self, from: Side) -> bool {
-        self.deliveries
-            .of(from)
-            .window
-            .room()
-            .is_some_and(|room| room <= 0 && !self.is_refused())
+        let room = self.deliveries.of(from).window.room();
+        room.is_some_and(|room| room <= 0 && !self.is_refused())
     }
 
     /// Counts the second half of a frame that was cut in two.
@@ -193,6 +190,3 @@ impl Deliveries {
         self.translator.get_or_insert_with(|| Translator::new(id))
     }
 }
-
-/// The most links of a session.
-const MAX_LINKS: usize = 4_096;

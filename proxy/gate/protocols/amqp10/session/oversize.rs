@@ -14,7 +14,6 @@ use super::super::{FollowUp, Halt};
 use super::Session;
 use crate::contract::{Meter, NotAccepted, Report, Side};
 use crate::policy::{Action, OnOversize};
-use crate::walk::Decision;
 
 impl Session {
     /// Decides on a frame of a delivery over its limit; `None` if the frame is forwarded.
@@ -28,40 +27,35 @@ impl Session {
     ) -> Option<Halt> {
         let jobs = self.jobs_at_stake(incoming.from);
         let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
-        cx.reports().grow(link, delivery.size());
+        cx.shared.reports.grow(link, delivery.size());
         if incoming.is_last() {
             let precision = match delivery.is_aborted() {
                 true => Precision::LowerBound,
                 false => Precision::Exact,
             };
-            cx.reports().finish(link, precision, meter);
+            cx.shared.reports.finish(link, precision, meter);
         }
-        let drop = || {
-            Some(Halt::decided(Decision {
-                drop: incoming.len() as u64,
-                then: incoming.is_last().then_some(FollowUp::Answer(link)),
-                ..Decision::default()
-            }))
-        };
+        let then = incoming.is_last().then_some(FollowUp::Answer(link));
+        let dropped = Some(Halt::withhold(incoming.len(), then));
         if delivery.is_refused() && delivery.txn_id().is_none() {
-            return drop();
+            return dropped;
         }
         let cause = delivery.cause(incoming.transfer)?;
         if let (Side::Client, Some(txn_id)) = (incoming.from, delivery.txn_id()) {
-            cx.transactions().add(txn_id, &cause);
+            cx.shared.transactions.add(txn_id, &cause);
         }
         if !delivery.is_refused() {
             let has_outcome =
-                cx.guard().on_oversize() == OnOversize::Reject && !delivery.is_settled();
+                cx.guard.on_oversize() == OnOversize::Reject && !delivery.is_settled();
             match delivery.action()? {
                 Action::Detach if delivery.ends_session(jobs) => {
-                    cx.reports().finish(link, Precision::LowerBound, meter);
+                    cx.shared.reports.finish(link, Precision::LowerBound, meter);
                     self.cut(key, cx);
                     self.end_both(cause, cx);
                     return Some(Halt::drop(incoming.len()));
                 }
                 Action::Detach if !has_outcome => {
-                    cx.reports().finish(link, Precision::LowerBound, meter);
+                    cx.shared.reports.finish(link, Precision::LowerBound, meter);
                     return Some(self.refuse_link(key, incoming, &cause, cx));
                 }
                 // The receiver drops its incomplete part when the connection closes.
@@ -70,7 +64,7 @@ impl Session {
             }
             self.cut(key, cx);
         }
-        drop()
+        dropped
     }
 
     /// The deliveries that a side could settle after one of its own messages was refused.
@@ -153,7 +147,7 @@ impl Session {
         for side in [Side::Client, Side::Broker] {
             if let Some(handle) = self.links[key].handle(side) {
                 let cause = cause.clone();
-                self.send(side.other(), OwnFrame::Detach { handle, cause }, cx);
+                self.send(side.other(), OwnFrame::Detach(handle, cause), cx);
             }
         }
     }
@@ -166,7 +160,7 @@ impl Session {
         cx: &mut Context<'_>,
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let IncomingTransfer { from, transfer, .. } = *incoming;
+        let (from, transfer) = (incoming.from, incoming.transfer);
         let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
         let ended = match link.filter(|link| link.sender() == from) {
             Some(link) => link
@@ -190,7 +184,7 @@ impl Session {
                     translator.forget(id);
                 }
             }
-            return cx.unknown(from, incoming.header);
+            return cx.shared.unknown(from, incoming.header, cx.guard);
         };
         deliveries.window.receive();
         // A delivery that was sent before the detach arrived has used up a delivery-id.
@@ -202,7 +196,7 @@ impl Session {
             deliveries.number_from(id).refuse(id);
         }
         if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
-            cx.transactions().add(txn_id, cause);
+            cx.shared.transactions.add(txn_id, cause);
         }
         self.keep_window_open(from, cx);
         Err(Halt::drop(incoming.len()))

@@ -7,7 +7,7 @@ use parsers::amqp10::WholeDelivery;
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
-use super::super::presettled::How;
+use super::super::presettled::{How, change};
 use super::super::rewrite::{Wanted, front};
 use super::super::store::LinkKey;
 use super::super::transactions::{MAX_FAILED, Request};
@@ -15,8 +15,8 @@ use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
 use crate::contract::{Ceiling, Meter, Side};
+use crate::guard::observe_control;
 use crate::policy::OnOversize;
-use crate::walk::Decision;
 
 impl Session {
     /// The fast path: counts a run of small messages on one link exactly as [`Session::transfer`] would.
@@ -35,12 +35,11 @@ impl Session {
         if !deliveries.window.is_even() || deliveries.translator.is_some() {
             return 0;
         }
-        let link = self
-            .handles
-            .of(from)
-            .get(&first.handle)
-            .map(|&key| &mut self.links[key]);
-        let Some(link) = link.filter(|link| link.carries(from)) else {
+        let key = self.handles.of(from).get(&first.handle);
+        let Some(link) = key
+            .map(|&key| &mut self.links[key])
+            .filter(|it| it.carries(from))
+        else {
             return 0;
         };
         let (run, frames) = link.pass_whole(first, input, ceiling, &mut self.jobs, meter);
@@ -71,7 +70,7 @@ impl Session {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let from = incoming.from;
-        if cx.transactions().overflows() || self.rollbacks.len() > MAX_FAILED {
+        if cx.shared.transactions.overflows() || self.rollbacks.len() > MAX_FAILED {
             return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
         }
         let Some(key) = self.link_of(incoming) else {
@@ -91,7 +90,7 @@ impl Session {
             Some(halt) => Err(halt),
             None => self.forward(key, incoming, cx, meter),
         };
-        if cx.unsettles() {
+        if cx.shared.unsettles {
             self.send_credit_if_due(key, cx);
         }
         if self.deliveries.of(from).window.behind() != 0 {
@@ -110,13 +109,13 @@ impl Session {
     ) -> Result<Option<Halt>, Halt> {
         let jobs = self.jobs_at_stake(incoming.from);
         let delivery = self.receive(key, incoming, cx)?;
-        if let Some((excess, action)) = delivery.judge(cx.guard(), jobs) {
-            let (link, address) = (
+        if let Some((excess, action)) = delivery.judge(cx.guard, jobs) {
+            let address = self.links[key].address().map(str::as_bytes);
+            let (link, report) = (
                 cx.link_id(key),
-                self.links[key].address().map(str::as_bytes),
+                excess.report(incoming.from, action, address),
             );
-            cx.reports()
-                .begin(link, excess.report(incoming.from, action, address), meter);
+            cx.shared.reports.begin(link, report, meter);
         } else if delivery.action().is_none() {
             return Ok(None);
         }
@@ -135,17 +134,17 @@ impl Session {
         let from = incoming.from;
         let before = self.links[key].current().map(Delivery::size_so_far);
         let size = before.unwrap_or(0) + incoming.payload_len() as u64;
-        cx.guard().check_control(from, size)?;
-        let is_whole =
-            before.is_none() && incoming.is_last() && incoming.len() <= cx.guard().ceiling();
+        let (size, ceiling) = (size.try_into().unwrap_or(usize::MAX), cx.guard.ceiling());
+        cx.guard.check_control(from, size, ceiling)?;
+        let is_whole = before.is_none() && incoming.is_last() && incoming.len() <= ceiling;
         let request = match from {
             Side::Broker => Request::Forward,
-            Side::Client if is_whole => cx.transactions().judge(incoming)?,
-            Side::Client => cx.transactions().judge_unread(),
+            Side::Client if is_whole => cx.shared.transactions.judge(incoming)?,
+            Side::Client => cx.shared.transactions.judge_unread(),
         };
         let delivery = self.receive(key, incoming, cx)?;
         if incoming.is_last() {
-            cx.guard().observe_control(from, size, meter);
+            observe_control(from, size, ceiling, meter);
         }
         match request {
             Request::Forward => {}
@@ -168,16 +167,14 @@ impl Session {
     ) -> Result<&mut Delivery, Halt> {
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(incoming.from));
         if link.current().is_none() {
-            let Some(id) = incoming.transfer.delivery_id else {
-                return Err(unexpected(incoming.header));
-            };
-            let guard = cx.guard();
+            let (id, guard) = (incoming.transfer.delivery_id, cx.guard);
+            let id = id.ok_or_else(|| unexpected(incoming.header))?;
             let refuses = guard.refuses(incoming.from);
             // A message that cannot be refused does not wait for more frames.
             let frames = if refuses { deliveries.window.left() } else { 0 };
             let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
-            if cx.unsettles() && !deliveries.unsettled.is_full() {
-                link.change_settlement(&mut delivery, incoming, guard)?;
+            if cx.shared.unsettles && !deliveries.unsettled.is_full() {
+                delivery.set_change(change(incoming, link, &delivery, guard.ceiling())?);
             }
             if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
                 return Err(unexpected(incoming.header));
@@ -213,10 +210,7 @@ impl Session {
         let rewrite = delivery.next_rewrite();
         let Some(received_id) = known_id.or_else(|| deliveries.number(id, key, rewrite.is_some()))
         else {
-            return Err(cx.too_many(Ceiling::new(
-                "unsettled deliveries",
-                Translator::MOST_STRETCHES,
-            )));
+            return Err(cx.too_many(Translator::MOST_STRETCHES));
         };
         delivery.forward_as(received_id);
         deliveries.window.forward();
@@ -252,23 +246,11 @@ impl Session {
         if is_aborted {
             self.forget_unsettled(from, received_id, cx);
         }
-        let Some(front) = front else {
+        let Some((mut first, second)) = front else {
             return Ok(len);
         };
-        let then = front.second.map(|(inject, rest)| {
-            let second = Decision {
-                inject,
-                forward: rest as u64,
-                ..Decision::default()
-            };
-            FollowUp::SecondHalf(cx.link_id(key).session, Box::new(second))
-        });
-        Err(Halt::decided(Decision {
-            drop: front.taken as u64,
-            is_kept: false,
-            inject: front.octets,
-            forward: front.rest as u64,
-            then,
-        }))
+        let session = cx.link_id(key).session;
+        first.then = second.map(|it| FollowUp::SecondHalf(session, Box::new(it)));
+        Err(Halt::decided(first))
     }
 }

@@ -1,6 +1,6 @@
 //! Delivery-ids that differ between the two sides.
 
-use crate::protocols::amqp10::store::{Key, LinkKey};
+use crate::protocols::amqp10::store::Key;
 use crate::protocols::amqp10::translate::{Origin, Translator};
 
 /// A translator after these deliveries: `true` for a forwarded one, each on its own link.
@@ -11,7 +11,7 @@ fn after(base: u32, deliveries: &[bool]) -> Translator {
         assert_eq!(translator.begin(id), nth > 0);
         if is_forwarded {
             translator
-                .forward(id, Some(LinkKey::new(nth as usize)))
+                .forward(id, Some(Key(nth as usize)))
                 .expect("an id");
         } else {
             translator.refuse(id);
@@ -37,10 +37,10 @@ fn a_delivery_id_cannot_be_used_again() {
 #[test]
 fn only_the_deliveries_of_a_closed_link_are_forgotten() {
     let mut translator = after(0, &[true, true, true]);
-    translator.forget_link(LinkKey::new(1));
+    translator.forget_link(Key(1));
     // The link may be resumed, and its index is used again.
-    translator.suspend_link(LinkKey::new(2));
-    translator.forget_link(LinkKey::new(2));
+    translator.suspend_link(Key(2));
+    translator.forget_link(Key(2));
     let runs = translator.disposition(Origin::Receiver, (0, 3), true);
     assert_eq!(runs, Some(vec![(0, 0), (2, 2)]));
 }
@@ -48,7 +48,7 @@ fn only_the_deliveries_of_a_closed_link_are_forgotten() {
 #[test]
 fn a_disposition_that_settles_nothing_may_have_few_stretches() {
     let all = (0, i32::MAX as u32);
-    let most = Translator::MOST_NAMED;
+    let most = Translator::MOST_NAMED.limit;
     let mut translator = after(0, &vec![true; most]);
     let runs = translator.disposition(Origin::Receiver, all, false);
     assert_eq!(runs, Some(vec![(0, most as u32 - 1)]));

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::store::LinkKey;
-use super::super::translate::{IdRun, near};
+use super::super::translate::{IdRun, ascending, near};
 use super::Rewrite;
 use super::metrics::PresettledOutcome;
 
@@ -87,16 +87,14 @@ impl Unsettled {
         };
         self.latest = self.latest.max(id);
         self.deliveries += 1;
-        self.put(
-            id,
-            UnsettledRun {
-                last: id,
-                link,
-                address: rewrite.address.clone(),
-                second: rewrite.second,
-                outcome: None,
-            },
-        );
+        let run = UnsettledRun {
+            last: id,
+            link,
+            address: rewrite.address.clone(),
+            second: rewrite.second,
+            outcome: None,
+        };
+        self.put(id, run);
     }
 
     /// Removes a delivery that was aborted or refused. Returns its link; none if the broker
@@ -124,7 +122,7 @@ impl Unsettled {
     /// The work depends on the number of runs, not on the size of the range.
     pub(in super::super::super) fn disposition(
         &mut self,
-        (first, last): IdRun,
+        run: IdRun,
         settled: bool,
         outcome: Option<PresettledOutcome>,
     ) -> Settlements {
@@ -132,12 +130,7 @@ impl Unsettled {
         if self.runs.is_empty() || !settled && outcome.is_none() {
             return settlements;
         }
-        // RabbitMQ 3 sometimes sends the range backwards.
-        let (first, last) = if (last.wrapping_sub(first) as i32) < 0 {
-            (last, first)
-        } else {
-            (first, last)
-        };
+        let (first, last) = ascending(run);
         let (first, last) = (near(self.latest, first), near(self.latest, last));
         for (from, mut run) in self.take(first, last) {
             if !settled && !run.second {
@@ -166,26 +159,13 @@ impl Unsettled {
         let before = self.runs.range(..first).next_back();
         let before = before.filter(|(_, run)| run.last >= first);
         let from = before.map_or(first, |(&from, _)| from);
-        let touched: Vec<u64> = self
-            .runs
-            .range(from..=last)
-            .map(|(&from, _)| from)
-            .collect();
+        let touched = Vec::from_iter(self.runs.range(from..=last).map(|(&from, _)| from));
         let mut taken = Vec::with_capacity(touched.len());
         for from in touched {
-            let Some(run) = self.runs.remove(&from) else {
-                continue;
-            };
+            let run = self.runs.remove(&from).expect("a run that was found");
             let (begin, end) = (from.max(first), run.last.min(last));
             if from < begin {
-                let last = begin - 1;
-                self.runs.insert(
-                    from,
-                    UnsettledRun {
-                        last,
-                        ..run.clone()
-                    },
-                );
+                self.runs.entry(from).or_insert(run.clone()).last = begin - 1;
             }
             if end < run.last {
                 self.runs.insert(end + 1, run.clone());

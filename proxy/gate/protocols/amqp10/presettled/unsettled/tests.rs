@@ -16,7 +16,7 @@ fn add(unsettled: &mut Unsettled, id: u32, link: usize, second: bool) {
         edit,
         address,
     };
-    unsettled.add(id, LinkKey::new(link), &rewrite);
+    unsettled.add(id, Key(link), &rewrite);
 }
 
 #[test]
@@ -91,14 +91,14 @@ proptest! {
                 }
             } else if kind == 3 && next > 0 {
                 let at = all.iter().position(|it| it.0 == id(one));
-                prop_assert_eq!(unsettled.remove(id(one)).map(Key::index), at.map(|at| all.remove(at).1));
+                prop_assert_eq!(unsettled.remove(id(one)).map(|it| it.0), at.map(|at| all.remove(at).1));
             } else {
                 use PresettledOutcome::{Accepted, Rejected};
                 let (range, outcome) = ((id(one), id(other)), [None, Some(Accepted), Some(Rejected)][link]);
                 let settlements = unsettled.disposition(range, flag, outcome);
                 let (mut expected, to_settle) = dispose(&mut all, range, flag, outcome);
                 let done = settlements.settled.iter();
-                let done = done.flat_map(|it| vec![(it.link.index(), it.outcome); it.deliveries as usize]);
+                let done = done.flat_map(|it| vec![(it.link.0, it.outcome); it.deliveries as usize]);
                 let mut done: Vec<_> = done.collect();
                 done.sort_by_key(|&(link, outcome)| (link, outcome as usize));
                 expected.sort_by_key(|&(link, outcome)| (link, outcome as usize));
