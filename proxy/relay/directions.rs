@@ -6,7 +6,7 @@ use std::task::Context;
 
 use gate::{Gate, PerSide, Reason, Side};
 
-use super::forwarder::{Awaited, Forwarder, Round, Source};
+use super::forwarder::{Awaited, Forwarder, Pacer, Round, Source};
 use super::watch::Sample;
 use crate::transport::{Socket, SocketOption};
 
@@ -43,6 +43,12 @@ impl<S: Socket> Directions<S> {
     #[inline]
     pub(super) fn of(&mut self, from: Side) -> &mut Forwarder<S> {
         self.forwarders.of_mut(from)
+    }
+
+    /// The client's pacer, if quotas may apply to it.
+    #[inline]
+    pub(super) fn pacer(&mut self) -> &mut Option<Box<Pacer>> {
+        self.forwarders.client.pacer()
     }
 
     #[inline]

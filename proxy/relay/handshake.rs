@@ -65,12 +65,9 @@ impl Handshake {
 
     /// Pauses the timer while the client waits for its broker.
     pub(super) fn pause(&mut self) {
-        if self.paused_since.is_some() {
-            return;
-        }
-        self.paused_since = Some(Instant::now());
-        if let Some(slot) = &mut self.slot {
-            slot.release();
+        if self.paused_since.is_none() {
+            self.paused_since = Some(Instant::now());
+            self.slot.iter_mut().for_each(UnidentifiedSlot::release);
         }
     }
 
@@ -79,9 +76,7 @@ impl Handshake {
         if let Some(since) = self.paused_since.take() {
             let deadline = self.time.deadline() + since.elapsed();
             self.time.as_mut().reset(deadline);
-            if let Some(slot) = &mut self.slot {
-                slot.occupy();
-            }
+            self.allow_eviction();
         }
     }
 

@@ -29,8 +29,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use gate::contract::Ceiling;
@@ -45,7 +44,7 @@ use tracing::warn;
 use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, UnidentifiedSlot};
 use self::pump::{Pump, PumpEvent};
 use self::record::ConnectionRecord;
-use self::start::{StartedClient, StartedRelay, start_client};
+use self::start::{StartedRelay, start_client};
 use self::task::run_relay;
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
@@ -103,10 +102,10 @@ impl RelayContext {
 /// The numbers of clients in each state.
 #[derive(Debug)]
 pub struct ClientCounts {
-    connected: AtomicUsize,
+    connected: Arc<AtomicUsize>,
     accepted_total: AtomicUsize,
     /// Connected clients that have no broker connection yet.
-    without_broker: AtomicU64,
+    without_broker: Arc<AtomicUsize>,
     /// Connected clients that have not identified themselves.
     unidentified: Arc<UnidentifiedClients>,
     /// Free large buffers for clients that the broker has not accepted.
@@ -118,9 +117,9 @@ pub struct ClientCounts {
 impl Default for ClientCounts {
     fn default() -> Self {
         Self {
-            connected: AtomicUsize::default(),
+            connected: Arc::default(),
             accepted_total: AtomicUsize::default(),
-            without_broker: AtomicU64::default(),
+            without_broker: Arc::default(),
             unidentified: Arc::default(),
             usage: Arc::default(),
             large_buffers: Arc::new(Semaphore::new(LARGE_BUFFERS)),
@@ -135,7 +134,7 @@ impl ClientCounts {
 
     /// Clients without a broker connection: each will need another socket.
     pub fn without_broker(&self) -> u64 {
-        self.without_broker.load(Relaxed)
+        self.without_broker.load(Relaxed) as u64
     }
 }
 
@@ -154,25 +153,23 @@ pub(crate) fn serve_behind(
 ) {
     let connection = 1 + shared.client_counts.accepted_total.fetch_add(1, Relaxed) as u64;
     let record = ConnectionRecord::new(&shared.metrics, connection, peer);
-    let (slot, exceeded) = ConnectionSlot::take(shared);
+    let (slot, others) = Counted::new(&shared.client_counts.connected);
     let unidentified = &shared.client_counts.unidentified;
-    if let Some(ceiling) = exceeded
+    if let Some(most) = shared.max_connections.filter(|most| others >= most.get())
+        && let ceiling = Ceiling::new("--max-connections", most.get())
         && !unidentified.evict_oldest(ceiling)
     {
-        record.exceeded(Some(ceiling), None);
-        record.close(Ending::ours(Reason::TooManyConnections), None);
-        return;
+        return record.close_early(Ending::ours(Reason::TooManyConnections), Some(ceiling));
     }
     let deadline = Instant::now() + shared.handshake_timeout;
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
-    let without_broker = WithoutBroker::new(&shared.client_counts);
+    let (without_broker, _) = Counted::new(&shared.client_counts.without_broker);
     let (context, route) = (Arc::clone(shared), Arc::clone(route));
     let starting = async move {
-        let (shared, own_route) = (Arc::clone(&context), Arc::clone(&route));
-        let StartedClient { started, hop } = start_client(
-            shared,
-            own_route,
+        let (started, hop) = start_client(
+            &context,
+            &route,
             &http_proxies,
             client,
             record,
@@ -203,7 +200,7 @@ async fn dial(
     route: &Route,
     origin: &ClientOrigin,
     tls: &ClientTls,
-    _without_broker: WithoutBroker,
+    _without_broker: Counted,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let broker = route.broker(&origin.hop).to_string();
     let connected =
@@ -257,11 +254,7 @@ async fn establish<S: Socket>(
     started: StartedRelay<'_, S>,
     broker: &(dyn Display + Sync),
 ) -> Option<Box<Pump<S>>> {
-    let StartedRelay {
-        mut pump,
-        mut dial,
-        mut dialled,
-    } = started;
+    let (mut pump, mut dial, mut dialled) = (started.pump, started.dial, started.dialled);
     loop {
         let result = match dialled.take() {
             Some(result) => *result,
@@ -313,38 +306,19 @@ fn broker_lost(shared: &RelayContext, fault: io::Error) -> ConnectError {
     error
 }
 
-/// Counts a client as one without a broker connection until this is dropped.
-struct WithoutBroker(Arc<ClientCounts>);
+/// Counts a client until this is dropped.
+struct Counted(Arc<AtomicUsize>);
 
-impl WithoutBroker {
-    fn new(client_counts: &Arc<ClientCounts>) -> Self {
-        client_counts.without_broker.fetch_add(1, Relaxed);
-        Self(Arc::clone(client_counts))
+impl Counted {
+    /// Also returns the count without this client.
+    fn new(count: &Arc<AtomicUsize>) -> (Self, usize) {
+        (Self(Arc::clone(count)), count.fetch_add(1, Relaxed))
     }
 }
 
-impl Drop for WithoutBroker {
+impl Drop for Counted {
     fn drop(&mut self) {
-        self.0.without_broker.fetch_sub(1, Relaxed);
-    }
-}
-
-/// Counts a client as connected until this is dropped.
-struct ConnectionSlot(Arc<ClientCounts>);
-
-impl ConnectionSlot {
-    /// Also returns the ceiling, if this client exceeds it.
-    fn take(shared: &RelayContext) -> (Self, Option<Ceiling>) {
-        let before = shared.client_counts.connected.fetch_add(1, Relaxed);
-        let most = shared.max_connections.filter(|most| before >= most.get());
-        let exceeded = most.map(|most| Ceiling::new("--max-connections", most.get()));
-        (Self(Arc::clone(&shared.client_counts)), exceeded)
-    }
-}
-
-impl Drop for ConnectionSlot {
-    fn drop(&mut self) {
-        self.0.connected.fetch_sub(1, Relaxed);
+        self.0.fetch_sub(1, Relaxed);
     }
 }
 

@@ -21,7 +21,7 @@ use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
-use super::{BrokerConnection, ConnectionSlot, RelayContext};
+use super::{BrokerConnection, Counted, RelayContext};
 use crate::lifecycle::{Notices, ShutdownStage};
 use crate::telemetry::Incident;
 use crate::transport::{self, Socket, SocketOption};
@@ -46,7 +46,7 @@ pub(super) struct Pump<S: Socket> {
     /// Whether the connection has learned of the shutdown.
     is_draining: bool,
     /// Counts the client once the connection is established.
-    _slot: Option<ConnectionSlot>,
+    _slot: Option<Counted>,
 }
 
 /// The reason why the pump returned.
@@ -64,16 +64,17 @@ pub(super) enum PumpEvent {
 }
 
 impl<S: Socket> Pump<S> {
-    /// A pump without a broker connection. The sources may already hold bytes.
+    /// A pump without a broker connection. The sources may already hold bytes. Boxed, because a task reserves space
+    /// for each value twice when the value moves.
     pub(super) fn new(
         client: S,
         sources: PerSide<Source>,
         gate: Box<dyn Gate>,
         record: ConnectionRecord,
         handshake: Handshake,
-        shared: Arc<RelayContext>,
-    ) -> Self {
-        Self {
+        shared: &Arc<RelayContext>,
+    ) -> Box<Self> {
+        Box::new(Self {
             _entry: None,
             directions: Directions::new(client, sources),
             gate,
@@ -82,11 +83,11 @@ impl<S: Socket> Pump<S> {
             watch: None,
             handshake: Some(Box::new(handshake)),
             record,
-            shared,
+            shared: Arc::clone(shared),
             notices: Notices::default(),
             is_draining: false,
             _slot: None,
-        }
+        })
     }
 
     /// Sets the broker connection.
@@ -97,7 +98,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Counts the client as connected until the connection has ended.
-    pub(super) fn keep_slot(&mut self, slot: ConnectionSlot) {
+    pub(super) fn keep_slot(&mut self, slot: Counted) {
         self._slot = Some(slot);
     }
 
@@ -108,7 +109,7 @@ impl<S: Socket> Pump<S> {
 
     /// The connection number and the client's address.
     pub(super) fn client(&self) -> (u64, SocketAddr) {
-        (self.record.connection(), self.record.peer())
+        self.record.client()
     }
 
     /// Ends a connection without its broker. The client sees the end of the stream, without an error message.
@@ -147,14 +148,12 @@ impl<S: Socket> Pump<S> {
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
         // A broker that has not closed its connection may be blocked, and its next write resets it.
         if !self.closing.is_exhausted(Side::Broker) {
-            lost += self
-                .directions
-                .socket(Side::Broker)
-                .map_or(0, |it| it.status().unsent);
+            let broker = self.directions.socket(Side::Broker);
+            lost += broker.map_or(0, |it| it.status().unsent);
         }
         let mut is_whole = self.closing.is_whole() || self.gate.phase() == Phase::Unidentified;
         let ending = self.closing.ending();
-        if let Some(pacer) = self.directions.of(Side::Client).pacer() {
+        if let Some(pacer) = self.directions.pacer() {
             is_whole &= lost == 0 || !pacer.is_behind();
             pacer.end(lost, ending, &*self.gate);
             self.record.restrained(pacer.take_events(), &*self.gate);
@@ -166,7 +165,7 @@ impl<S: Socket> Pump<S> {
         self.gate.finish(&mut meter);
         self.record.take(&mut meter, [0; 2], &*self.gate);
         self.record
-            .close_with_loss(ending, Some(&*self.gate), [lost, lost_received]);
+            .close(ending, Some(&*self.gate), [lost, lost_received]);
     }
 
     fn poll_turn(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> Poll<PumpEvent> {
@@ -225,13 +224,8 @@ impl<S: Socket> Pump<S> {
                 ShutdownStage::Running => {
                     // A silent connection would otherwise keep the old rules in memory.
                     self.gate.refresh(meter);
-                    let pacer = self.directions.of(Side::Client).pacer();
-                    Pacer::apply_rules(
-                        pacer,
-                        &self.shared,
-                        self.record.connection(),
-                        &mut *self.gate,
-                    );
+                    let ((connection, _), pacer) = (self.record.client(), self.directions.pacer());
+                    Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
                 }
                 ShutdownStage::Draining if was_draining => {}
                 ShutdownStage::Draining if self.gate.phase() > Phase::Unidentified => {
@@ -295,7 +289,7 @@ impl<S: Socket> Pump<S> {
     #[inline]
     fn settle_quotas(&mut self) -> bool {
         let awaits = self.directions.of(Side::Client).awaits();
-        let Some(pacer) = self.directions.of(Side::Client).pacer() else {
+        let Some(pacer) = self.directions.pacer() else {
             return false;
         };
         let is_ending = self.is_draining || self.closing.is_lingering();
@@ -304,7 +298,7 @@ impl<S: Socket> Pump<S> {
         self.record.restrained(pacer.take_events(), &*self.gate);
         match settlement {
             Settlement::Stays | Settlement::Moves => {}
-            Settlement::Exempt => *self.directions.of(Side::Client).pacer() = None,
+            Settlement::Exempt => *self.directions.pacer() = None,
             Settlement::TurnedAway => {
                 self.end_without_broker(Ending::ours(Reason::TooManyConnections))
             }
@@ -327,18 +321,15 @@ impl<S: Socket> Pump<S> {
         if self.gate.is_accepted() {
             self.handshake = None;
             // Without heartbeats, nothing else would show that a peer has vanished.
-            if SIDES
-                .iter()
-                .all(|&side| self.gate.heartbeat(side).is_none())
-            {
-                SIDES
-                    .into_iter()
-                    .for_each(|side| self.directions.set(side, SocketOption::KeepAlive));
+            if SIDES.map(|side| self.gate.heartbeat(side)) == [None; 2] {
+                for side in SIDES {
+                    self.directions.set(side, SocketOption::KeepAlive);
+                }
             }
             return Poll::Pending;
         }
         handshake.update(&*self.gate, has_spoken, self.closing.is_lingering());
-        let pacer = self.directions.of(Side::Client).pacer();
+        let pacer = self.directions.pacer();
         if pacer.as_ref().is_some_and(|it| it.holds_names()) {
             handshake.allow_eviction();
         }
@@ -410,9 +401,7 @@ impl<S: Socket> Pump<S> {
         let Some(watch) = &mut self.watch else {
             return;
         };
-        let samples = self
-            .directions
-            .samples(|socket| socket.status().acknowledged);
+        let samples = self.directions.samples(|it| it.status().acknowledged);
         let findings = watch.look(&samples, self.gate.heartbeat(Side::Client), now);
         for side in SIDES {
             if let Some(reason) = self.directions.look_after(side) {
@@ -427,10 +416,8 @@ impl<S: Socket> Pump<S> {
             self.gate.client_stalled();
         }
         if findings.client == ClientState::Hung && !self.closing.is_unreachable(Side::Client) {
-            self.give_up(
-                Incident::Unresponsive,
-                Ending::by(Side::Client, Reason::Reset),
-            );
+            let ending = Ending::by(Side::Client, Reason::Reset);
+            self.give_up(Incident::Unresponsive, ending);
             self.directions.of(Side::Client).source().abandon();
             self.handle(ClosingEvent::HungUp(Side::Client, Reason::Reset));
         }

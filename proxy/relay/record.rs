@@ -6,16 +6,14 @@ use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome, set_note_scope};
 use gate::policy::Mode;
-use gate::{
-    Direction, Ending, Gate, Identity, Limits, Meter, OwnChanges, Reason, Refusal, Report, Side,
-    VerdictKind,
-};
+use gate::{Direction, Ending, Gate, Limits, Meter, OwnChanges, Reason, Report, Side, VerdictKind};
 use tokio::time::Instant;
 
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
     Metrics, ProtocolMetrics, QuotaEvent,
 };
+use crate::transport;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]
@@ -57,18 +55,14 @@ struct ConnectionDetails {
 
 impl ConnectionDetails {
     /// The fields that identify the connection in log lines.
-    fn fields<'a>(
-        &self,
-        identity: Identity<'a>,
-        limits: Option<&'a Limits>,
-    ) -> ConnectionFields<'a> {
+    fn fields<'a>(&self, gate: Option<&'a dyn Gate>) -> ConnectionFields<'a> {
         ConnectionFields {
             connection: self.connection,
             peer: self.peer,
             protocol: self.protocol,
-            identity,
+            identity: gate.map(Gate::identity).unwrap_or_default(),
             is_accepted: self.is_accepted,
-            group: limits.and_then(Limits::group),
+            group: gate.and_then(Gate::limits).and_then(Limits::group),
         }
     }
 }
@@ -125,9 +119,9 @@ impl ConnectionRecord {
         if let Some(limits) = gate.limits() {
             limits.renew_samples(|| self.since.elapsed().as_secs());
         }
-        self.metrics.traffic().add(&mut self.traffic, meter, || {
-            self.details.fields(gate.identity(), gate.limits())
-        });
+        self.metrics
+            .traffic()
+            .add(&mut self.traffic, meter, || self.details.fields(Some(gate)));
         if meter.own != OwnChanges::default() {
             self.take_own(&meter.own);
         }
@@ -145,9 +139,9 @@ impl ConnectionRecord {
         }
     }
 
-    /// The client's address.
-    pub(super) fn peer(&self) -> SocketAddr {
-        self.details.peer
+    /// The connection number and the client's address.
+    pub(super) fn client(&self) -> (u64, SocketAddr) {
+        (self.details.connection, self.details.peer)
     }
 
     /// Replaces the socket's address with the client's real address from the PROXY header.
@@ -167,7 +161,7 @@ impl ConnectionRecord {
         // a client with an open and a close.
         self.details.is_accepted |= !matches!(outcome, LoginOutcome::Refused(_))
             && gate.closed_by().is_none_or(|it| it.side == Side::Client);
-        let fields = self.details.fields(gate.identity(), gate.limits());
+        let fields = self.details.fields(Some(gate));
         match outcome {
             LoginOutcome::Refused(why) => Incident::Login(why).report(&self.metrics, &fields),
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
@@ -184,39 +178,25 @@ impl ConnectionRecord {
         sums.zip(changes).for_each(|(sum, change)| *sum += change);
     }
 
-    /// The connection number.
-    pub(super) fn connection(&self) -> u64 {
-        self.details.connection
-    }
-
-    /// Lists a problem of this client in `sizegate top`.
-    #[cold]
-    pub(super) fn problem(&self, kind: &'static str, text: &str, gate: Option<&dyn Gate>) {
-        let identity = gate.map(Gate::identity).unwrap_or_default();
-        let fields = self.details.fields(identity, None);
-        self.metrics.traffic().problems().add(kind, &fields, text);
+    /// Lists a rejected client in `sizegate top`.
+    pub(super) fn list_rejected(&self, text: &str) {
+        let problems = self.metrics.traffic().problems();
+        problems.add("client rejected", &self.details.fields(None), text);
     }
 
     /// Counts and logs what quotas have done to the client.
     #[inline]
     pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn Gate) {
         for event in events {
-            event.report(
-                &self.metrics,
-                &self.details.fields(gate.identity(), gate.limits()),
-            );
+            event.report(&self.metrics, &self.details.fields(Some(gate)));
         }
     }
 
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
-        let explained = crate::transport::fault(fault)
-            .map(certs::explain)
-            .map(io::Error::other);
-        self.incident(
-            Incident::Tls(side, explained.as_ref().unwrap_or(fault)),
-            Some(gate),
-        );
+        let explained = transport::fault(fault).map(|it| io::Error::other(certs::explain(it)));
+        let fault = explained.as_ref().unwrap_or(fault);
+        self.incident(Incident::Tls(side, fault), Some(gate));
     }
 
     /// Logs the ceiling that ends the connection, if there is one.
@@ -228,23 +208,17 @@ impl ConnectionRecord {
 
     #[cold]
     pub(super) fn incident(&self, incident: Incident<'_>, gate: Option<&dyn Gate>) {
-        let identity = gate.map(Gate::identity).unwrap_or_default();
-        let fields = self.details.fields(identity, gate.and_then(Gate::limits));
-        incident.report(&self.metrics, &fields);
+        incident.report(&self.metrics, &self.details.fields(gate));
     }
 
-    /// Counts and logs the end of a connection that has lost nothing.
-    pub(super) fn close(self, ending: Ending, gate: Option<&dyn Gate>) {
-        self.close_with_loss(ending, gate, [0; 2]);
+    /// Counts and logs the end of a connection without a gate, and the ceiling that has caused it.
+    pub(super) fn close_early(self, ending: Ending, ceiling: Option<Ceiling>) {
+        self.exceeded(ceiling, None);
+        self.close(ending, None, [0; 2]);
     }
 
-    /// The same with the received bytes that were not forwarded, by direction.
-    pub(super) fn close_with_loss(
-        mut self,
-        ending: Ending,
-        gate: Option<&dyn Gate>,
-        lost: [u64; 2],
-    ) {
+    /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
+    pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Gate>, lost: [u64; 2]) {
         self.metrics.lost(lost);
         self.exceeded(gate.and_then(Gate::exceeded), gate);
         let closing = gate.and_then(Gate::closed_by);
@@ -257,8 +231,7 @@ impl ConnectionRecord {
             advertised_limit: gate.and_then(Gate::advertised),
             ..self.end(ending)
         };
-        let identity = gate.map(Gate::identity).unwrap_or_default();
-        let fields = self.details.fields(identity, gate.and_then(Gate::limits));
+        let fields = self.details.fields(gate);
         telemetry::closed_with_loss(&fields, ending, closed, lost);
     }
 
@@ -280,60 +253,44 @@ impl ConnectionRecord {
 
     #[cold]
     fn report(&mut self, position: usize, report: Report, gate: &dyn Gate) {
-        let fields = self.details.fields(gate.identity(), gate.limits());
+        let fields = self.details.fields(Some(gate));
+        let (traffic, log) = (self.metrics.traffic(), self.metrics.refusals());
+        let limits = gate.limits();
         match report {
             Report::Refused(refusal) => {
-                let mode = if refusal.verdict == VerdictKind::Denied {
-                    self.count_denied(&refusal, gate.limits());
-                    Mode::Enforce
-                } else {
-                    Mode::DryRun
-                };
-                if let Some(policy) = gate.limits().map(Limits::policy) {
+                let mut mode = Mode::DryRun;
+                if refusal.verdict == VerdictKind::Denied {
+                    mode = Mode::Enforce;
+                    let vhost = limits.map_or(OTHER, Limits::vhost_label);
+                    let group = limits.map_or(OTHER, Limits::group_label);
+                    self.protocol
+                        .denied(refusal.direction, refusal.action, vhost, group);
+                }
+                if let Some(policy) = limits.map(Limits::policy) {
                     policy.count_excess(refusal.direction, &refusal.rule, mode, refusal.size);
                 }
-                self.metrics.traffic().note_oversized(
-                    &mut self.traffic,
-                    &fields,
-                    &refusal,
-                    gate.limits(),
-                );
-                let log = self.metrics.refusals();
+                traffic.note_oversized(&mut self.traffic, &fields, &refusal, limits);
                 if gate.is_lower_bound(position) {
                     log.unfinished(Instant::now(), &fields, refusal);
                 } else {
                     log.refused(Instant::now(), &fields, refusal);
                 }
             }
-            Report::Large(large) => {
-                let traffic = self.metrics.traffic();
-                traffic.note(&mut self.traffic, &fields, &large, gate.limits());
-            }
+            Report::Large(large) => traffic.note(&mut self.traffic, &fields, &large, limits),
             Report::ControlOversize {
                 side,
                 verdict,
                 size,
                 limit,
-            } => {
-                Incident::ControlOversize(side, verdict, size, limit)
-                    .report(&self.metrics, &fields);
-            }
-            Report::NotAccepted(messages) => {
-                self.metrics
-                    .refusals()
-                    .not_accepted(Instant::now(), &fields, messages);
-            }
+            } => self.incident(
+                Incident::ControlOversize(side, verdict, size, limit),
+                Some(gate),
+            ),
+            Report::NotAccepted(messages) => log.not_accepted(Instant::now(), &fields, messages),
             Report::Malformed { side, what } => {
                 Incident::Malformed(side, &what).report(&self.metrics, &fields);
             }
         }
-    }
-
-    fn count_denied(&self, refusal: &Refusal, limits: Option<&Limits>) {
-        let vhost = limits.map_or(OTHER, Limits::vhost_label);
-        let group = limits.map_or(OTHER, Limits::group_label);
-        self.protocol
-            .denied(refusal.direction, refusal.action, vhost, group);
     }
 }
 
@@ -347,7 +304,7 @@ impl Drop for ConnectionRecord {
         if let Some(panic) = telemetry::current_panic() {
             let ending = Ending::ours(Reason::Panic);
             let closed = self.end(ending);
-            let fields = self.details.fields(Identity::default(), None);
+            let fields = self.details.fields(None);
             telemetry::panicked(&fields, ending, closed, &panic);
         }
     }
@@ -361,7 +318,7 @@ const OTHER: &str = "other";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gate::{PeerClose, Phase, Step};
+    use gate::{Identity, PeerClose, Phase, Step};
 
     /// A gate on which a side has closed the connection.
     struct ClosedGate(PeerClose);
@@ -410,7 +367,7 @@ mod tests {
                 side: Side::Client,
                 why: None,
             });
-            ConnectionRecord::new(&metrics, 1, peer).close(ending, Some(&gate));
+            ConnectionRecord::new(&metrics, 1, peer).close(ending, Some(&gate), [0; 2]);
             let series = format!("protocol=\"unknown\",reason=\"{reason}\",side=\"{side}\"}} 1\n");
             assert!(metrics.render().contains(&series), "{ending:?}");
         }

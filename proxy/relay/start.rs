@@ -22,19 +22,10 @@ use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
-use super::{BrokerConnection, DialFuture, RelayContext, WithoutBroker, broker_lost, dial};
-use crate::listen::{
-    self, ListenerSettings, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
-};
+use super::{BrokerConnection, Counted, DialFuture, RelayContext, broker_lost, dial};
+use crate::listen::{Negotiation, Rejection, answer_http_check, is_http_check, looks_like};
 use crate::transport::{Hop, Socket, SocketStream};
 use crate::upstream::{ConnectError, Route};
-
-/// A client that is ready to be relayed.
-pub(super) struct StartedClient {
-    pub(super) started: StartedRelay<'static, SocketStream>,
-    /// The client's TCP connection to sizegate.
-    pub(super) hop: Hop,
-}
 
 /// A connection with a known protocol.
 pub(super) struct StartedRelay<'a, S: Socket> {
@@ -45,30 +36,44 @@ pub(super) struct StartedRelay<'a, S: Socket> {
     pub(super) dialled: Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
 }
 
-/// Negotiates with a client and detects its protocol; `None` if the connection ended.
+/// Negotiates with a client and detects its protocol; `None` if the connection ended. Also returns its TCP
+/// connection to sizegate.
 pub(super) async fn start_client(
-    shared: Arc<RelayContext>,
-    route: Arc<Route>,
+    shared: &Arc<RelayContext>,
+    route: &Arc<Route>,
     http_proxies: &[IpNet],
     client: TcpStream,
-    record: Box<ConnectionRecord>,
+    mut record: Box<ConnectionRecord>,
     mut handshake: Handshake,
-    without_broker: WithoutBroker,
-) -> Option<StartedClient> {
-    let mut negotiation = Negotiation::new(
-        record.peer(),
-        http_proxies,
-        &shared.client_counts.large_buffers,
-    );
-    let (incoming, record) = negotiate(
-        &shared,
-        &route.incoming,
-        &mut negotiation,
-        client,
-        record,
-        &mut handshake,
-    )
-    .await?;
+    without_broker: Counted,
+) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
+    let ((_, peer), large_buffers) = (record.client(), &shared.client_counts.large_buffers);
+    let mut negotiation = Negotiation::new(peer, http_proxies, large_buffers);
+    let negotiated = shared
+        .within_handshake(
+            &mut handshake,
+            pin!(negotiation.run(&route.incoming, client)),
+        )
+        .await;
+    record.set_peer(negotiation.peer);
+    let incoming = match negotiated {
+        Ok(Ok(incoming)) => incoming,
+        Ok(Err(_)) if negotiation.exceeded.is_some() => {
+            record.close_early(
+                Ending::by(Side::Client, Reason::WebSocket),
+                negotiation.exceeded,
+            );
+            return None;
+        }
+        Ok(Err(rejection)) => {
+            Box::pin(reject(shared, rejection, record, &mut handshake)).await;
+            return None;
+        }
+        Err(ending) => {
+            record.close_early(ending, handshake.exceeded());
+            return None;
+        }
+    };
     let origin = incoming.origin;
     let settings = shared.settings();
     let opening = Opening {
@@ -77,39 +82,10 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
-    let (context, tls) = (Arc::clone(&shared), negotiation.tls);
+    let (context, route, tls) = (Arc::clone(shared), Arc::clone(route), negotiation.tls);
     let dial = Box::pin(async move { dial(&context, &route, &origin, &tls, without_broker).await });
-    let started = start_relay(&shared, incoming.stream, record, &opening, handshake, dial).await?;
-    let hop = origin.hop;
-    Some(StartedClient { started, hop })
-}
-
-/// Reads the PROXY header and completes the TLS handshake; `None` if the connection ended.
-async fn negotiate(
-    shared: &RelayContext,
-    settings: &ListenerSettings,
-    negotiation: &mut Negotiation<'_>,
-    client: TcpStream,
-    mut record: Box<ConnectionRecord>,
-    handshake: &mut Handshake,
-) -> Option<(listen::IncomingClient, Box<ConnectionRecord>)> {
-    let negotiated = shared
-        .within_handshake(handshake, pin!(negotiation.run(settings, client)))
-        .await;
-    record.set_peer(negotiation.peer);
-    match negotiated {
-        Ok(Err(_)) if negotiation.exceeded.is_some() => {
-            record.exceeded(negotiation.exceeded, None);
-            record.close(Ending::by(Side::Client, Reason::WebSocket), None);
-        }
-        Ok(Ok(incoming)) => return Some((incoming, record)),
-        Ok(Err(rejection)) => Box::pin(reject(shared, rejection, record, handshake)).await,
-        Err(ending) => {
-            record.exceeded(handshake.exceeded(), None);
-            record.close(ending, None);
-        }
-    }
-    None
+    let started = start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
+    Some((started, origin.hop))
 }
 
 /// Logs a rejected client, counts it and closes its connection.
@@ -137,12 +113,12 @@ async fn reject(
     };
     // Health checks close or reset their connection, often. They are not worth a warning.
     if !matches!(ending.reason, Reason::Closed | Reason::Reset) {
-        let (connection, peer) = (record.connection(), record.peer());
+        let (connection, peer) = record.client();
         let looks_like = rejection.looks_like();
         warn!(connection, %peer, looks_like, error = %rejection, "client rejected");
-        record.problem("client rejected", &rejection.to_string(), None);
+        record.list_rejected(&rejection.to_string());
     }
-    record.close(ending, None);
+    record.close_early(ending, None);
     handshake.set_deadline(Instant::now() + shared.linger);
     // The client has been sent the reason. Whether it reads the reason makes no difference.
     let _ = shared
@@ -172,23 +148,19 @@ pub(super) async fn start_relay<'a, S: Socket>(
             }
         }
     };
-    let greeted = match shared
+    let greeted = shared
         .within_handshake(&mut handshake, pin!(first_bytes))
-        .await
-    {
-        Ok(greeted) => greeted,
-        Err(ending) => Err(ending),
-    };
-    let (protocol, gate) = match greeted {
+        .await;
+    let (protocol, gate) = match greeted.and_then(|it| it) {
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {
                 Reason::UnknownProtocol => log_unknown(&record, source.input()),
                 Reason::WebSocket => {
-                    let (connection, peer) = (record.connection(), record.peer());
+                    let (connection, peer) = record.client();
                     let error = "malformed WebSocket frame, or a text frame";
                     warn!(connection, %peer, error, "client rejected");
-                    record.problem("client rejected", error, None);
+                    record.list_rejected(error);
                 }
                 Reason::ProxyProtocol => {
                     let rejection = Rejection::UntrustedHeader;
@@ -199,8 +171,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
             }
             // TLS sends a close_notify if the socket takes it at once.
             poll_fn(|cx| Poll::Ready(Pin::new(&mut client).poll_shutdown(cx).is_ready())).await;
-            record.exceeded(handshake.exceeded(), None);
-            record.close(ending, None);
+            record.close_early(ending, handshake.exceeded());
             return None;
         }
     };
@@ -211,18 +182,11 @@ pub(super) async fn start_relay<'a, S: Socket>(
         }
         None => {}
     }
-    // Boxed, because a task reserves space for each value twice when the value moves.
-    let pump = Box::new(Pump::new(
-        client,
-        PerSide {
-            client: source,
-            broker: greeting,
-        },
-        gate,
-        *record,
-        handshake,
-        Arc::clone(shared),
-    ));
+    let sources = PerSide {
+        client: source,
+        broker: greeting,
+    };
+    let pump = Pump::new(client, sources, gate, *record, handshake, shared);
     Some(StartedRelay {
         pump,
         dial,
@@ -232,7 +196,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
 
 /// Logs a client with an unknown protocol, and a hint at the right kind of listener.
 fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8]) {
-    let (connection, peer) = (record.connection(), record.peer());
+    let (connection, peer) = record.client();
     let looks_like = looks_like(first_bytes);
     let hint = match looks_like {
         "HTTP" => Some("WebSocket clients need a ws:// or wss:// listener"),
@@ -241,7 +205,7 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8]) {
     };
     warn!(connection, %peer, looks_like, hint, "unknown protocol");
     let text = format!("unknown protocol: {}", hint.unwrap_or(looks_like));
-    record.problem("client rejected", &text, None);
+    record.list_rejected(&text);
 }
 
 /// Waits until the broker sends a greeting or cannot be reached (`--on-unknown forward`).
@@ -314,24 +278,20 @@ async fn detect_protocol<S: Socket>(
             Reason::Tls => Ending::by(Side::Client, Reason::Reset),
             _ => Ending::by(Side::Client, reason),
         })?;
-        match (detect(source.input(), only), shared.on_unknown) {
+        let reason = match (detect(source.input(), only), shared.on_unknown) {
             (Detection::Known(protocol), _) => {
                 return Ok((Some(protocol.name), (protocol.open)(opening)));
             }
-            (Detection::NeedMore, _) => {}
-            (Detection::ProxyHeader, _) => {
-                return Err(Ending::by(Side::Client, Reason::ProxyProtocol));
-            }
+            (Detection::NeedMore, _) => continue,
+            (Detection::ProxyHeader, _) => Reason::ProxyProtocol,
             (Detection::Unknown, OnUnknown::Close)
                 if is_http_check(source.input())
                     && (policy.mode() != Mode::DryRun || !may_stay_unread(opening)) =>
             {
                 answer_http_check(client).await;
-                return Err(Ending::by(Side::Client, Reason::Closed));
+                Reason::Closed
             }
-            (Detection::Unknown, _) if !may_stay_unread(opening) => {
-                return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
-            }
+            (Detection::Unknown, _) if !may_stay_unread(opening) => Reason::UnknownProtocol,
             (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
                 return Ok((None, Box::new(Opaque::default())));
             }
@@ -342,10 +302,9 @@ async fn detect_protocol<S: Socket>(
             {
                 return Ok((None, Box::new(Opaque::observing(opening.settings))));
             }
-            (Detection::Unknown, _) => {
-                return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
-            }
-        }
+            (Detection::Unknown, _) => Reason::UnknownProtocol,
+        };
+        return Err(Ending::by(Side::Client, reason));
     }
 }
 

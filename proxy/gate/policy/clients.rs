@@ -85,9 +85,9 @@ impl Clients {
         clients.add_vhosts(spec);
         let members = clients.add_groups(&spec.groups);
         let (mut ids, mut filed) = (HashMap::new(), HashMap::new());
-        let mut scoped = |rules| {
+        let rules = Both::new(|direction| {
             let mut all = Vec::new();
-            for (given, rule) in <[Rule]>::iter(rules).enumerate() {
+            for (given, rule) in spec.of(direction).0.iter().enumerate() {
                 for scope in ClientScope::all(rule, &members) {
                     let member = scope.member.map_or(Fit::NAME, |member| member.user);
                     let id = *ids
@@ -102,11 +102,7 @@ impl Clients {
                 }
             }
             all
-        };
-        let rules = Both {
-            to_broker: scoped(&spec.send_rules),
-            to_client: scoped(&spec.receive_rules),
-        };
+        });
         (clients, rules)
     }
 

@@ -38,14 +38,10 @@ impl Limits {
 
     fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
         let (scopes, labels) = (client.scopes(), client.labels());
-        let reach = |direction| policy.table(direction, syntax).reach(&scopes);
         let limits = Self {
             policy: Arc::clone(policy),
             syntax,
-            reach: Both {
-                to_broker: reach(Direction::ToBroker),
-                to_client: reach(Direction::ToClient),
-            },
+            reach: Both::new(|it| policy.table(it, syntax).reach(&scopes)),
             others: Box::default(),
             labels,
             samples: Samples::default(),

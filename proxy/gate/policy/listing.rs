@@ -19,12 +19,10 @@ impl PolicySpec {
         let members = self.members();
         let member = |rule: &Rule| members.get(rule.group()?).copied().flatten();
         let mut rows = vec![["DIRECTION", "LIMIT", "RANK", "RULE"].map(str::to_owned)];
-        let directions = [
-            (Direction::ToBroker, &self.send_rules),
-            (Direction::ToClient, &self.receive_rules),
-        ];
-        for (direction, rules) in directions {
-            let mut sorted: Vec<_> = rules
+        for direction in Direction::ALL {
+            let mut sorted: Vec<_> = self
+                .of(direction)
+                .0
                 .iter()
                 .enumerate()
                 .map(|(given, rule)| (Precedence::of(rule, given, member(rule), None), rule))

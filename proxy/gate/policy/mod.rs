@@ -107,23 +107,11 @@ impl Policy {
     /// Compiles a configuration without checking it for problems.
     pub fn compile(spec: &PolicySpec) -> Self {
         let (clients, rules) = Clients::new(spec);
-        let usage = Both {
-            to_broker: Usage::new(&spec.send_rules, &spec.send),
-            to_client: Usage::new(&spec.receive_rules, &spec.receive),
-        };
-        let tables = |syntax| Both {
-            to_broker: RuleTable::new(
-                &rules.to_broker,
-                usage.to_broker.limits(),
-                &spec.send,
-                syntax,
-            ),
-            to_client: RuleTable::new(
-                &rules.to_client,
-                usage.to_client.limits(),
-                &spec.receive,
-                syntax,
-            ),
+        let usage = Both::new(|it| Usage::new(spec.of(it).0, spec.of(it).1));
+        let tables = |syntax| {
+            Both::new(|it| {
+                RuleTable::new(rules.get(it), usage.get(it).limits(), spec.of(it).1, syntax)
+            })
         };
         Self {
             names: tables(AddressSyntax::Name),
@@ -168,13 +156,8 @@ impl Policy {
         groups: &[Group],
         default: &str,
     ) -> Option<Box<(PolicySpec, Arc<Self>)>> {
-        let none = Limit::new(ByteSize(0), default);
         (!rules.is_empty()).then(|| {
-            let spec = PolicySpec {
-                send_rules: rules,
-                groups: groups.to_vec(),
-                ..PolicySpec::new(none.clone(), none)
-            };
+            let spec = PolicySpec::selecting(rules, groups, default);
             let mut policy = Self::compile(&spec);
             policy.clients.has_server_names = self.clients.has_server_names;
             Box::new((spec, Arc::new(policy)))

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::{ByteSize, Group, Limit, OnOversize, Policy, PolicySpec, Rule, Selector};
+use super::{Group, Limit, OnOversize, Policy, PolicySpec, Rule, Selector};
 
 impl OnOversize {
     /// In the order of their sizes, from 1. If a client has two names, the mildest action applies.
@@ -15,12 +15,7 @@ impl OnOversize {
     #[doc(hidden)]
     pub fn rule(self, selectors: &[Selector], text: &str) -> Rule {
         let milder = Self::BY_SIZE.iter().take_while(|it| **it != self).count();
-        let mut rule = Rule::new(ByteSize(milder as u64 + 1), text);
-        for selector in selectors {
-            rule.narrow(selector.clone())
-                .expect("the selectors come from a rule");
-        }
-        rule
+        Rule::with_selectors(milder as u64 + 1, text, selectors)
     }
 
     /// The action that the limit of such a rule stands for; `None` for the default.

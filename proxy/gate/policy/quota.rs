@@ -6,9 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{
-    AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Policy, PolicySpec, Rule, Selector,
-};
+use super::{AddressSyntax, Direction, Group, Identity, Limit, Policy, PolicySpec, Rule, Selector};
 
 /// What a quota counts. One rule of each kind can apply to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -90,20 +88,9 @@ impl Quotas {
     /// of each is its position in `all`, from 1.
     fn spec(all: &[Quota], kind: QuotaKind, groups: &[Group]) -> PolicySpec {
         let numbered = all.iter().zip(1..).filter(|(quota, _)| quota.kind == kind);
-        let rules = numbered.map(|(quota, number)| {
-            let mut rule = Rule::new(ByteSize(number), Arc::clone(&quota.rule));
-            for selector in &quota.selectors {
-                rule.narrow(selector.clone())
-                    .expect("the selectors come from a rule");
-            }
-            rule
-        });
-        let none = Limit::new(ByteSize(0), "no limit");
-        PolicySpec {
-            send_rules: rules.collect(),
-            groups: groups.to_vec(),
-            ..PolicySpec::new(none.clone(), none)
-        }
+        let rules =
+            numbered.map(|(it, at)| Rule::with_selectors(at, Arc::clone(&it.rule), &it.selectors));
+        PolicySpec::selecting(rules.collect(), groups, "no limit")
     }
 
     /// The rules of each kind that has any, in the form of size limits.
@@ -114,22 +101,17 @@ impl Quotas {
     /// Each rule, and whether it has applied to a client.
     pub fn usage(&self) -> impl Iterator<Item = (&Quota, bool)> {
         let rules = self.searches.iter().flat_map(|(.., search)| search.usage());
-        rules.filter_map(|it| {
-            Some((
-                self.all.get(it.limit.size.0.checked_sub(1)? as usize)?,
-                it.has_applied,
-            ))
-        })
+        rules.filter_map(|it| Some((self.of_limit(it.limit)?, it.has_applied)))
     }
 
     /// The rule of each kind that applies to a client, in the order of [`QuotaKind::ALL`].
     pub fn of(&self, who: &Identity<'_>, syntax: AddressSyntax) -> impl Iterator<Item = &Quota> {
         self.searches.iter().filter_map(move |(_, _, search)| {
-            let number = search
-                .identify(who, syntax)
-                .apply(Direction::ToBroker, b"")
-                .size;
-            self.all.get(number.0.checked_sub(1)? as usize)
+            self.of_limit(search.identify(who, syntax).apply(Direction::ToBroker, b""))
         })
+    }
+
+    fn of_limit(&self, limit: &Limit) -> Option<&Quota> {
+        self.all.get(limit.size.0.checked_sub(1)? as usize)
     }
 }

@@ -32,6 +32,13 @@ impl Rule {
         }
     }
 
+    /// A rule with the selectors of another one.
+    pub(super) fn with_selectors(size: u64, text: impl Into<Arc<str>>, all: &[Selector]) -> Self {
+        let mut rule = Self::new(ByteSize(size), text);
+        all.iter().for_each(|it| _ = rule.narrow(it.clone()));
+        rule
+    }
+
     /// Adds a selector. Returns the selector as an error if the rule already has one of the same rank.
     pub fn narrow(&mut self, selector: Selector) -> Result<(), Selector> {
         let search = |other: &Selector| selector.rank().cmp(&other.rank());

@@ -66,6 +66,13 @@ pub(crate) struct Both<T> {
 }
 
 impl<T> Both<T> {
+    pub(crate) fn new(mut of: impl FnMut(Direction) -> T) -> Self {
+        Self {
+            to_broker: of(Direction::ToBroker),
+            to_client: of(Direction::ToClient),
+        }
+    }
+
     /// The value for a direction.
     #[inline]
     pub(crate) fn get(&self, direction: Direction) -> &T {

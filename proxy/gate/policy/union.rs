@@ -25,11 +25,8 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
             size = size.max(list.search(&own, &mut overlaps));
         }
         for other in overlaps {
-            let mut both = resized(&rule, other.limit().ceiling());
-            other
-                .selectors()
-                .iter()
-                .for_each(|it| _ = both.narrow(it.clone()));
+            let both = [rule.selectors(), other.selectors()].concat();
+            let both = Rule::with_selectors(other.limit().size.0, "", &both);
             if both.selectors() == rule.selectors() || all.len() >= most {
                 size = size.max(other.limit().ceiling());
             } else if other.limit().ceiling() > size && !places.contains_key(both.selectors()) {
@@ -39,13 +36,8 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
         }
         sizes.push(size);
     }
-    let none = Limit::new(ByteSize(0), "");
-    let mut spec = PolicySpec::new(none.clone(), none);
-    spec.send_rules = all
-        .iter()
-        .zip(sizes)
-        .map(|(it, size)| resized(it, size))
-        .collect();
+    let rules = all.iter().zip(sizes).map(|(it, size)| resized(it, size));
+    let spec = PolicySpec::selecting(rules.collect(), &[], "");
     // A pattern of one list can shadow a pattern of another, and then has its size. But a filter that begins with
     // a wildcard leaves the topics with a `$` to the rules that it shadows.
     if all
@@ -284,11 +276,7 @@ fn covers(wide: &Rule, narrow: &Rule) -> bool {
 }
 
 fn resized(rule: &Rule, ceiling: u64) -> Rule {
-    let mut resized = Rule::new(ByteSize(ceiling % u64::MAX), "");
-    rule.selectors()
-        .iter()
-        .for_each(|it| _ = resized.narrow(it.clone()));
-    resized
+    Rule::with_selectors(ceiling % u64::MAX, "", rule.selectors())
 }
 
 const WILDCARDS: [char; 3] = ['*', '+', '#'];

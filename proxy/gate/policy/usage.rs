@@ -40,34 +40,30 @@ impl Policy {
     #[doc(hidden)]
     pub fn usage(&self) -> impl Iterator<Item = RuleUsage<'_>> {
         Direction::ALL.into_iter().flat_map(move |direction| {
-            self.usage
-                .get(direction)
-                .rules()
-                .map(move |(limit, entry)| {
-                    let volume = |mode| {
-                        entry
-                            .excess
-                            .get()
-                            .map(|it| it.of(mode).read())
-                            .unwrap_or_default()
-                    };
-                    RuleUsage {
-                        direction,
-                        limit,
-                        has_applied: entry.has_applied.load(Relaxed),
-                        refused: volume(Mode::Enforce),
-                        would_refuse: volume(Mode::DryRun),
-                    }
-                })
+            let rules = self.usage.get(direction).rules();
+            rules.map(move |(limit, entry)| {
+                let volumes = entry
+                    .excess
+                    .get()
+                    .map(|it| it.each_ref().map(VolumeCounter::read));
+                let [refused, would_refuse] = volumes.unwrap_or_default();
+                RuleUsage {
+                    direction,
+                    limit,
+                    has_applied: entry.has_applied.load(Relaxed),
+                    refused,
+                    would_refuse,
+                }
+            })
         })
     }
 
     /// Counts a message of `size` bytes that was over the limit of the rule with this text.
     #[doc(hidden)]
     pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
-        let usage = self.usage.get(direction);
-        if let Some(entry) = usage.entry(rule) {
-            entry.excess().of(mode).add(size);
+        if let Some(entry) = self.usage.get(direction).entry(rule) {
+            let [enforced, dry] = &**entry.excess();
+            if mode == Mode::DryRun { dry } else { enforced }.add(size);
         }
     }
 
@@ -190,28 +186,13 @@ struct RuleCounts {
     /// The size of the largest message within the limit.
     largest: AtomicU64,
     has_applied: AtomicBool,
-    /// Shared with earlier policies, which connections may still be counting in.
-    excess: OnceLock<Arc<ExcessCounters>>,
+    /// When enforced and in a dry run. Shared with earlier policies, which connections may still be counting in.
+    excess: OnceLock<Arc<[VolumeCounter; 2]>>,
 }
 
 impl RuleCounts {
-    fn excess(&self) -> &Arc<ExcessCounters> {
+    fn excess(&self) -> &Arc<[VolumeCounter; 2]> {
         self.excess.get_or_init(Arc::default)
-    }
-}
-
-#[derive(Debug, Default)]
-struct ExcessCounters {
-    refused: VolumeCounter,
-    would_refuse: VolumeCounter,
-}
-
-impl ExcessCounters {
-    fn of(&self, mode: Mode) -> &VolumeCounter {
-        match mode {
-            Mode::Enforce => &self.refused,
-            Mode::DryRun => &self.would_refuse,
-        }
     }
 }
 

@@ -65,6 +65,12 @@ pub(super) struct Round<'a, 'b> {
     pub(super) closing: &'a mut Closing,
 }
 
+impl Round<'_, '_> {
+    fn report(&mut self, event: ClosingEvent) {
+        self.closing.handle(event, self.gate);
+    }
+}
+
 impl<S: Socket> Forwarder<S> {
     /// A forwarder for the bytes that `from` sends. The source may already hold some.
     pub(super) fn new(from: Side, source: Source) -> Self {
@@ -90,10 +96,7 @@ impl<S: Socket> Forwarder<S> {
         loop {
             if self.sink.has_failed() != round.closing.is_unreachable(from.other()) {
                 self.sink.fail();
-                round.closing.handle(
-                    ClosingEvent::HungUp(from.other(), Reason::Reset),
-                    round.gate,
-                );
+                round.report(ClosingEvent::HungUp(from.other(), Reason::Reset));
                 has_moved = true;
             }
             self.awaits = Awaited::Input;
@@ -127,17 +130,12 @@ impl<S: Socket> Forwarder<S> {
         let need = match self.core.run() {
             Run::Forward(left) if input.is_empty() => Need::Forward(left),
             Run::Withhold(left) if input.is_empty() => Need::Drop(left),
-            Run::Forward(left) => {
-                let len = ready!(
-                    self.sink
-                        .poll_write(round.cx, receiver, input, at_most(left))
-                );
-                self.source.consume(len);
-                self.advance(len);
-                return Poll::Ready(());
-            }
-            Run::Withhold(left) => {
-                let len = input.len().min(at_most(left));
+            run @ (Run::Forward(left) | Run::Withhold(left)) => {
+                let (cx, most) = (&mut *round.cx, at_most(left));
+                let len = match run {
+                    Run::Forward(_) => ready!(self.sink.poll_write(cx, receiver, input, most)),
+                    _ => input.len().min(most),
+                };
                 self.source.consume(len);
                 self.advance(len);
                 return Poll::Ready(());
@@ -161,9 +159,7 @@ impl<S: Socket> Forwarder<S> {
                         return Poll::Ready(());
                     }
                     Step::End(ending) => {
-                        round
-                            .closing
-                            .handle(ClosingEvent::StreamEnded(from, ending), round.gate);
+                        round.report(ClosingEvent::StreamEnded(from, ending));
                         return Poll::Ready(());
                     }
                     Step::More(_) if !round.closing.is_exhausted(from) => {
@@ -203,7 +199,7 @@ impl<S: Socket> Forwarder<S> {
                     Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
                 };
                 self.discard();
-                round.closing.handle(event, round.gate);
+                round.report(event);
             }
         }
         Poll::Ready(())
@@ -245,31 +241,20 @@ impl<S: Socket> Forwarder<S> {
     ) -> Poll<()> {
         let from = self.core.from();
         self.discard();
-        if round.closing.stream(from) == StreamState::Flushing
-            && self
-                .sink
-                .poll_flush(round.cx, receiver.as_deref_mut())
-                .is_ready()
-        {
-            round
-                .closing
-                .handle(ClosingEvent::Flushed(from), round.gate);
+        let is_flushing = round.closing.stream(from) == StreamState::Flushing;
+        if is_flushing && (self.sink.poll_flush(round.cx, receiver.as_deref_mut())).is_ready() {
+            round.report(ClosingEvent::Flushed(from));
             return Poll::Ready(());
         }
         if round.closing.shuts(from) {
             self.sink.shut(round.cx, receiver);
         }
-        if round.closing.is_exhausted(from) {
-            return Poll::Pending;
-        }
         // Without a broker there is no further input.
-        let read = sender.map_or(Poll::Pending, |it| {
-            self.source.poll_read(round.cx, it, LARGE)
-        });
-        if let Err(reason) = ready!(read) {
-            round
-                .closing
-                .handle(ClosingEvent::Exhausted(from, reason), round.gate);
+        let Some(sender) = sender.filter(|_| !round.closing.is_exhausted(from)) else {
+            return Poll::Pending;
+        };
+        if let Err(reason) = ready!(self.source.poll_read(round.cx, sender, LARGE)) {
+            round.report(ClosingEvent::Exhausted(from, reason));
         }
         Poll::Ready(())
     }

@@ -22,7 +22,10 @@ pub(in crate::relay) struct Pacer {
     tenant: Tenant,
     /// The step that forwards the names of a held client, with the bytes that the gate injects.
     held_step: Option<(Step, Vec<u8>)>,
-    asked: StepContext,
+    /// The role of the first frame that the gate was shown, if the input began with a frame and that mattered.
+    role: Option<FrameRole>,
+    /// The [`passed`] messages and bytes before the gate was asked.
+    passed: [u64; 2],
     /// The bytes of the current step that belong to no message, and are not charged.
     free: u64,
     /// The rule by which the client is behind, or was when it left.
@@ -31,15 +34,6 @@ pub(in crate::relay) struct Pacer {
     has_overflowed: bool,
     /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
-}
-
-/// What was known when the gate was asked for a step.
-#[derive(Debug, Default)]
-struct StepContext {
-    /// The role of the first frame, if the input began with a frame and that mattered.
-    role: Option<FrameRole>,
-    /// The [`passed`] messages and bytes.
-    passed: [u64; 2],
 }
 
 /// What the gate may be shown.
@@ -76,29 +70,25 @@ impl Pacer {
         gate: &mut dyn Gate,
     ) {
         let policy = &shared.settings().policy;
-        if let Some(gate) = gate
-            .paced()
-            .filter(|_| pacer.is_some() || policy.quotas().is_some())
+        if (pacer.is_some() || policy.quotas().is_some())
+            && let Some(gate) = gate.paced()
         {
             let (usage, max_hold) = (&shared.client_counts.usage, shared.connect_timeout);
-            let new = || Self::new(Tenant::new(usage, Arc::clone(policy), connection, max_hold));
-            pacer
-                .get_or_insert_with(new)
-                .tenant
-                .apply(Arc::clone(policy), gate);
+            let new = || {
+                Box::new(Self {
+                    tenant: Tenant::new(usage, Arc::clone(policy), connection, max_hold),
+                    held_step: None,
+                    role: None,
+                    passed: [0; 2],
+                    free: 0,
+                    lag: None,
+                    has_overflowed: false,
+                    received: 0,
+                })
+            };
+            let pacer = pacer.get_or_insert_with(new);
+            pacer.tenant.apply(Arc::clone(policy), gate);
         }
-    }
-
-    fn new(tenant: Tenant) -> Box<Self> {
-        Box::new(Self {
-            tenant,
-            held_step: None,
-            asked: StepContext::default(),
-            free: 0,
-            lag: None,
-            has_overflowed: false,
-            received: 0,
-        })
     }
 
     /// When the task has to run again.
@@ -142,10 +132,7 @@ impl Pacer {
             *inject = own;
             return Permit::Step(step);
         }
-        self.asked = StepContext {
-            role: None,
-            passed: passed(meter),
-        };
+        (self.role, self.passed) = (None, passed(meter));
         if input.is_empty() {
             return Permit::Bytes(0);
         }
@@ -168,7 +155,7 @@ impl Pacer {
                 return Permit::Delay;
             }
         }
-        self.asked.role = role;
+        self.role = role;
         Permit::Bytes(len.max(safe))
     }
 
@@ -181,15 +168,9 @@ impl Pacer {
         meter: &Meter,
         inject: &mut Vec<u8>,
     ) -> Step {
-        let (
-            gate,
-            StepContext {
-                role,
-                passed: [messages, released],
-            },
-        ) = (paced(gate), &self.asked);
+        let (gate, role, [messages, released]) = (paced(gate), self.role, self.passed);
         let has_begun = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
-        if has_begun && *role == Some(FrameRole::Message) {
+        if has_begun && role == Some(FrameRole::Message) {
             self.tenant.begun();
         }
         let [now_messages, now_released] = passed(meter);
@@ -259,11 +240,8 @@ impl Pacer {
     /// were received and not forwarded.
     pub(in crate::relay) fn end(&mut self, lost: u64, ending: Ending, gate: &dyn Gate) {
         let has_given_up = ending.side == Some(Side::Client) && gate.closed_by().is_none();
-        if let Some(rule) = self
-            .lag
-            .take()
-            .filter(|_| lost > 0 || self.has_overflowed && has_given_up)
-        {
+        let has_cost = lost > 0 || self.has_overflowed && has_given_up;
+        if let Some(rule) = self.lag.take().filter(|_| has_cost) {
             let lost = (!self.has_overflowed).then_some(lost);
             self.tenant.report(Restraint::Ended(lost), rule);
         }

@@ -260,11 +260,7 @@ impl Source {
         if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
             return None;
         }
-        let min_spliced = if habit.peeks > 0 {
-            MIN_SPLICED / 8
-        } else {
-            MIN_SPLICED
-        };
+        let min_spliced = MIN_SPLICED / if habit.peeks > 0 { 8 } else { 1 };
         let passed = match need {
             Need::Input if habit.peeks > 0 && !habit.must_read => {
                 self.buffer.reserve(HEAD_LEN);
@@ -285,11 +281,9 @@ impl Source {
                     (habit.must_copy, habit.peeks) = (true, 0);
                     return None;
                 }
-                habit.peeks = if left >= MIN_SPLICED {
-                    PEEKS
-                } else {
-                    habit.peeks
-                };
+                if left >= MIN_SPLICED {
+                    habit.peeks = PEEKS;
+                }
                 filled
             }
             Need::Drop(left) if left >= MIN_DISCARDED || habit.drops => {
@@ -347,11 +341,8 @@ impl Source {
             && self.sizes.batch() >= DROPPED_BATCH / 2
             && refused() >= (DROPPED_BATCH + self.buffer.len()) as u64;
         if is_due != std::mem::replace(&mut self.habit.awaits_batch, is_due) {
-            socket.set(SocketOption::WakeAfter(if is_due {
-                DROPPED_BATCH
-            } else {
-                1
-            }));
+            let bytes = if is_due { DROPPED_BATCH } else { 1 };
+            socket.set(SocketOption::WakeAfter(bytes));
         }
         is_due
     }

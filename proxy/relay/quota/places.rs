@@ -94,15 +94,10 @@ impl OwnerPlaces {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let PlaceRequest {
-            owner,
-            holder,
-            standing,
-            ..
-        } = self.request;
+        let (owner, holder) = (self.request.owner, self.request.holder);
         let mut owners = self.places.lock();
         let own = owners.entry(owner).or_default();
-        let holders = own.holders(standing);
+        let holders = own.holders(self.request.standing);
         if let Some(connections @ 2..) = holders.remove(&holder) {
             holders.insert(holder, connections - 1);
         }

@@ -69,15 +69,11 @@ impl Rates {
         self.rates.iter().any(|rate| rate.bucket.is_indebted(now))
     }
 
-    /// Whether the connection waits for a bucket, or others wait for it.
-    fn takes_turns(&self) -> bool {
-        !matches!(self.turn, Turn::None)
-    }
-
     /// A number of bytes that cannot contain more than the credit allows.
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
-        if self.takes_turns() {
+        // The connection waits for a bucket, or others wait for it.
+        if !matches!(self.turn, Turn::None) {
             return 0;
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
@@ -153,13 +149,9 @@ impl Rates {
     pub(super) fn charge(&mut self, [messages, bytes]: [u64; 2], charge: impl Fn(&Bucket, u64)) {
         self.charged = [self.charged[0] + messages, self.charged[1] + bytes];
         for rate in &self.rates {
-            match if rate.kind == QuotaKind::Bytes {
-                bytes
-            } else {
-                messages
-            } {
-                0 => {}
-                amount => charge(&rate.bucket, amount),
+            let is_bytes = rate.kind == QuotaKind::Bytes;
+            if let amount @ 1.. = if is_bytes { bytes } else { messages } {
+                charge(&rate.bucket, amount);
             }
         }
         let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);
