@@ -26,7 +26,7 @@ pub(crate) fn verify(
     issuers: &[CertificateDer<'_>],
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    let peer = Peer {
+    let peer = CertifiedPeer {
         file,
         own: EndEntityCert::try_from(own).map_err(from_webpki)?,
         parsed: parse(own)?,
@@ -43,7 +43,7 @@ pub(crate) fn verify(
     }
 }
 
-struct Peer<'a> {
+struct CertifiedPeer<'a> {
     file: &'a CaFile,
     own: EndEntityCert<'a>,
     parsed: ParsedCertificate<'a>,
@@ -52,7 +52,7 @@ struct Peer<'a> {
 
 type PathCheck<'a> = &'a dyn Fn(&VerifiedPath<'_>) -> Result<(), webpki::Error>;
 
-impl Peer<'_> {
+impl CertifiedPeer<'_> {
     fn find_path(&self, issuers: &[CertificateDer<'_>]) -> Result<(), CertificateError> {
         let sent = issuers.iter().flat_map(|it| parse(it)).chain([self.parsed]);
         let names = BTreeSet::from_iter(sent.map(|it| it.issuer));

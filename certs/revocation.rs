@@ -16,15 +16,15 @@ use crate::x509::{CRL_SIGN, KEY_USAGE, ParsedCertificate, ParsedList};
 
 /// The lists in a file, the newest first; none without a file.
 #[derive(Debug, Default)]
-pub(crate) struct RevocationLists(Vec<List>);
+pub(crate) struct RevocationLists(Vec<RevocationList>);
 
 #[derive(Debug)]
-struct List {
+struct RevocationList {
     der: CertificateRevocationListDer<'static>,
     serials: CertRevocationList<'static>,
 }
 
-impl List {
+impl RevocationList {
     fn new(der: CertificateRevocationListDer<'static>) -> Option<Self> {
         ParsedList::from_der(&der).ok()?;
         let serials = OwnedCertRevocationList::from_der(&der).ok()?.into();
@@ -46,7 +46,7 @@ impl RevocationLists {
             .revocation_lists()?
             .into_iter()
             .rev()
-            .map(List::new)
+            .map(RevocationList::new)
             .collect();
         let mut lists = lists.ok_or_else(|| {
             TlsFileError::unsuitable(
@@ -109,7 +109,7 @@ impl RevocationLists {
                 .or(list.parsed().signed.authority_key_id());
             seen.insert((name, key, list.serials.issuing_distribution_point()))
         });
-        let lifetimes = in_force.map(List::parsed).map(|it| Lifetime {
+        let lifetimes = in_force.map(RevocationList::parsed).map(|it| Lifetime {
             role: CertificateRole::ClientCa,
             file: file.path().to_owned(),
             not_before: it.this_update,

@@ -72,7 +72,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
 }
 
 /// A protocol that a line may name.
-struct Protocol {
+struct LineProtocol {
     /// Its name, followed by a space if fields must follow.
     name: &'static [u8],
     family: Family,
@@ -87,18 +87,18 @@ enum Family {
     Unknown,
 }
 
-const PROTOCOLS: [Protocol; 3] = [
-    Protocol {
+const PROTOCOLS: [LineProtocol; 3] = [
+    LineProtocol {
         name: b"TCP4 ",
         family: Family::V4,
         shortest: b"PROXY TCP4 0.0.0.0 0.0.0.0 0 0\r\n".len(),
     },
-    Protocol {
+    LineProtocol {
         name: b"TCP6 ",
         family: Family::V6,
         shortest: b"PROXY TCP6 :: :: 0 0\r\n".len(),
     },
-    Protocol {
+    LineProtocol {
         name: b"UNKNOWN",
         family: Family::Unknown,
         shortest: SHORTEST,

@@ -31,10 +31,10 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
     signed(input, SIGNATURE)?;
     let command = input.get(12).map(|&byte| command(byte)).transpose()?;
     let family = match (command, input.get(13)) {
-        (Some(Command::Proxy), Some(&byte)) => family(byte)?,
+        (Some(HeaderCommand::Proxy), Some(&byte)) => family(byte)?,
         // The specification tells receivers to discard the block, "including the family which is
         // ignored".
-        (Some(Command::Local), Some(_)) => Family::Skipped,
+        (Some(HeaderCommand::Local), Some(_)) => Family::Skipped,
         _ => return Ok(Parsed::NeedMore(FIXED)),
     };
     let &[len_0, len_1] = input.get(14..FIXED).unwrap_or_default() else {
@@ -75,7 +75,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Command {
+enum HeaderCommand {
     Local,
     Proxy,
 }
@@ -100,11 +100,11 @@ impl Family {
     }
 }
 
-fn command(byte: u8) -> Result<Command, Malformed> {
+fn command(byte: u8) -> Result<HeaderCommand, Malformed> {
     let fault = |what| Err(Malformed { at: 12, what });
     match (byte >> 4, byte & 0x0F) {
-        (VERSION, LOCAL) => Ok(Command::Local),
-        (VERSION, PROXY) => Ok(Command::Proxy),
+        (VERSION, LOCAL) => Ok(HeaderCommand::Local),
+        (VERSION, PROXY) => Ok(HeaderCommand::Proxy),
         (VERSION, _) => fault(Fault::UnknownCommand),
         _ => fault(Fault::UnknownVersion),
     }

@@ -11,7 +11,7 @@ use crate::Parsed;
 /// Reads the frames of a client. The result does not depend on how the input is cut.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Deframer {
-    position: Position,
+    position: DeframerState,
     /// Whether a message is incomplete, so that the next data frame must be a continuation.
     is_fragmented: bool,
     /// The payload of the current control frame; at most 125 bytes.
@@ -24,7 +24,7 @@ pub struct Deframer {
 ///   +-> Ended <-+
 /// ```
 #[derive(Debug, PartialEq, Eq)]
-enum Position {
+enum DeframerState {
     /// This part of a header has arrived.
     Header(HeaderBytes),
     /// The length and the mask are those of the remaining payload.
@@ -32,7 +32,7 @@ enum Position {
     Ended(End),
 }
 
-impl Default for Position {
+impl Default for DeframerState {
     fn default() -> Self {
         Self::Header(HeaderBytes::default())
     }
@@ -46,7 +46,7 @@ impl Deframer {
         loop {
             let rest = bytes.get_mut(at..).unwrap_or_default();
             match &mut self.position {
-                Position::Header(header) => match Header::read(header.bytes()) {
+                DeframerState::Header(header) => match Header::read(header.bytes()) {
                     Ok(Parsed::NeedMore(_)) if rest.is_empty() => return payload,
                     Ok(Parsed::NeedMore(len)) => {
                         let part = rest.get(..len - header.bytes().len()).unwrap_or(rest);
@@ -54,9 +54,9 @@ impl Deframer {
                         at += part.len();
                     }
                     Ok(Parsed::Value(header)) => self.position = self.begin_frame(header),
-                    Err(fault) => self.position = Position::Ended(End::Failed(fault)),
+                    Err(fault) => self.position = DeframerState::Ended(End::Failed(fault)),
                 },
-                Position::Payload(frame) => {
+                DeframerState::Payload(frame) => {
                     let left = usize::try_from(frame.payload_len).unwrap_or(usize::MAX);
                     let len = left.min(rest.len());
                     let (part, _) = rest.split_at_mut(len);
@@ -74,7 +74,7 @@ impl Deframer {
                     }
                     self.position = end_frame(frame.opcode, &take(&mut self.control), on_ping);
                 }
-                Position::Ended(_) => return payload,
+                DeframerState::Ended(_) => return payload,
             }
         }
     }
@@ -83,32 +83,32 @@ impl Deframer {
     #[inline]
     pub fn end(&self) -> Option<End> {
         match self.position {
-            Position::Ended(end) => Some(end),
+            DeframerState::Ended(end) => Some(end),
             _ => None,
         }
     }
 
     /// Checks the order of fragments (RFC 6455 §5.4).
-    fn begin_frame(&mut self, header: Header) -> Position {
+    fn begin_frame(&mut self, header: Header) -> DeframerState {
         match (header.opcode, self.is_fragmented) {
             (CONTINUATION, false) | (TEXT | BINARY, true) => {
-                return Position::Ended(End::Failed(Fault::Malformed));
+                return DeframerState::Ended(End::Failed(Fault::Malformed));
             }
-            (TEXT, _) => return Position::Ended(End::Failed(Fault::Text)),
+            (TEXT, _) => return DeframerState::Ended(End::Failed(Fault::Text)),
             (CONTINUATION | BINARY, _) => self.is_fragmented = !header.is_final,
             _ => {}
         }
-        Position::Payload(header)
+        DeframerState::Payload(header)
     }
 }
 
-fn end_frame(opcode: u8, control: &[u8], on_ping: &mut dyn FnMut(&[u8])) -> Position {
+fn end_frame(opcode: u8, control: &[u8], on_ping: &mut dyn FnMut(&[u8])) -> DeframerState {
     match opcode {
-        CLOSE => return Position::Ended(End::read(control)),
+        CLOSE => return DeframerState::Ended(End::read(control)),
         PING => on_ping(control),
         _ => {}
     }
-    Position::default()
+    DeframerState::default()
 }
 
 /// Removes the mask from a part of a payload (RFC 6455 §5.3), and turns the mask for the next part.

@@ -16,7 +16,7 @@ use super::report::{
     OtherRefusals, OversizedReport, RuleReport, VolumeReport,
 };
 use super::suggest;
-use crate::telemetry::traffic::{Flow, MOST_CLIENTS, Note, Peaks, ProblemReport};
+use crate::telemetry::traffic::{MOST_CLIENTS, Note, Peaks, ProblemReport, SizeClass};
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
 
 /// Where the facts come from.
@@ -239,9 +239,9 @@ impl Snapshot<'_> {
     }
 
     /// The addresses of flows that are sorted by size.
-    fn addresses(&self, flows: &[Flow]) -> Vec<AddressReport> {
+    fn addresses(&self, flows: &[SizeClass]) -> Vec<AddressReport> {
         let mut rows = BTreeMap::new();
-        for flow @ Flow { largest, .. } in flows {
+        for flow @ SizeClass { largest, .. } in flows {
             let address = match flow.prefix.as_deref() {
                 None if !largest.address.is_empty() => largest.address.clone(),
                 prefix => format!("{}…", prefix.unwrap_or_default()),

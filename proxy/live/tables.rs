@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 
 use super::report::{FullReport, GroupReport, LiveReport};
-use super::text::{Table, age, bytes, count};
+use super::text::{TitledTable, age, bytes, count};
 use crate::config::size_text as limit;
 
 /// A time that sums cover.
@@ -38,7 +38,7 @@ pub(super) fn headline(report: &LiveReport) -> String {
     )
 }
 
-pub(super) fn problems(full: &FullReport) -> Table {
+pub(super) fn problems(full: &FullReport) -> TitledTable {
     let mut kinds = Vec::new();
     let oversized = full.oversized.iter().map(|it| match it.dry_run {
         true => "messages over their limit",
@@ -62,10 +62,10 @@ pub(super) fn problems(full: &FullReport) -> Table {
     });
     kinds.extend(kinds.is_empty().then_some("none"));
     let title = format!("PROBLEMS: {}", kinds.join(", "));
-    Table::new(title, "AGO,COUNT|PROBLEM,CLIENT,DETAIL", rows)
+    TitledTable::new(title, "AGO,COUNT|PROBLEM,CLIENT,DETAIL", rows)
 }
 
-pub(super) fn oversized(full: &FullReport) -> Table {
+pub(super) fn oversized(full: &FullReport) -> TitledTable {
     let rows = full.oversized.iter().map(|it| {
         let message = &it.message;
         let result = match (it.dry_run, message.is_repeated) {
@@ -85,11 +85,11 @@ pub(super) fn oversized(full: &FullReport) -> Table {
         ]
     });
     let headings = "AGO,COUNT,SIZE,LIMIT|CLIENT,ADDRESS,RULE,RESULT";
-    Table::new("OVER THE LIMIT, last hour", headings, rows)
+    TitledTable::new("OVER THE LIMIT, last hour", headings, rows)
 }
 
 /// Users or clients. Sizes and limits are those of sent messages, unless the order is by bytes received.
-pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Span) -> Table {
+pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Span) -> TitledTable {
     let mut rows = Vec::from_iter(groups.iter().map(|group| {
         let [sent, received] = [&group.sent, &group.received].map(|it| match span {
             Span::Hour => it.traffic.latest.hour,
@@ -130,10 +130,10 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
     let span = if span == Span::Hour { "hour" } else { "day" };
     let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,SENT,RECEIVED|{heading},FROM");
     let title = format!("{heading}S by {sort}, last {span}");
-    Table::new(title, &headings, rows.into_iter().map(|(_, it)| it))
+    TitledTable::new(title, &headings, rows.into_iter().map(|(_, it)| it))
 }
 
-pub(super) fn addresses(full: &FullReport) -> Table {
+pub(super) fn addresses(full: &FullReport) -> TitledTable {
     let rows = full.by_address.iter().map(|it| {
         let users = match &it.users[..] {
             [first, others @ ..] if others.len() > 2 => {
@@ -150,10 +150,10 @@ pub(super) fn addresses(full: &FullReport) -> Table {
         ]
     });
     let title = "ADDRESSES by largest message, since the start";
-    Table::new(title, "LARGEST,LIMIT,OVER|ADDRESS,USERS", rows)
+    TitledTable::new(title, "LARGEST,LIMIT,OVER|ADDRESS,USERS", rows)
 }
 
-pub(super) fn rules(full: &FullReport) -> Table {
+pub(super) fn rules(full: &FullReport) -> TitledTable {
     let rows = full.rules.iter().map(|it| {
         let applied = if it.has_applied { "yes" } else { "never" };
         let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
@@ -184,10 +184,10 @@ pub(super) fn rules(full: &FullReport) -> Table {
         0 => "RULES".to_owned(),
         more => format!("RULES, {more} more are not listed"),
     };
-    Table::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows)
+    TitledTable::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows)
 }
 
-pub(super) fn largest(report: &LiveReport) -> Table {
+pub(super) fn largest(report: &LiveReport) -> TitledTable {
     let rows = report.largest.iter().map(|message| {
         [
             bytes(message.size),
@@ -200,10 +200,10 @@ pub(super) fn largest(report: &LiveReport) -> Table {
         ]
     });
     let headings = "SIZE,LIMIT,AGO|CLIENT,FROM,DIRECTION,ADDRESS";
-    Table::new("LARGEST MESSAGES, last day", headings, rows)
+    TitledTable::new("LARGEST MESSAGES, last day", headings, rows)
 }
 
-pub(super) fn other_limits(full: &FullReport, sort: Sort) -> Table {
+pub(super) fn other_limits(full: &FullReport, sort: Sort) -> TitledTable {
     let [sent, received] = full.exact_from;
     let (traffic, exact_from, flag) = match sort {
         Sort::Received => (&full.report.received, received, "--max-receive-size"),
@@ -230,5 +230,5 @@ pub(super) fn other_limits(full: &FullReport, sort: Sort) -> Table {
         ]
     });
     let title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
-    Table::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
+    TitledTable::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
 }

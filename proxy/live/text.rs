@@ -2,7 +2,7 @@
 
 /// A table with a title.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(super) struct TitledTable {
     title: String,
     /// The first columns, which are aligned to the right and never shortened.
     numbers: usize,
@@ -10,7 +10,7 @@ pub(super) struct Table {
     rows: Vec<Vec<String>>,
 }
 
-impl Table {
+impl TitledTable {
     /// Commas separate the headings, and a bar follows the last one for numbers.
     pub(super) fn new<const N: usize>(
         title: impl Into<String>,

@@ -2,7 +2,7 @@
 
 use super::report::FullReport;
 use super::tables::{self, Sort, Span};
-use super::text::{Table, printable};
+use super::text::{TitledTable, printable};
 
 /// What the keys have selected.
 #[derive(Clone, Copy, Debug, Default)]
@@ -104,7 +104,7 @@ impl View {
                 .sum()
         };
         self.visible = (1..=room).rfind(|&it| needed(it) <= room).unwrap_or(1);
-        let last = |table: &Table| table.len().saturating_sub(self.visible);
+        let last = |table: &TitledTable| table.len().saturating_sub(self.visible);
         self.row = self.row.min(tables.iter().map(last).max().unwrap_or(0));
         let has_gaps = needed(self.visible) + tables.len() <= room;
         // Scrolling to the right shows the columns at their full width.
@@ -131,7 +131,7 @@ impl View {
             .collect()
     }
 
-    fn tables(&self, page: Page, full: &FullReport) -> Vec<Table> {
+    fn tables(&self, page: Page, full: &FullReport) -> Vec<TitledTable> {
         let groups = |heading, groups| tables::groups(heading, groups, self.sort, self.span);
         let mut shown = match page {
             Page::Overview => {

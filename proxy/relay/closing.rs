@@ -36,7 +36,7 @@ enum ClosingStage {
 #[derive(Debug, Default)]
 struct SideEnd {
     stream: StreamState,
-    presence: Presence,
+    presence: PeerState,
     /// Whether its socket has been read to the end.
     is_exhausted: bool,
 }
@@ -62,7 +62,7 @@ pub(super) enum StreamState {
 
 /// What is known about a peer. Its last bytes may still wait to be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Presence {
+enum PeerState {
     #[default]
     Present,
     /// It sends nothing more, but may still receive.
@@ -130,17 +130,18 @@ impl Closing {
                 self.sides.client.stream = StreamState::Sent;
                 self.sides.broker = SideEnd {
                     stream: self.sides.broker.stream.max(StreamState::Flushing),
-                    presence: Presence::Unreachable,
+                    presence: PeerState::Unreachable,
                     is_exhausted: true,
                 };
             }
         }
         let PerSide { client, broker } = &self.sides;
-        if broker.presence == Presence::Unreachable
+        if broker.presence == PeerState::Unreachable
             || broker.is_exhausted && client.stream == StreamState::Settling
         {
             self.end_stream(Side::Client);
-        } else if client.presence == Presence::Unreachable && client.stream >= StreamState::Flushing
+        } else if client.presence == PeerState::Unreachable
+            && client.stream >= StreamState::Flushing
         {
             // Until then, the gate may need the broker's answers.
             self.end_stream(Side::Broker);
@@ -178,12 +179,12 @@ impl Closing {
     }
 
     pub(super) fn has_left(&self, side: Side) -> bool {
-        self.sides.of(side).presence > Presence::Present
+        self.sides.of(side).presence > PeerState::Present
     }
 
     #[inline]
     pub(super) fn is_unreachable(&self, side: Side) -> bool {
-        self.sides.of(side).presence == Presence::Unreachable
+        self.sides.of(side).presence == PeerState::Unreachable
     }
 
     pub(super) fn is_hanging_up(&self) -> bool {
@@ -226,8 +227,8 @@ impl Closing {
 
     fn hung_up(&mut self, side: Side, reason: Reason, gate: &dyn Gate) {
         let presence = match reason {
-            Reason::Closed | Reason::WebSocket => Presence::Finished,
-            _ => Presence::Unreachable,
+            Reason::Closed | Reason::WebSocket => PeerState::Finished,
+            _ => PeerState::Unreachable,
         };
         let end = self.sides.of_mut(side);
         end.presence = end.presence.max(presence);

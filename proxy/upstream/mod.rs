@@ -24,7 +24,7 @@ use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
 
-use self::socket::{NoLocalPort, Purpose, open};
+use self::socket::{DialPurpose, NoLocalPort, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 pub use crate::deprecated::upstream::*;
@@ -78,7 +78,7 @@ pub(crate) async fn connect_as(
 ) -> Result<Connected, ConnectError> {
     let (broker, entry) = match &route.destination {
         Destination::Upstream(upstream) => {
-            (connect_to_any(upstream, Purpose::Traffic).await?, None)
+            (connect_to_any(upstream, DialPurpose::Traffic).await?, None)
         }
         Destination::Original => {
             let (broker, entry) = connect_to_original(origin.hop, &route.own).await?;
@@ -125,7 +125,7 @@ async fn connect_to_original(
     if own.contains(hop) {
         return Err(ConnectError::Loop);
     }
-    let broker = open(hop.to, Purpose::Traffic).await?;
+    let broker = open(hop.to, DialPurpose::Traffic).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let entry = own.register(Hop {
         from: canonical(from),
@@ -135,7 +135,10 @@ async fn connect_to_original(
 }
 
 /// Tries each address of a broker until one accepts the connection.
-async fn connect_to_any(upstream: &Upstream, purpose: Purpose) -> Result<TcpStream, ConnectError> {
+async fn connect_to_any(
+    upstream: &Upstream,
+    purpose: DialPurpose,
+) -> Result<TcpStream, ConnectError> {
     let addresses = resolve::resolve(upstream).await;
     let addresses = addresses.map_err(ConnectError::Resolve)?;
     match *addresses {

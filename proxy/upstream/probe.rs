@@ -19,7 +19,7 @@ use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tracing::{info, warn};
 
-use super::socket::Purpose;
+use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
 use crate::config::Upstream;
 use crate::telemetry::Metrics;
@@ -123,7 +123,7 @@ impl BrokerProbes {
         was_up: Option<bool>,
         history: &mut ProbeHistory,
     ) -> Option<Result<(), ConnectError>> {
-        let port_check = connect_to_any(upstream, Purpose::PortCheck);
+        let port_check = connect_to_any(upstream, DialPurpose::PortCheck);
         let port = timeout(self.connect_timeout, port_check).await;
         let port = port.unwrap_or(Err(ConnectError::Timeout)).map(drop);
         if port.is_err() || route.tls.is_none() {
@@ -197,7 +197,7 @@ async fn handshake(
     upstream: &Upstream,
     request: &Arc<CertificateRequest>,
 ) -> Result<(), ConnectError> {
-    let broker = connect_to_any(upstream, Purpose::Traffic).await?;
+    let broker = connect_to_any(upstream, DialPurpose::Traffic).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
     let origin = ClientOrigin {

@@ -19,7 +19,7 @@ use crate::transport::{canonical, connect_small, tune};
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(super) enum DialPurpose {
     /// It carries data.
     Traffic,
     /// It shows that the port is open, and is dropped at once. On Linux a reset replaces the last ACK
@@ -28,7 +28,10 @@ pub(super) enum Purpose {
 }
 
 /// Connects to an address.
-pub(super) async fn open(address: SocketAddr, purpose: Purpose) -> Result<TcpStream, ConnectError> {
+pub(super) async fn open(
+    address: SocketAddr,
+    purpose: DialPurpose,
+) -> Result<TcpStream, ConnectError> {
     let connected = connect(canonical(address), purpose).await;
     connected.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => ConnectError::Refused(error),
@@ -36,10 +39,10 @@ pub(super) async fn open(address: SocketAddr, purpose: Purpose) -> Result<TcpStr
     })
 }
 
-async fn connect(address: SocketAddr, purpose: Purpose) -> io::Result<TcpStream> {
+async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStream> {
     let dial = async |socket: TcpSocket| match purpose {
-        Purpose::Traffic => connect_small(socket, address).await,
-        Purpose::PortCheck => socket.connect(address).await,
+        DialPurpose::Traffic => connect_small(socket, address).await,
+        DialPurpose::PortCheck => socket.connect(address).await,
     };
     if !SpareSources::lock().are_needed_for(address) {
         match dial(new_socket(address, purpose)?).await {
@@ -58,19 +61,19 @@ async fn connect(address: SocketAddr, purpose: Purpose) -> io::Result<TcpStream>
 }
 
 /// A socket with its options, unless only reserved descriptors are left.
-fn new_socket(address: SocketAddr, purpose: Purpose) -> io::Result<TcpSocket> {
+fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
     match purpose {
-        Purpose::Traffic
+        DialPurpose::Traffic
             if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
         {
             return Err(Errno::MFILE.into());
         }
-        Purpose::Traffic => tune(&socket)?,
-        Purpose::PortCheck => {
+        DialPurpose::Traffic => tune(&socket)?,
+        DialPurpose::PortCheck => {
             SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
             #[cfg(all(target_os = "linux", not(portable)))]
             SockRef::from(&socket).set_tcp_quickack(false)?;
@@ -149,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_port_check_withholds_its_ack_and_ends_with_a_reset() {
-        let socket = new_socket((Ipv4Addr::LOCALHOST, 1).into(), Purpose::PortCheck).unwrap();
+        let socket = new_socket((Ipv4Addr::LOCALHOST, 1).into(), DialPurpose::PortCheck).unwrap();
         let socket = SockRef::from(&socket);
         assert!(!socket.tcp_quickack().unwrap());
         assert_eq!(socket.linger().unwrap(), Some(Duration::ZERO));

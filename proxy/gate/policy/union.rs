@@ -16,7 +16,7 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
     let mut all = in_order(lists);
     let mut places =
         HashMap::<_, _>::from_iter(all.iter().map(|it| it.selectors().to_vec()).zip(0..));
-    let lists = Vec::from_iter(lists.iter().map(|it| List::new(it.0, it.1, &places)));
+    let lists = Vec::from_iter(lists.iter().map(|it| RuleList::new(it.0, it.1, &places)));
     let (mut sizes, most) = (Vec::new(), all.len() + MAX_ADDED);
     while let Some(rule) = all.get(sizes.len()).cloned() {
         let (own, mut size) = (MergedRule::new(&rule, sizes.len()), rule.limit().ceiling());
@@ -86,14 +86,14 @@ fn in_order(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
 }
 
 /// One of the lists.
-struct List<'a> {
+struct RuleList<'a> {
     entries: Vec<MergedRule<'a>>,
     /// The sizes of the rules that overtake no rule of this list in the union, by their place there.
     settled: HashMap<usize, u64>,
     default: u64,
 }
 
-impl<'a> List<'a> {
+impl<'a> RuleList<'a> {
     fn new(
         rules: &'a [Rule],
         default: Option<u64>,

@@ -5,18 +5,18 @@ use std::collections::{BTreeSet, HashMap};
 use gate::policy::AddressSyntax;
 
 use crate::telemetry::traffic::shape::{UNSAFE, has_name, shape, words};
-use crate::telemetry::traffic::{Flow, MIN_SUGGESTED, Note, with_room};
+use crate::telemetry::traffic::{MIN_SUGGESTED, Note, SizeClass, with_room};
 
 /// The pattern of each flow: its shape, with `*` also where names such as `kitchen` and `garage` alternate, and `#`
 /// for any rest. It is empty if nothing in the address will last.
-pub(super) fn patterns(flows: &[Flow]) -> Vec<String> {
+pub(super) fn patterns(flows: &[SizeClass]) -> Vec<String> {
     let mut patterns = Vec::from_iter(flows.iter().map(|flow| match &flow.prefix {
         Some(prefix) if flow.has_several_shapes => shape(prefix) + "#",
         _ => shape(&without_id(&flow.largest)),
     }));
     // A step applies if it unites this many patterns with large messages, or this many of any size unless 0.
     // It also applies if its result is one of those patterns.
-    let mut widen = |least_large, least, step: &dyn Fn((&String, &Flow)) -> Option<String>| {
+    let mut widen = |least_large, least, step: &dyn Fn((&String, &SizeClass)) -> Option<String>| {
         let wider = patterns
             .iter()
             .zip(flows)
@@ -83,7 +83,7 @@ fn without_id(note: &Note) -> String {
 
 /// A pattern with `*` for some words, counted from the first one that is a name, but not of an exchange.
 fn starred(
-    (pattern, flow): (&String, &Flow),
+    (pattern, flow): (&String, &SizeClass),
     is_chosen: impl Fn(usize, usize) -> bool,
 ) -> Option<String> {
     let mut first = words(pattern).position(|it| has_name(it.0))?;
@@ -105,8 +105,8 @@ fn starred(
 }
 
 /// How many of the flows of a pattern, the largest first, are from a few senders far above all others.
-pub(super) fn outliers(flows: &[&Flow]) -> usize {
-    let sources = |flows: &[&Flow]| {
+pub(super) fn outliers(flows: &[&SizeClass]) -> usize {
+    let sources = |flows: &[&SizeClass]| {
         let names = flows
             .iter()
             .map(|it| (it.largest.user(), &it.largest.address));
@@ -118,7 +118,7 @@ pub(super) fn outliers(flows: &[&Flow]) -> usize {
     let (all, mut suspects, mut found) = (senders(flows).len(), BTreeSet::<u64>::new(), 0);
     for flow in flows.iter().take_while(|it| it.largest.size > MIN_OUTLIER) {
         suspects.extend(&flow.senders);
-        let is_suspect = |it: &&&Flow| it.senders.iter().all(|it| suspects.contains(it));
+        let is_suspect = |it: &&&SizeClass| it.senders.iter().all(|it| suspects.contains(it));
         let (above, others) = flows.split_at(flows.iter().take_while(is_suspect).count());
         let Some(next) = others
             .first()
@@ -141,17 +141,17 @@ pub(super) fn outliers(flows: &[&Flow]) -> usize {
 }
 
 /// Whether a flow is huge, and at most two senders come near it.
-pub(super) fn is_lone(flow: &Flow, all: &[&Flow]) -> bool {
+pub(super) fn is_lone(flow: &SizeClass, all: &[&SizeClass]) -> bool {
     let near = all.partition_point(|it| it.largest.size >= flow.largest.size / FAR);
     flow.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= 2
 }
 
-pub(super) fn senders(flows: &[&Flow]) -> BTreeSet<u64> {
+pub(super) fn senders(flows: &[&SizeClass]) -> BTreeSet<u64> {
     BTreeSet::from_iter(flows.iter().flat_map(|it| it.senders.clone()))
 }
 
 /// Whether a flow needs more than the smallest default.
-pub(super) fn is_large(flow: &Flow) -> bool {
+pub(super) fn is_large(flow: &SizeClass) -> bool {
     with_room(flow.largest.size) > MIN_SUGGESTED
 }
 

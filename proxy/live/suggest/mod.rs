@@ -19,7 +19,7 @@ use super::ask::Instance;
 use crate::cli::EarlyExit;
 use crate::config::{Draft, IDLE, REMARK, merge, rule_line};
 use crate::telemetry::Incident;
-use crate::telemetry::traffic::{Flow, ProblemReport};
+use crate::telemetry::traffic::{ProblemReport, SizeClass};
 
 /// Print a replacement for the limits file of a running sizegate, fitted to the traffic that it has seen.
 #[derive(Debug, FromArgs)]
@@ -58,7 +58,7 @@ impl SuggestArgs {
 
 /// The replacement for the limits file of a policy. Without a file, it replaces the limits on the command line.
 pub(super) fn limits_file(
-    flows: &[Flow],
+    flows: &[SizeClass],
     policy: &Arc<Policy>,
     problems: &[ProblemReport],
 ) -> String {

@@ -14,7 +14,7 @@ use gate::policy::{
 use super::fleets::{FAR, MIN_OUTLIER, is_large, is_lone, outliers, patterns, senders};
 use crate::config::{Draft, REMARK, rule_line};
 use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
-use crate::telemetry::traffic::{Flow, Note, with_room};
+use crate::telemetry::traffic::{Note, SizeClass, with_room};
 
 /// The changes to a limits file.
 pub(super) struct Plan {
@@ -25,7 +25,12 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn new(flows: &[Flow], policy: &Arc<Policy>, typed: &Draft, file: &Draft) -> Self {
+    pub(super) fn new(
+        flows: &[SizeClass],
+        policy: &Arc<Policy>,
+        typed: &Draft,
+        file: &Draft,
+    ) -> Self {
         let (patterns, mut in_force) = (patterns(flows), BTreeMap::new());
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for (flow, pattern) in flows.iter().zip(&patterns) {
@@ -84,7 +89,8 @@ impl Plan {
             ..PolicySpec::new(none.clone(), none)
         };
         let trial = Arc::new(Policy::compile(&spec).with_server_names());
-        let winner = |flow: &Flow| selectors(&flow.largest.limit_under(&trial).rule).to_owned();
+        let winner =
+            |flow: &SizeClass| selectors(&flow.largest.limit_under(&trial).rule).to_owned();
         for flow in &wanted {
             let winner = winner(flow);
             for (rule, need) in needs.iter_mut().filter(|it| !it.0.is_empty()) {
@@ -138,7 +144,7 @@ pub(super) fn selectors(rule: &str) -> &str {
         .0
 }
 
-fn raise(need: &mut u64, flow: &Flow) {
+fn raise(need: &mut u64, flow: &SizeClass) {
     *need = flow.largest.size.max(*need);
 }
 
@@ -149,7 +155,7 @@ fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
 }
 
 /// The selectors for a user. One device must not raise all limits of a user that its fleet shares.
-fn own(flow: &Flow, pattern: &str, all: &[Flow]) -> Option<String> {
+fn own(flow: &SizeClass, pattern: &str, all: &[SizeClass]) -> Option<String> {
     let name = checked(format!("user:{}", user(flow)?))?;
     let mine = Vec::from_iter(all.iter().filter(|it| user(it) == user(flow)));
     let is_narrow = is_lone(flow, &mine) && senders(&mine).len() >= 5;
@@ -157,7 +163,7 @@ fn own(flow: &Flow, pattern: &str, all: &[Flow]) -> Option<String> {
 }
 
 /// The selector for all senders of a pattern, if each device is a user of its own.
-fn fleet(flows: &[&Flow], pattern: &str) -> Option<String> {
+fn fleet(flows: &[&SizeClass], pattern: &str) -> Option<String> {
     let large = Vec::from_iter(flows.iter().copied().filter(|it| is_large(it)));
     let (first, median) = (large.first()?, large.get(large.len() / 2)?);
     let users = BTreeSet::from_iter(large.iter().map(|it| user(it)));
@@ -172,7 +178,7 @@ fn fleet(flows: &[&Flow], pattern: &str) -> Option<String> {
     let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
     let are_alike = first.largest.size / 4 <= median.largest.size;
     let is_near =
-        |it: &&Flow| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
+        |it: &&SizeClass| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
     match stem(name) {
         // A node of a cluster may see too few devices to recognize an outlier.
         _ if first.largest.size > MIN_OUTLIER && !large.iter().any(is_near) => None,
@@ -195,7 +201,7 @@ fn fleet(flows: &[&Flow], pattern: &str) -> Option<String> {
 }
 
 /// The user of a flow, if a rule can name it. Of a certificate's subject, that is the common name.
-fn user(flow: &Flow) -> Option<&str> {
+fn user(flow: &SizeClass) -> Option<&str> {
     let name = flow.largest.user().filter(|_| !flow.has_several_users)?;
     let is_subject = name
         .split(',')
@@ -208,7 +214,7 @@ fn user(flow: &Flow) -> Option<&str> {
 }
 
 /// The selector for a pattern. Without a pattern, only the default is left.
-fn address(pattern: &str, flow: &Flow) -> Option<String> {
+fn address(pattern: &str, flow: &SizeClass) -> Option<String> {
     let mut forms = [pattern.replace('#', "*"), pattern.replace('*', "+")];
     if flow.largest.syntax == AddressSyntax::Topic {
         forms.reverse();
@@ -227,7 +233,7 @@ fn checked(selector: String) -> Option<String> {
 }
 
 /// Whether a rule may match one of the unknown addresses of a flow.
-fn may_capture(rule: &str, flow: &Flow) -> bool {
+fn may_capture(rule: &str, flow: &SizeClass) -> bool {
     let start = rule
         .strip_prefix("address:")
         .and_then(|it| it.split(['*', '+', '#']).next());
@@ -238,7 +244,7 @@ fn may_capture(rule: &str, flow: &Flow) -> bool {
 }
 
 /// The narrowest lasting selectors for a flow; empty if it has none. A repetition of `taken` would never apply.
-fn exception(flow: &Flow, pattern: &str, taken: &str) -> String {
+fn exception(flow: &SizeClass, pattern: &str, taken: &str) -> String {
     let (exact, id) = (&flow.largest.address, flow.largest.client.client.as_deref());
     let lasts = words(exact)
         .all(|(it, _)| stem(it).is_none_or(|stem| it.len() - stem.len() < 7) || Some(it) == id);

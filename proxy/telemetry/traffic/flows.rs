@@ -15,7 +15,7 @@ use super::shape::{has_name, shape, words};
 
 /// Messages of similar size.
 #[derive(Clone, Debug)]
-pub(crate) struct Flow {
+pub(crate) struct SizeClass {
     pub(crate) largest: Arc<Note>,
     /// The beginning of all addresses, if there are several.
     pub(crate) prefix: Option<String>,
@@ -27,7 +27,7 @@ pub(crate) struct Flow {
     pub(crate) over_limit: u64,
 }
 
-impl Flow {
+impl SizeClass {
     /// Returns whether the message is the largest so far.
     fn add(&mut self, note: &Arc<Note>, sender: u64) -> bool {
         let (known, address) = (&self.largest.address, &note.address);
@@ -54,7 +54,7 @@ impl Flow {
 #[derive(Debug, Default)]
 pub(super) struct FlowTable {
     /// By size band and detail, so that a flood of one kind displaces no other, and then by a keyed hash.
-    flows: HashMap<(u8, Detail), HashMap<u64, Flow>>,
+    flows: HashMap<(u8, Detail), HashMap<u64, SizeClass>>,
     hasher: RandomState,
 }
 
@@ -104,7 +104,7 @@ impl FlowTable {
             let flows = self.flows.entry((band, detail)).or_default();
             let is_new = !flows.contains_key(&key);
             if name.is_some() && (!is_new || flows.len() < most) {
-                let flow = flows.entry(key).or_insert_with(|| Flow {
+                let flow = flows.entry(key).or_insert_with(|| SizeClass {
                     largest: Arc::clone(note),
                     prefix: None,
                     has_several_shapes: false,
@@ -119,7 +119,7 @@ impl FlowTable {
     }
 
     /// The largest first.
-    pub(super) fn seen(&self) -> Vec<Flow> {
+    pub(super) fn seen(&self) -> Vec<SizeClass> {
         let mut flows = Vec::from_iter(self.flows.values().flat_map(HashMap::values).cloned());
         flows.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
         flows

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 
 pub use clients::ClientSums;
 pub(crate) use clients::MOST_CLIENTS;
-pub(crate) use flows::{Flow, MIN_SUGGESTED, with_room};
+pub(crate) use flows::{MIN_SUGGESTED, SizeClass, with_room};
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
@@ -255,7 +255,7 @@ impl Traffic {
     }
 
     /// The largest sizes by user and address.
-    pub(crate) fn flows(&self) -> Vec<Flow> {
+    pub(crate) fn flows(&self) -> Vec<SizeClass> {
         lock(&self.flows).seen()
     }
 
