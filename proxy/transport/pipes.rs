@@ -2,7 +2,7 @@
 //!
 //! A pipe takes two descriptors and is needed only during a large payload, so each thread lends a few
 //! pipes from a pool. Without a free pipe, bytes are copied as usual. That is always the case on
-//! systems other than Linux, and with `--cfg portable`.
+//! systems other than Linux, under gVisor, and with `--cfg portable`.
 
 use std::cell::RefCell;
 use std::io;
@@ -130,6 +130,10 @@ mod system {
 
     /// Opens a pipe, unless its descriptors are reserved.
     pub(super) fn open() -> io::Result<PipeEnds> {
+        // gVisor copies in any case, and its versions before February 2024 repeat the first 64 KiB of a splice.
+        if rustix::system::uname().version() == GVISOR {
+            return Err(Errno::NOSYS.into());
+        }
         let (out_of, into) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::NONBLOCK)?;
         if DescriptorReserve::read().includes(&into, DescriptorUse::Client { expected: 0 }) {
             return Err(Errno::MFILE.into());
@@ -143,6 +147,9 @@ mod system {
         }
         Ok(PipeEnds { out_of, into })
     }
+
+    /// The kernel version that every release of gVisor reports.
+    const GVISOR: &std::ffi::CStr = c"#1 SMP Sun Jan 10 15:06:54 PST 2016";
 
     /// The requested size of a pipe. Smaller pipes need more calls. Only root may request larger ones
     /// (`fs.pipe-max-size`).

@@ -117,7 +117,26 @@ fn payloads_are_copied_where_splice_is_forbidden_or_missing() {
     }
 }
 
-/// gVisor refuses the second bind.
+#[test]
+fn large_messages_arrive_unchanged_under_gvisor() {
+    let (state, script) = (
+        tempfile::tempdir().unwrap(),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/under_gvisor.py"),
+    );
+    let mut runsc = Command::new("runsc");
+    runsc.arg("--root").arg(state.path());
+    runsc.args([
+        "--network=none",
+        "--ignore-cgroups",
+        "do",
+        &python(),
+        script,
+    ]);
+    let output = runsc.arg(program().get_program()).output().unwrap();
+    assert_eq!(output.stdout, b"[true, true]\n", "{output:?}");
+}
+
+/// A sandbox may refuse the second bind.
 #[test]
 fn threads_accept_from_one_socket_where_a_port_cannot_be_shared() {
     let words = [
