@@ -80,6 +80,23 @@ fn the_latest_consumer_with_a_name_counts() {
 }
 
 #[test]
+fn a_cancelled_consumer_with_no_ack_is_forgotten_only_after_32_others_of_its_kind() {
+    let mut gate = opened(TERMS.receive_rules(&["address:/q=100"]));
+    let come_and_go = |gate: &mut TestGate, name: &str, no_ack| {
+        gate.forwards(
+            Client,
+            [consume(1, name, no_ack, true), cancel(1, name, true)].concat(),
+        );
+    };
+    come_and_go(&mut gate, "first", true);
+    (0..100).for_each(|at| come_and_go(&mut gate, &format!("a{at}"), false));
+    (0..31).for_each(|at| come_and_go(&mut gate, &format!("n{at}"), true));
+    assert_action(&mut gate, "first", 1, Action::Drop);
+    come_and_go(&mut gate, "last", true);
+    assert_action(&mut gate, "first", 2, Action::Reject);
+}
+
+#[test]
 fn a_delivery_from_a_stream_is_acknowledged() {
     // content-type and headers; x-stream-offset is a signed 64-bit number.
     for (name, answer) in [
