@@ -22,8 +22,8 @@ use gate::{Gate, Meter, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
 use self::core::{Core, Ruling, Run};
-use self::pacer::paced;
 pub(super) use self::pacer::{Pacer, Settlement};
+use self::pacer::{control_len, paced};
 use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
@@ -68,6 +68,14 @@ pub(super) struct Round<'a, 'b> {
 impl Round<'_, '_> {
     fn report(&mut self, event: ClosingEvent) {
         self.closing.handle(event, self.gate);
+    }
+
+    /// How many of `len` dropped bytes are lost. A gate that awaits the answer to its close drops all messages.
+    fn lost_of(&mut self, input: &[u8], len: usize) -> u64 {
+        match (self.gate.ending(), self.gate.paced()) {
+            (Some(_), Some(gate)) => len as u64 - control_len(gate, input, len as u64),
+            _ => 0,
+        }
     }
 }
 
@@ -134,7 +142,11 @@ impl<S: Socket> Forwarder<S> {
                 let (cx, most) = (&mut *round.cx, at_most(left));
                 let len = match run {
                     Run::Forward(_) => ready!(self.sink.poll_write(cx, receiver, input, most)),
-                    _ => input.len().min(most),
+                    _ => {
+                        let len = input.len().min(most);
+                        self.sink.lose(round.lost_of(input, len));
+                        len
+                    }
                 };
                 self.source.consume(len);
                 self.advance(len);
@@ -181,10 +193,15 @@ impl<S: Socket> Forwarder<S> {
             ready!(self.sink.poll_flush(round.cx, receiver));
             return Poll::Pending;
         };
-        match ready!(
+        let sink = &mut self.sink;
+        let arrival = ready!(
             self.source
-                .poll_receive(round.cx, need, sender, &mut self.sink, receiver)
-        ) {
+                .poll_receive(round.cx, need, sender, sink, receiver)
+        );
+        if let (Need::Drop(_), Arrival::Passed(len)) = (need, arrival) {
+            sink.lose(round.lost_of(&[], len));
+        }
+        match arrival {
             Arrival::Input => {}
             Arrival::Passed(len) if self.core.run() == Run::Undecided => {
                 _ = round.gate.drop_unseen(from, len as u64)

@@ -303,7 +303,7 @@ fn passed(meter: &Meter) -> [u64; 2] {
 }
 
 /// How many of the first `len` bytes belong to no message. The input begins with a frame.
-fn control_len(gate: &dyn Paced, input: &[u8], len: u64) -> u64 {
+pub(super) fn control_len(gate: &dyn Paced, input: &[u8], len: u64) -> u64 {
     let (mut at, mut control) = (0, 0);
     while (at as u64) < len
         && let Some((frame_len, kind)) = input.get(at..).and_then(|rest| gate.frame_kind(rest))

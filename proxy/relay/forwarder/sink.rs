@@ -18,7 +18,7 @@ pub(super) struct Sink<S: Socket> {
     state: SinkState,
     /// Whether the last call had to wait for the socket.
     is_blocked: bool,
-    /// Bytes that were dropped because the receiver had left.
+    /// Bytes that were dropped because the receiver had left, or the gate had ended the connection.
     lost: u64,
 }
 
@@ -64,6 +64,11 @@ impl<S: Socket> Sink<S> {
     /// The bytes that were dropped, or would be if the socket were closed now.
     pub(super) fn lost(&self) -> u64 {
         self.lost + self.held() as u64
+    }
+
+    /// Counts bytes that the sink never gets, because the connection ends.
+    pub(super) fn lose(&mut self, bytes: u64) {
+        self.lost += bytes;
     }
 
     /// Adds the gate's own bytes.

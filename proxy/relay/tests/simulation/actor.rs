@@ -26,7 +26,7 @@ pub(super) struct Actor {
     /// How many of them wait for the end of the scene to begin.
     pub(super) reserved: usize,
     /// For each sent message, the bytes up to its end in the socket. Those in `output` have no entry yet.
-    pub(super) ends: Vec<u64>,
+    ends: Vec<u64>,
     sent: u32,
     keep_alive: Duration,
     last_sent: Instant,
@@ -70,6 +70,11 @@ impl Actor {
     pub(super) fn has_sent_all(&self) -> bool {
         let is_flushed = self.ends.len() == self.sent as usize;
         self.planned.is_empty() && is_flushed && self.socket.with(|it| it.unsent.is_empty())
+    }
+
+    /// The number of its messages that lie whole within its first bytes.
+    pub(super) fn sent_within(&self, bytes: u64) -> usize {
+        self.ends.partition_point(|end| *end <= bytes)
     }
 
     pub(super) fn close(&mut self) {

@@ -18,7 +18,7 @@ use gate::policy::{Mode, QuotaKind};
 
 use self::network::TCP_TIMEOUT;
 use self::play::{Played, play};
-use self::scene::{MAX_HOLD, Scene, SceneEnd};
+use self::scene::{MAX_HOLD, Scene, SceneEnd, Transport};
 pub(super) use self::stream::{TestStream, WRITES};
 use super::LINGER;
 
@@ -60,7 +60,8 @@ fn check(scene: &Scene) {
         played.a_client_is_held_as_long_as_its_rules_demand();
         played.only_permitted_messages_arrive_once_and_in_order();
         played.no_message_is_lost_in_silence();
-        played.the_counts_equal_what_the_broker_saw();
+        played.the_counts_equal_what_the_peers_saw();
+        played.a_message_that_was_read_is_counted_or_reported();
         played.a_rate_is_kept_while_its_client_stays();
         played.a_rate_charges_what_has_passed_and_warns_only_of_a_loss();
         played.the_end_of_one_peer_soon_reaches_the_other();
@@ -148,19 +149,17 @@ impl Played<'_> {
     /// A peer that stays and reads gets every permitted message that has reached sizegate whole.
     fn no_message_is_lost_in_silence(&self) {
         use SceneEnd::*;
-        let (from, must_arrive) = match self.scene.end {
-            _ if self.scene.closes() => return,
-            ClientCloses | ClientExits | ClientResets | ClientVanishes | ClientHangs => (0, true),
-            Alarm => (0, false),
-            BrokerExits => (1, true),
-            Calm | BrokerDrops | Shutdown => return,
+        let arrived = |from: usize| self.sockets[from].with(|it| it.arrived);
+        let (from, arrived, must_arrive) = match self.scene.end {
+            _ if self.scene.closes() => return self.a_close_waits_for_earlier_messages(),
+            ClientCloses | ClientExits | ClientResets | ClientVanishes | ClientTimesOut
+            | ClientHangs => (0, arrived(0), true),
+            Shutdown => (0, self.arrived_before_end, self.was_behind),
+            Alarm => (0, arrived(0), false),
+            BrokerExits => (1, arrived(1), true),
+            Calm | BrokerDrops => return,
         };
-        let arrived = self.sockets[from].with(|it| it.arrived);
-        let whole = self.actors[from]
-            .ends
-            .iter()
-            .filter(|end| **end <= arrived)
-            .count();
+        let whole = self.actors[from].sent_within(arrived);
         let due = self
             .scene
             .permitted(from)
@@ -169,31 +168,72 @@ impl Played<'_> {
             .count();
         let receiver = &self.actors[1 - from];
         let received = receiver.speaker.received().len();
-        let is_reported =
-            self.metric("sizegate_lost_bytes_total", &[["send", "receive"][from]]) > 0;
         assert!(
-            received >= due || !must_arrive && is_reported,
+            received >= due || !must_arrive && self.has_lost(from),
             "{received} of {due} messages from side {from} have arrived"
         );
     }
 
-    fn the_counts_equal_what_the_broker_saw(&self) {
-        let count = |verdict| self.metric("sizegate_messages_total", &["\"send\"", verdict]);
-        let (passed, denied) = (count("allowed") + count("would-deny"), count("denied"));
-        let received = self.actors[1].speaker.received().len();
-        assert!(passed >= received, "{passed} counted, {received} received");
-        match self.scene.end {
-            _ if self.scene.closes() => {}
-            SceneEnd::Calm => assert_eq!(
-                [passed, passed + denied],
-                [received, self.scene.messages[0].len()]
-            ),
-            SceneEnd::Alarm | SceneEnd::BrokerDrops | SceneEnd::BrokerExits => {}
-            // The last message may have been cut off.
-            _ => assert!(
-                passed <= received + 1,
-                "{passed} counted, {received} received"
-            ),
+    fn a_close_waits_for_earlier_messages(&self) {
+        let is_permitted = |size: &&usize| !self.scene.is_refused(**size);
+        let [own, deliveries] = &self.scene.messages;
+        if self.scene.end == SceneEnd::Calm && deliveries.iter().all(|it| is_permitted(&it)) {
+            let earlier = own.iter().take_while(is_permitted).count();
+            assert!(self.actors[1].speaker.received().len() >= earlier);
+        }
+    }
+
+    /// The messages of a side that were counted as forwarded, and as refused.
+    fn counted(&self, from: usize) -> [usize; 2] {
+        let count = |verdict| self.metric("sizegate_messages_total", &[DIRECTIONS[from], verdict]);
+        [count("allowed") + count("would-deny"), count("denied")]
+    }
+
+    fn has_lost(&self, from: usize) -> bool {
+        self.metric("sizegate_lost_bytes_total", &[DIRECTIONS[from]]) > 0
+    }
+
+    fn the_counts_equal_what_the_peers_saw(&self) {
+        use SceneEnd::*;
+        for from in [0, 1] {
+            let [passed, denied] = self.counted(from);
+            let received = self.actors[1 - from].speaker.received().len();
+            assert!(passed >= received, "{passed} counted, {received} received");
+            assert!(passed + denied <= self.scene.messages[from].len());
+            match (self.scene.end, from) {
+                _ if self.scene.closes() => {}
+                (Calm, _) => assert_eq!(
+                    [passed, passed + denied],
+                    [received, self.scene.messages[from].len()]
+                ),
+                // The receiver leaves with unread messages.
+                (Alarm | BrokerDrops | BrokerExits, 0) => {}
+                // The last message may have been cut off.
+                (_, 0) | (BrokerExits, _) => assert!(
+                    passed <= received + 1,
+                    "{passed} counted, {received} received"
+                ),
+                _ => {}
+            }
+        }
+    }
+
+    /// Whatever ends the connection. TLS and WebSocket read bytes before the relay takes them.
+    fn a_message_that_was_read_is_counted_or_reported(&self) {
+        let scene = self.scene;
+        for from in [0, 1] {
+            let read = self.sockets[from].with(|it| it.arrived - it.unread.len() as u64);
+            let (whole, counted) = (self.actors[from].sent_within(read), self.counted(from));
+            let is_known = whole <= counted.iter().sum() || self.has_lost(from);
+            assert!(
+                is_known || scene.transport != Transport::Tcp,
+                "{counted:?} of {whole} messages from side {from} are counted"
+            );
+        }
+        // The answer to sizegate's own close is no loss.
+        let is_idle = scene.keep_alive.is_zero() && scene.messages.iter().all(Vec::is_empty);
+        if is_idle && scene.end == SceneEnd::Shutdown && scene.end_at > scene.rival + SLACK / 10 {
+            assert!(!self.has_lost(0) && !self.has_lost(1), "a false loss");
         }
     }
 
@@ -286,7 +326,8 @@ impl Played<'_> {
             );
         }
         // A delayed client may be silent because it waits for an answer, so it stays until its backlog has passed.
-        if let (SceneEnd::ClientVanishes, Some(end), false) = (scene.end, self.end, scene.delays())
+        if let (SceneEnd::ClientVanishes | SceneEnd::ClientTimesOut, Some(end), false) =
+            (scene.end, self.end, scene.delays())
         {
             assert!(
                 over <= end + TCP_TIMEOUT + LINGER + SLACK,
@@ -301,6 +342,17 @@ impl Played<'_> {
                 closed <= left + 2 * SLACK,
                 "the broker learns of it {:?} late",
                 closed - left
+            );
+        }
+        // Nor one that has asked to leave, if its request fits into the read-ahead.
+        if let (SceneEnd::ClientCloses, Some(end), 1_000_000..) =
+            (scene.end, self.end, scene.budget)
+        {
+            let closed = self.actors[1].closed.unwrap_or(end);
+            assert!(
+                closed <= end + scene.hold() + 2 * SLACK,
+                "a close takes {:?}",
+                closed - end
             );
         }
         let is_dialled = self.is_dialled.load(Relaxed);
@@ -321,6 +373,8 @@ impl Played<'_> {
         assert_eq!(self.metric("sizegate_connections_active", &[]), 0);
     }
 }
+
+const DIRECTIONS: [&str; 2] = ["\"send\"", "\"receive\""];
 
 /// The time in which sizegate notices that a peer has hung up, and a little more for the actors.
 const SLACK: Duration = Duration::from_millis(1_500);

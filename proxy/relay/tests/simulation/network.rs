@@ -47,6 +47,10 @@ pub(super) struct SimEnd {
     sends_reset: bool,
     pub(super) round_trip: Duration,
     pub(super) vanished: Option<Instant>,
+    /// Whether a vanished end answers each segment with a reset.
+    pub(super) is_forgotten: bool,
+    /// Whether a keepalive probe is to be sent.
+    pub(super) probes: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -161,7 +165,10 @@ impl SimEnd {
             return false;
         }
         let was = (other.arrived, other.fin, other.reset, self.reset);
-        if let Some(since) = other.vanished {
+        let sends = std::mem::take(&mut self.probes) || !self.unsent.is_empty();
+        if other.is_forgotten && sends {
+            self.reset = Some(now);
+        } else if let Some(since) = other.vanished {
             let notices = self.has_keepalive || !self.unsent.is_empty();
             self.reset = Some(now).filter(|_| notices && now >= since + TCP_TIMEOUT);
         } else if self.sends_reset {

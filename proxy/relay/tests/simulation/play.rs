@@ -47,6 +47,10 @@ pub(super) struct Played<'a> {
     pub(super) over: Option<Instant>,
     /// The messages that the broker had when the end began.
     pub(super) received_before_end: usize,
+    /// The client's bytes that had reached the relay's socket then.
+    pub(super) arrived_before_end: u64,
+    /// Whether a rate had delayed it by then.
+    pub(super) was_behind: bool,
     pub(super) is_dialled: Arc<AtomicBool>,
     /// The metrics at the end.
     pub(super) metrics: String,
@@ -79,6 +83,8 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         end: None,
         over: None,
         received_before_end: 0,
+        arrived_before_end: 0,
+        was_behind: false,
         is_dialled: Arc::default(),
         metrics: String::new(),
     };
@@ -229,6 +235,10 @@ impl Played<'_> {
                     broker.socket.with(|it| it.aborts = resets);
                     broker.close();
                 }
+                ClientTimesOut if now > end + 2 * DELAY => self.sockets[0].with(|it| {
+                    let is_hidden = !it.unread.is_empty() && it.reset.is_none() && !it.is_closed;
+                    assert!(!is_hidden, "a closed window hides that the client has gone");
+                }),
                 Calm | ClientCloses => client.speaker.close(),
                 _ => {}
             }
@@ -252,6 +262,7 @@ impl Played<'_> {
         self.end = Some(now);
         (client.reserved, broker.reserved) = (0, 0);
         self.received_before_end = broker.speaker.received().len();
+        self.arrived_before_end = self.sockets[0].with(|it| it.arrived);
         match scene.end {
             Calm | ClientCloses => client.speaker.close(),
             ClientExits => client.close(),
@@ -260,13 +271,20 @@ impl Played<'_> {
                 client.close();
             }
             ClientHangs | BrokerDrops => (client.reads, client.sends) = (false, false),
-            ClientVanishes => {
-                client.socket.with(|it| it.vanished = Some(now));
+            ClientVanishes | ClientTimesOut => {
+                client.socket.with(|it| {
+                    (it.vanished, it.is_forgotten) = (Some(now), scene.end == ClientTimesOut)
+                });
                 client.closed = Some(now);
             }
             Alarm => broker.reads = false,
             BrokerExits => broker.close(),
-            Shutdown => self.shared.lifecycle.begin_drain(Duration::ZERO),
+            Shutdown => {
+                self.metrics = self.shared.metrics.render();
+                self.was_behind =
+                    scene.delays() && self.metric("sizegate_throttled_total", &["delayed"]) > 0;
+                self.shared.lifecycle.begin_drain(Duration::ZERO);
+            }
         }
     }
 }

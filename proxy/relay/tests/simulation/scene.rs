@@ -65,6 +65,8 @@ pub(super) enum SceneEnd {
     /// The client neither reads nor sends, but its host answers.
     ClientHangs,
     ClientVanishes,
+    /// The client's host forgets the connection, as after a time-out on a closed window, and resets it on request.
+    ClientTimesOut,
     /// The broker stops reading, as in a memory alarm, and then the client exits.
     Alarm,
     /// The client stops reading, and then the broker closes or resets its socket.
@@ -104,6 +106,7 @@ impl Scene {
             ClientResets,
             ClientHangs,
             ClientVanishes,
+            ClientTimesOut,
             Alarm,
             BrokerDrops,
             BrokerExits,

@@ -217,6 +217,12 @@ impl Speaker for Amqp091 {
             let frame: Vec<u8> = self.input.drain(..len).collect();
             match (kind, channel, self.side) {
                 (1, 0, _) => self.answer(frame[10]),
+                (1, _, Broker) if frame[7..11] == [0, 60, 0, 30] => {
+                    self.output().extend(words::cancel_ok(1, "c"))
+                }
+                (1, _, Client) if frame[7..11] == [0, 60, 0, 31] => {
+                    self.output().extend(words::close(200, "bye"))
+                }
                 _ if self.state != Open => {}
                 (_, _, Client) => {
                     self.client.receive(&frame);
@@ -257,10 +263,15 @@ impl Speaker for Amqp091 {
         }
     }
 
+    /// As in pika, a consumer that acknowledges is cancelled first.
     fn close(&mut self) {
         if self.state == Open {
             self.state = Closing;
-            self.output().extend(words::close(200, "bye"));
+            let first = match self.acknowledges {
+                true => words::cancel(1, "c", false),
+                false => words::close(200, "bye"),
+            };
+            self.output().extend(first);
         }
     }
 

@@ -143,7 +143,8 @@ impl Socket for TestStream {
                 }
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
                 SocketOption::WakeAfter(bytes) => end.low_mark = bytes,
-                SocketOption::KeepAlive | SocketOption::Probe => end.has_keepalive = true,
+                SocketOption::KeepAlive => end.has_keepalive = true,
+                SocketOption::Probe => (end.has_keepalive, end.probes) = (true, true),
                 SocketOption::Abort => end.aborts = true,
             }
             end.wake();
