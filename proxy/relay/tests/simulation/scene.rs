@@ -145,6 +145,12 @@ impl Scene {
             end_at: dice.time(),
             rival: Duration::ZERO,
         };
+        // These ends matter most behind a backlog, which chance alone would seldom add.
+        if matches!(end, ClientCloses | ClientTimesOut) && dice.below(2) == 0 {
+            (scene.rules, scene.mode) = (vec![(QuotaKind::Messages, 2)], Mode::Enforce);
+            (scene.messages, scene.limit) = ([vec![3_000; 40], vec![100; 3]], 60_000);
+            scene.budget = if end == ClientCloses { 24 << 20 } else { 0 };
+        }
         if scene.reloads.is_empty() {
             scene.rival = Duration::from_millis(dice.pick(&[0, 0, 0, 0, 200, 2_000, 9_000]));
         }
