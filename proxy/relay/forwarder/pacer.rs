@@ -176,10 +176,9 @@ impl Pacer {
         let [now_messages, now_released] = passed(meter);
         self.tenant
             .charge(now_messages - messages, now_released - released);
+        let needs_free = self.tenant.counts_bytes() || self.has_overflowed;
         self.free = match step {
-            Step::Forward(len) if role.is_some() && self.tenant.counts_bytes() => {
-                control_len(gate, shown, len)
-            }
+            Step::Forward(len) if role.is_some() && needs_free => control_len(gate, shown, len),
             _ => 0,
         };
         if !has_begun {
@@ -204,7 +203,8 @@ impl Pacer {
 
     /// Records that the client's bytes have ended in a frame that was forwarded in part.
     pub(super) fn cut_off(&mut self) {
-        if self.has_overflowed {
+        // After a cut in an acknowledgement, the last message is whole.
+        if self.has_overflowed && self.free == 0 {
             self.tenant.waive_last_message();
         }
     }

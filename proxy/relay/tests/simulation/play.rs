@@ -235,10 +235,11 @@ impl Played<'_> {
                     broker.socket.with(|it| it.aborts = resets);
                     broker.close();
                 }
-                ClientTimesOut if now > end + 2 * DELAY => self.sockets[0].with(|it| {
-                    let is_hidden = !it.unread.is_empty() && it.reset.is_none() && !it.is_closed;
+                ClientTimesOut if now > end + 2 * DELAY => {
+                    let is_hidden = self.sockets[0]
+                        .with(|it| !it.unread.is_empty() && it.reset.is_none() && !it.is_closed);
                     assert!(!is_hidden, "a closed window hides that the client has gone");
-                }),
+                }
                 Calm | ClientCloses => client.speaker.close(),
                 _ => {}
             }

@@ -149,6 +149,7 @@ impl Scene {
         if matches!(end, ClientCloses | ClientTimesOut) && dice.below(2) == 0 {
             (scene.rules, scene.mode) = (vec![(QuotaKind::Messages, 2)], Mode::Enforce);
             (scene.messages, scene.limit) = ([vec![3_000; 40], vec![100; 3]], 60_000);
+            scene.reloads.clear();
             scene.budget = if end == ClientCloses { 24 << 20 } else { 0 };
         }
         if scene.reloads.is_empty() {
