@@ -26,7 +26,8 @@ use super::LINGER;
 fn every_seed_keeps_the_laws() {
     let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..1000".into());
     let (first, end) = seeds.split_once("..").expect("SEEDS=FIRST..END");
-    let seeds = first.parse().unwrap()..end.parse().unwrap();
+    // In the last seed, a cut falls into an acknowledgement behind a full read-ahead, which is rare.
+    let seeds = (first.parse().unwrap()..end.parse().unwrap()).chain([12_172]);
     let breaks_a_law = |scene: &Scene| catch_unwind(AssertUnwindSafe(|| check(scene))).is_err();
     let failed = seeds.map(Scene::new).filter(breaks_a_law);
     let failed: Vec<_> = failed
