@@ -8,7 +8,7 @@
 //! | discard | for the rest of a large refused frame | the kernel drops it without a copy |
 //! | read ahead | while a message waits for a rate | see `read_ahead` |
 //!
-//! Splicing, peeking and discarding need plain TCP.
+//! Splicing, peeking and discarding need plain TCP. All ways share one buffer, which is why the file is long.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;

@@ -1,5 +1,7 @@
-//! Changes fields of frames, and for transfers their delivery-id, their settlement, and the annotations of the message. If
-//! the result is too long for one frame, it is cut in two.
+//! Changes fields of frames.
+//!
+//! A transfer can get another delivery-id, settlement or annotation. If the result is too long for one frame, it is
+//! cut in two.
 
 use parsers::Parsed;
 use parsers::amqp10::encode::{self, boolean, null, uint};

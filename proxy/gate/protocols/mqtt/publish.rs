@@ -47,11 +47,8 @@ impl Connection {
         let counts = self.guard.settings().mqtt.message_size;
         let size = counts.of(len, head.header.remaining_length, publish.payload_len);
         let fits = from == Side::Client || self.client.as_ref().is_some_and(|it| it.takes(len));
-        if !matches!(
-            limits.judge(direction, publish.topic, size),
-            Verdict::Allowed
-        ) || !fits
-        {
+        let verdict = limits.judge(direction, publish.topic, size);
+        if !matches!(verdict, Verdict::Allowed) || !fits {
             return self.publish_with_properties(head, meter);
         }
         self.guard.admit(from, len)?;
