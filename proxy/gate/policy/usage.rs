@@ -63,7 +63,10 @@ impl Policy {
     pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
         if let Some(entry) = self.usage.get(direction).entry(rule) {
             let [enforced, dry] = &**entry.excess();
-            if mode == Mode::DryRun { dry } else { enforced }.add(size);
+            match mode {
+                Mode::Enforce => enforced.add(size),
+                Mode::DryRun => dry.add(size),
+            }
         }
     }
 

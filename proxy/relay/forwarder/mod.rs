@@ -138,16 +138,16 @@ impl<S: Socket> Forwarder<S> {
         let need = match self.core.run() {
             Run::Forward(left) if input.is_empty() => Need::Forward(left),
             Run::Withhold(left) if input.is_empty() => Need::Drop(left),
-            run @ (Run::Forward(left) | Run::Withhold(left)) => {
-                let (cx, most) = (&mut *round.cx, at_most(left));
-                let len = match run {
-                    Run::Forward(_) => ready!(self.sink.poll_write(cx, receiver, input, most)),
-                    _ => {
-                        let len = input.len().min(most);
-                        self.sink.lose(round.lost_of(input, len));
-                        len
-                    }
-                };
+            Run::Forward(left) => {
+                let most = at_most(left);
+                let len = ready!(self.sink.poll_write(round.cx, receiver, input, most));
+                self.source.consume(len);
+                self.advance(len);
+                return Poll::Ready(());
+            }
+            Run::Withhold(left) => {
+                let len = input.len().min(at_most(left));
+                self.sink.lose(round.lost_of(input, len));
                 self.source.consume(len);
                 self.advance(len);
                 return Poll::Ready(());

@@ -72,7 +72,7 @@ impl Rates {
     /// A number of bytes that cannot contain more than the credit allows.
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
-        // The connection waits for a bucket, or others wait for it.
+        // Connections that take turns at a bucket send one message at a time.
         if !matches!(self.turn, Turn::None) {
             return 0;
         }

@@ -96,10 +96,8 @@ impl Connection {
 
     /// Closes a channel on both sides because of a message.
     pub(super) fn refuse_channel(&mut self, channel: Channel, refused: Refused) {
-        let (mut frame, why) = (
-            Vec::new(),
-            close(PRECONDITION_FAILED, &refused.text, (0, 0)),
-        );
+        let why = close(PRECONDITION_FAILED, &refused.text, (0, 0));
+        let mut frame = Vec::new();
         encode::channel_close(&mut frame, channel, &why);
         self.send(Side::Broker, channel, &frame);
         if let Some(state) = self.channels.get_mut(&channel) {

@@ -44,9 +44,12 @@ impl Confirms {
 
     /// Counts a publish that is refused. Returns its number.
     pub(super) fn refuse(&mut self) -> u64 {
-        let latest = &mut self.latest;
-        self.earlier.extend((latest.open > 0).then_some(*latest));
-        (latest.after, latest.offset, latest.open) = (latest.last, latest.offset + 1, 0);
+        if self.latest.open > 0 {
+            self.earlier.push_back(self.latest);
+        }
+        self.latest.after = self.latest.last;
+        self.latest.offset += 1;
+        self.latest.open = 0;
         self.published()
     }
 

@@ -29,7 +29,7 @@ pub(super) struct Consumers {
     /// Whether a consumer with no-ack was started without a name and with no-wait. Its name is unknown,
     /// so any delivery may belong to this consumer.
     any_may_be_no_ack: bool,
-    /// The memory of `known` and `consumes` in bytes.
+    /// The memory of `known`, `cancelled` and `consumes` in bytes.
     weight: usize,
 }
 
@@ -94,6 +94,7 @@ impl Consumers {
         if no_ack(tag).is_none() || self.cancelled.iter().any(|it| **it == *tag) {
             return;
         }
+        self.weight += tag.len();
         self.cancelled.push_front(tag.into());
         let mut alike = self.cancelled.iter().filter(|it| no_ack(it) == no_ack(tag));
         if let Some(oldest) = alike.nth(MAX_CANCELLED).cloned() {
@@ -105,7 +106,10 @@ impl Consumers {
     pub(super) fn end(&mut self, tag: ConsumerTag<'_>) {
         if let Some(consumer) = self.known.remove(tag) {
             self.weight -= consumer.weight(tag);
-            self.cancelled.retain(|it| **it != *tag);
+            if let Some(at) = self.cancelled.iter().position(|it| **it == *tag) {
+                self.cancelled.remove(at);
+                self.weight -= tag.len();
+            }
         }
     }
 
@@ -179,8 +183,7 @@ impl Consumers {
 
     /// The memory in bytes that grows with the client's requests.
     pub(super) fn weight(&self) -> usize {
-        let cancelled: usize = self.cancelled.iter().map(|tag| tag.len()).sum();
-        self.weight + cancelled + self.gets.len() * size_of::<PendingGet>() + self.get_queues.len()
+        self.weight + self.gets.len() * size_of::<PendingGet>() + self.get_queues.len()
     }
 
     fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {

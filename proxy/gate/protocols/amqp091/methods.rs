@@ -78,18 +78,12 @@ impl Connection {
                 let tag = confirms.confirm(ack.delivery_tag, ack.multiple);
                 self.weigh(channel)?;
                 if tag != ack.delivery_tag {
-                    let mut frame = input.get(..len).unwrap_or_default().to_vec();
-                    frame.splice(
-                        Ack::DELIVERY_TAG_AT..Ack::DELIVERY_TAG_AT + 8,
-                        tag.to_be_bytes(),
-                    );
-                    self.sides.client.stream.release(&frame);
-                    return Err(Halt::drop(len));
+                    return Err(self.renumber(input.get(..len).unwrap_or_default(), tag));
                 }
             }
             (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Vec::new()),
             (Side::Client, M::TxCommit, Mode::Tx(settled)) => settled.clear(),
-            // A rollback also undoes what sizegate has settled in the client's place.
+            // A rollback also undoes sizegate's own acknowledgements and rejects, so they are sent again.
             (Side::Client, M::TxRollback, Mode::Tx(settled)) => {
                 let again = settled.clone();
                 self.send(Side::Broker, channel, &again);
@@ -98,6 +92,17 @@ impl Connection {
             _ => {}
         }
         Ok(len)
+    }
+
+    /// Replaces a confirm by one with the client's number of the publish.
+    fn renumber(&mut self, confirm: &[u8], tag: u64) -> Halt {
+        let stream = &mut self.sides.client.stream;
+        let at = stream.to_send.len() + Ack::DELIVERY_TAG_AT;
+        stream.release(confirm);
+        if let Some(place) = stream.to_send.get_mut(at..at + 8) {
+            place.copy_from_slice(&tag.to_be_bytes());
+        }
+        Halt::drop(confirm.len())
     }
 
     /// Settles a delivery in the client's place. In a transaction the frame is kept, because a rollback

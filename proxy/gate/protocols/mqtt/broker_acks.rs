@@ -68,7 +68,7 @@ impl BrokerAcks {
     ///
     /// Every PUBREC is a success. A reason code of 0x80 or more would end the exchange (MQTT 5.0 §4.3.3)
     /// and return the broker's send quota (§4.9). But mosquitto 2.0 does not return the quota, and stops
-    /// sending QoS 1 and 2 once it is used up.  sizegate then answers the PUBREL.
+    /// sending QoS 1 and 2 once it is used up. sizegate then answers the PUBREL.
     /// The client itself answers the PUBREL of a repeated PUBLISH in a resumed session, because it may
     /// have received the first one.
     pub(super) fn write(&mut self, client: &Client, stage: Stage, to: &mut Peer) {

@@ -76,12 +76,14 @@ impl Client {
         write: impl Fn(&mut Vec<u8>, Option<&str>),
     ) -> bool {
         let start = out.len();
-        [text, None].into_iter().any(|text| {
+        for text in [text, None] {
             write(out, text);
-            let fits = self.takes(out.len() - start);
-            out.truncate(if fits { out.len() } else { start });
-            fits
-        })
+            if self.takes(out.len() - start) {
+                return true;
+            }
+            out.truncate(start);
+        }
+        false
     }
 
     /// Appends the last packet, if its version has one and it fits.

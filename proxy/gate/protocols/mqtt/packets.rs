@@ -32,7 +32,7 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        if self.sides.of_mut(from).long_properties.is_some() {
+        if self.sides.of(from).long_properties.is_some() {
             return self.sides.of_mut(from).read_properties(input);
         }
         let version = match (self.stage, from, &self.client) {

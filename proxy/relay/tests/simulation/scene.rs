@@ -145,7 +145,7 @@ impl Scene {
             end_at: dice.time(),
             rival: Duration::ZERO,
         };
-        // These ends matter most behind a backlog, which chance alone would seldom add.
+        // These ends need a backlog, and few random scenes have one.
         if matches!(end, ClientCloses | ClientTimesOut) && dice.below(2) == 0 {
             (scene.rules, scene.mode) = (vec![(QuotaKind::Messages, 2)], Mode::Enforce);
             (scene.messages, scene.limit) = ([vec![3_000; 40], vec![100; 3]], 60_000);

@@ -87,7 +87,10 @@ pub(in super::super) fn outcome(state: &[u8]) -> Option<PresettledOutcome> {
         DeliveryState::Rejected => Some(PresettledOutcome::Rejected),
         DeliveryState::Released => Some(PresettledOutcome::Released),
         DeliveryState::Modified => Some(PresettledOutcome::Modified),
-        _ => None,
+        DeliveryState::Received
+        | DeliveryState::Declared
+        | DeliveryState::Transactional { .. }
+        | DeliveryState::Other => None,
     }
 }
 

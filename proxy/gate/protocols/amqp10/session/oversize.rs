@@ -35,10 +35,12 @@ impl Session {
             };
             cx.shared.reports.finish(link, precision, meter);
         }
-        let then = incoming.is_last().then_some(FollowUp::Answer(link));
-        let dropped = Some(Halt::withhold(incoming.len(), then));
+        let drop = || {
+            let then = incoming.is_last().then_some(FollowUp::Answer(link));
+            Some(Halt::withhold(incoming.len(), then))
+        };
         if delivery.is_refused() && delivery.txn_id().is_none() {
-            return dropped;
+            return drop();
         }
         let cause = delivery.cause(incoming.transfer)?;
         if let (Side::Client, Some(txn_id)) = (incoming.from, delivery.txn_id()) {
@@ -64,7 +66,7 @@ impl Session {
             }
             self.cut(key, cx);
         }
-        dropped
+        drop()
     }
 
     /// The deliveries that a side could settle after one of its own messages was refused.

@@ -111,10 +111,8 @@ impl Session {
         let delivery = self.receive(key, incoming, cx)?;
         if let Some((excess, action)) = delivery.judge(cx.guard, jobs) {
             let address = self.links[key].address().map(str::as_bytes);
-            let (link, report) = (
-                cx.link_id(key),
-                excess.report(incoming.from, action, address),
-            );
+            let report = excess.report(incoming.from, action, address);
+            let link = cx.link_id(key);
             cx.shared.reports.begin(link, report, meter);
         } else if delivery.action().is_none() {
             return Ok(None);

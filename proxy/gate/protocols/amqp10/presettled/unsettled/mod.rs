@@ -165,7 +165,9 @@ impl Unsettled {
             let run = self.runs.remove(&from).expect("a run that was found");
             let (begin, end) = (from.max(first), run.last.min(last));
             if from < begin {
-                self.runs.entry(from).or_insert(run.clone()).last = begin - 1;
+                let mut before = run.clone();
+                before.last = begin - 1;
+                self.runs.insert(from, before);
             }
             if end < run.last {
                 self.runs.insert(end + 1, run.clone());
