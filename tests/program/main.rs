@@ -34,6 +34,7 @@ mod memory;
 mod presettled;
 mod proxy_protocol;
 mod quotas;
+mod recipes;
 mod released;
 mod rules;
 mod tls;
