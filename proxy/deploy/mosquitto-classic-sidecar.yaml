@@ -80,6 +80,8 @@ spec:
             - --drain-timeout=15s
             - --linger=5s
             - --admin=[::]:9090
+            # The live page has no login, so it is open only to the pod and to kubectl port-forward.
+            - --live=127.0.0.1:8080
             - --log-format=json
           ports:
             - name: mqtt
@@ -115,7 +117,7 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              # Enough for 10,000 clients that stall at the same time; see docs/memory.md.
+              # docs/memory.md shows how many clients fit.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true

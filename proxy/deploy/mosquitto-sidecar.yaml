@@ -93,6 +93,8 @@ spec:
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --admin=[::]:9090
+            # The live page has no login, so it is open only to the pod and to kubectl port-forward.
+            - --live=127.0.0.1:8080
             - --log-format=json
           ports:
             - name: mqtt
@@ -129,7 +131,7 @@ spec:
               memory: 32Mi
             limits:
               # No CPU limit, because it would delay the messages of all clients.
-              # Enough for 10,000 clients that stall at the same time; see docs/memory.md.
+              # docs/memory.md shows how many clients fit.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true

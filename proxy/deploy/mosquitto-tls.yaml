@@ -93,6 +93,8 @@ spec:
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --admin=[::]:9090
+            # The live page has no login, so it is open only to the pod and to kubectl port-forward.
+            - --live=127.0.0.1:8080
             - --log-format=json
           ports:
             - name: mqtts
@@ -125,7 +127,7 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              # Enough for 3,500 clients that stall at the same time; see docs/memory.md.
+              # docs/memory.md shows how many clients fit.
               memory: 320Mi
           securityContext:
             runAsNonRoot: true
