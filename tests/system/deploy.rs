@@ -20,7 +20,8 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
     let mut sidecars = 0;
     for file in fs::read_dir(FOLDER).unwrap() {
         let file = file.unwrap().path().display().to_string();
-        if !file.ends_with(".yaml") || file.ends_with("alerts.yaml") {
+        let is_for_another_tool = file.ends_with("alerts.yaml") || file.ends_with("compose.yaml");
+        if !file.ends_with(".yaml") || is_for_another_tool {
             continue;
         }
         let read = run(Command::new(python()).args([&script, &file]));

@@ -9,7 +9,7 @@ use crate::support::{Release, Running, python};
 fn mosquitto() {
     follow(
         include_str!("../../docs/quick-start-mosquitto.md"),
-        [1883, 1884],
+        [1883, 11883],
     );
 }
 
@@ -17,7 +17,7 @@ fn mosquitto() {
 fn rabbitmq() {
     follow(
         include_str!("../../docs/quick-start-rabbitmq.md"),
-        [5672, 5673],
+        [5672, 5680],
     );
 }
 

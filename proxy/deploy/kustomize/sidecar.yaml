@@ -1,0 +1,65 @@
+# The sidecar. mosquitto-sidecar.yaml explains its probes and how it starts and stops.
+#
+# Kustomize requires a kind and a name here, but uses the target in kustomization.yaml.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: broker
+spec:
+  template:
+    spec:
+      initContainers:
+        - name: sizegate
+          image: registry.example/sizegate:0.1.1
+          restartPolicy: Always
+          args:
+            # The port that clients use, and the broker's new port. For RabbitMQ, write 5672 and 5673,
+            # and add --local-user=guest.
+            - --listen=[::]:1883
+            - --upstream=127.0.0.1:1884
+            - --limits-file=/limits/limits
+            - --reload-interval=10s
+            - --admin=[::]:9090
+            - --log-format=json
+            # The sidecar stops after the broker, so no clients are left to close gradually.
+            - --drain-timeout=0s
+          ports:
+            - name: sizegate
+              containerPort: 9090
+          terminationMessagePolicy: FallbackToLogsOnError
+          startupProbe:
+            httpGet: {path: /readyz, port: 9090}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 30
+          # The broker's own TCP probe of the clients' port now reaches sizegate and passes without a broker.
+          # This probe keeps the pod unready while the broker is down.
+          readinessProbe:
+            httpGet: {path: /brokerz, port: 9090}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /livez, port: 9090}
+            periodSeconds: 30
+            timeoutSeconds: 30
+            failureThreshold: 20
+          resources:
+            requests: {cpu: 50m, memory: 32Mi}
+            limits:
+              # docs/memory.md shows how many clients fit.
+              memory: 320Mi
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+            seccompProfile: {type: RuntimeDefault}
+          volumeMounts:
+            - name: sizegate
+              mountPath: /limits
+      volumes:
+        - name: sizegate
+          configMap:
+            name: sizegate
