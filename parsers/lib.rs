@@ -14,6 +14,12 @@ mod tests;
 #[doc(hidden)]
 pub mod websocket;
 
+/// For the gate only; these items may change.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::mqtt::connack::has_shared_subscriptions;
+}
+
 // The shared laws import this crate by its name.
 #[cfg(test)]
 extern crate self as parsers;

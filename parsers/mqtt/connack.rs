@@ -5,6 +5,7 @@ use super::fields::block;
 use super::fixed_header::FixedHeader;
 use super::properties::{
     ASSIGNED_CLIENT_IDENTIFIER, MAXIMUM_PACKET_SIZE, Properties, Property, SERVER_KEEP_ALIVE,
+    SHARED_SUBSCRIPTION_AVAILABLE,
 };
 
 /// Reads the Maximum Packet Size (MQTT 5.0 §3.2.2.3.6) from a complete CONNACK. `None` if it has
@@ -25,6 +26,11 @@ pub fn assigned_client_id<'a>(header: &FixedHeader, packet: &'a [u8]) -> Option<
     property(header, packet, ASSIGNED_CLIENT_IDENTIFIER)?
         .value
         .get(2..)
+}
+
+/// Reads Shared Subscription Available (MQTT 5.0 §3.2.2.3.13) from a complete CONNACK.
+pub fn has_shared_subscriptions(header: &FixedHeader, packet: &[u8]) -> bool {
+    number(header, packet, SHARED_SUBSCRIPTION_AVAILABLE) != Some(0)
 }
 
 fn number(header: &FixedHeader, packet: &[u8], identifier: usize) -> Option<u32> {

@@ -4,7 +4,7 @@
 //! Only the parts of the grammar that a size limit needs are parsed, and the boundaries between
 //! packets. Everything else is for the receiver to check.
 
-mod connack;
+pub(crate) mod connack;
 mod connect;
 mod encode;
 mod fault;

@@ -13,7 +13,7 @@ use super::connection::Stage;
 use super::outstanding::AcknowledgedBy::{self, Sizegate, SizegateRepeated};
 use super::outstanding::Outstanding;
 use super::peer::Peer;
-use super::refuse::{Answer, QUOTA_EXCEEDED, SUCCESS, bare_answer};
+use super::refuse::{Answer, SUCCESS, bare_answer};
 
 /// The broker's PUBLISHes without an acknowledgement, and the PUBRELs that sizegate has to answer.
 #[derive(Debug, Default)]
@@ -71,12 +71,12 @@ impl BrokerAcks {
     /// sending QoS 1 and 2 once it is used up. sizegate then answers the PUBREL.
     /// The client itself answers the PUBREL of a repeated PUBLISH in a resumed session, because it may
     /// have received the first one.
-    pub(super) fn write(&mut self, client: &Client, stage: Stage, to: &mut Peer) {
+    pub(super) fn write(&mut self, client: &Client, stage: Stage, puback_code: u8, to: &mut Peer) {
         let (refused, out) = (&mut to.refused, &mut to.walk.to_send);
         let is_resumed = stage == Stage::Connected { resumed: true };
         let mut write = |kind, id, code| acknowledgement(out, &bare_answer(client, kind, id, code));
         while let Some(entry) = self.pubacks.pop_due() {
-            write(PacketType::Puback, entry.id, QUOTA_EXCEEDED);
+            write(PacketType::Puback, entry.id, puback_code);
         }
         while let Some(entry) = self.pubrecs.pop_due() {
             if entry.acknowledged_by == SizegateRepeated && is_resumed {

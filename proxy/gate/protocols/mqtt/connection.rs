@@ -7,6 +7,7 @@ use std::time::Instant;
 use super::aliases::ReceiverAlias;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
+use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{PACKET_TOO_LARGE, PendingClose};
 use super::packets::Fault;
 use super::peer::Peer;
@@ -41,6 +42,8 @@ pub(super) struct Connection {
     pub(super) pings: Pings,
     /// How the connection ends, once that is decided.
     pub(super) pending_close: Option<Box<PendingClose>>,
+    /// The reason code in the PUBACK for a refused PUBLISH of the broker.
+    pub(super) delivery_refusal: DeliveryRefusal,
     /// The Maximum Packet Size that was advertised to the client.
     pub(super) advertised: Option<u32>,
 }
@@ -88,6 +91,7 @@ impl Connection {
             broker_acks: None,
             pings: Pings::default(),
             pending_close: None,
+            delivery_refusal: DeliveryRefusal::default(),
             advertised: None,
         }
     }
@@ -237,7 +241,8 @@ impl FrameHandler for Connection {
         if to == Side::Client {
             self.write_to_client();
         } else if let (Some(acks), Some(client)) = (&mut self.broker_acks, &self.client) {
-            acks.write(client, self.stage, &mut self.sides.broker);
+            let code = self.delivery_refusal.reason_code();
+            acks.write(client, self.stage, code, &mut self.sides.broker);
         }
     }
 

@@ -3,12 +3,14 @@
 //! CONNACK advertises the limit as Maximum Packet Size, which applies to every packet. With a limit that is smaller
 //! than a SUBSCRIBE, a client that respects it cannot subscribe.
 
+use parsers::internal::has_shared_subscriptions;
 use parsers::mqtt::{
     FixedHeader, PacketType, Version, assigned_client_id, maximum_packet_size, packet_len,
     server_keep_alive, with_maximum_packet_size,
 };
 
 use super::connection::{Connection, Stage};
+use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{disconnect_reason, refusal_reason};
 use super::packets::{reason_code, two_octets};
 use super::{Halt, MessageSize};
@@ -75,6 +77,9 @@ impl Connection {
             if let Some(id) = assigned_client_id(header, whole) {
                 self.guard.names_mut().assign_client(id);
             }
+            if !has_shared_subscriptions(header, whole) {
+                self.delivery_refusal = DeliveryRefusal::AlwaysError;
+            }
             let own = maximum_packet_size(header, whole);
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);
             let takes = |octets: &Vec<u8>| {
@@ -95,6 +100,9 @@ impl Connection {
         if is_awaited {
             let resumed = flags & SESSION_PRESENT != 0;
             self.stage = Stage::Connected { resumed };
+            if resumed {
+                self.delivery_refusal.lose_track();
+            }
         }
         result
     }
@@ -117,11 +125,15 @@ impl Connection {
             MessageSize::Payload => return None,
         };
         let size = u32::try_from(size).ok()?;
-        (size < LONGEST_PACKET as u32).then_some(size)
+        (size <= MAX_ADVERTISED).then_some(size)
     }
 }
 
 const SESSION_PRESENT: u8 = 0x01;
 
-/// No control packet is longer (MQTT 5.0 §1.5.5), so a larger maximum has no effect.
+/// paho takes a CONNACK with a larger Maximum Packet Size for malformed, and cannot connect. Such a limit is left out
+/// and not rounded down, which would forbid packets within the limit.
+const MAX_ADVERTISED: u32 = 268_435_455;
+
+/// No control packet is longer (MQTT 5.0 §1.5.5).
 pub(super) const LONGEST_PACKET: usize = 268_435_460;

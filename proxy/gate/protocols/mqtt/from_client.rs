@@ -31,6 +31,12 @@ impl Connection {
             P::Puback | P::Pubrec if self.answers_broker => {
                 acknowledged = packet_id(header, packet)?;
             }
+            P::Subscribe
+                if self.answers_broker && self.client.as_ref().is_some_and(Client::is_v5) =>
+            {
+                self.delivery_refusal
+                    .subscribe(header, packet, self.guard.ceiling())?;
+            }
             P::Disconnect => reason = reason_code(header, packet)?,
             _ => {}
         }

@@ -8,6 +8,7 @@ mod aliases;
 mod broker_acks;
 mod client;
 mod connection;
+mod delivery_refusal;
 mod ending;
 mod fast_path;
 mod from_broker;

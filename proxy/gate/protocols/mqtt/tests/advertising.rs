@@ -80,7 +80,9 @@ fn the_largest_limit_that_can_apply_to_the_client_is_advertised() {
         (TERMS.advertise(Advertise::Nothing), None),
         (TERMS.mode(Mode::DryRun), None),
         (TERMS.message_size(MessageSize::Payload), None),
-        // No packet is as long as this limit.
+        // paho accepts no more than the first.
+        (TERMS.limits([268_435_455, 0]), Some(268_435_455)),
+        (TERMS.limits([256 << 20, 0]), None),
         (TERMS.limits([268_435_460, 0]), None),
     ] {
         let expected = connack_with(0, &advertised.map(maximum).unwrap_or_default());

@@ -28,6 +28,36 @@ fn the_broker_gets_an_error_in_puback_and_a_success_in_pubrec() {
 }
 
 #[test]
+fn a_client_that_may_use_a_queue_of_emqx_acknowledges_with_a_success() {
+    let subscribe = |filters: &[&str]| {
+        let filters = filters.iter().flat_map(|it| [string(it), vec![1]].concat());
+        packet(0x82, &[vec![0, 1, 0], Vec::from_iter(filters)].concat())
+    };
+    let (long, without_sharing) = ("t".repeat(5_000), [0x2A, 0]);
+    for (resumes, properties, filters, code) in [
+        (false, &[][..], &["t/x", "$share/g/t/x"][..], 0x97),
+        (false, &[], &["a", "$queue/jobs/t/x"], 0),
+        (false, &[0x2A, 1], &["$q/t/x"], 0),
+        (false, &[], &[&long], 0),
+        (true, &[], &["t/x"], 0),
+        // RabbitMQ needs the error to dead-letter the message.
+        (true, &without_sharing, &[&long], 0x97),
+    ] {
+        let mut gate = new(Terms::DEFAULT.max_control_size(8_000));
+        gate.forwards(Client, connect(V5, &[], 0, &[]));
+        let connack = [vec![resumes.into(), 0], sized(properties)].concat();
+        gate.forwards(Broker, packet(0x20, &connack));
+        gate.forwards(Client, subscribe(filters));
+        gate.drops(Broker, publish(V5, 1, 10, 1_000));
+        let answer = match code {
+            0 => ack(0x40, 10),
+            code => ack_code(V5, 0x40, 10, code),
+        };
+        gate.sends(Broker, answer);
+    }
+}
+
+#[test]
 fn properties_that_the_broker_adds_do_not_count() {
     // Two clients with the same limit can send each other messages of any size within it.
     let payload = [b'p'; 120];
