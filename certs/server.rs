@@ -19,7 +19,7 @@ use crate::provider::{provider, ticketer, versions};
 use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, CurrentConfig, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
-use crate::verifier::ClientVerifier;
+use crate::verifier::{ClientAuth, ClientVerifier};
 use crate::x509::{ALTERNATIVE_NAMES, ParsedCertificate};
 use crate::{MinVersion, trust};
 
@@ -46,7 +46,7 @@ pub struct ListenerTlsOptions {
 
 /// TLS with clients, reloaded when the files change.
 ///
-/// Clients can resume a session only if no client certificate is required. Otherwise each connection
+/// Clients can resume a session only if no client certificate is requested. Otherwise each connection
 /// verifies the certificate again, so that expired certificates and removed CAs take effect at once.
 /// Tickets are valid for 12 hours at most, and only until the files change.
 #[derive(Debug)]
@@ -56,6 +56,7 @@ pub struct ListenerTls(ReloadableConfig<ListenerSource>);
 struct ListenerSource {
     files: ListenerTlsFiles,
     options: ListenerTlsOptions,
+    client_auth: ClientAuth,
 }
 
 #[derive(Debug)]
@@ -79,7 +80,20 @@ impl ListenerTls {
         files: ListenerTlsFiles,
         options: ListenerTlsOptions,
     ) -> Result<Self, TlsFileError> {
-        ReloadableConfig::load(ListenerSource { files, options }).map(Self)
+        Self::load_for(files, options, ClientAuth::Required)
+    }
+
+    pub(crate) fn load_for(
+        files: ListenerTlsFiles,
+        options: ListenerTlsOptions,
+        client_auth: ClientAuth,
+    ) -> Result<Self, TlsFileError> {
+        let source = ListenerSource {
+            files,
+            options,
+            client_auth,
+        };
+        ReloadableConfig::load(source).map(Self)
     }
 
     /// Whether the certificate for clients contains a name.
@@ -110,6 +124,16 @@ impl ListenerTls {
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.0.current_config().config.tls)
+    }
+
+    /// The same for a client that accepts records of at most `size` bytes, with their header and encryption.
+    pub(crate) fn with_max_record(&self, size: usize) -> Arc<ServerConfig> {
+        let mut config = self.current();
+        let requested = size.saturating_sub(ENCRYPTION);
+        if config.max_fragment_size.is_none_or(|it| it > requested) {
+            Arc::make_mut(&mut config).max_fragment_size = Some(requested);
+        }
+        config
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -171,7 +195,7 @@ impl ConfigSource for ListenerSource {
                         .iter()
                         .flat_map(|it| cas.revoked().lifetimes(it, cas)),
                 );
-                let verifier = ClientVerifier::new(Arc::clone(cas));
+                let verifier = ClientVerifier::new(Arc::clone(cas), self.client_auth);
                 let is_overdue = lists.iter().any(|it| it.not_after < SystemTime::now());
                 caveats.extend(is_overdue.then_some(Caveat::OverdueRevocationList));
                 caveats.extend(has_version_1(&entries).then_some(Caveat::OldClientCa));
@@ -208,4 +232,4 @@ impl ConfigSource for ListenerSource {
 }
 
 /// The most that encryption adds to a record: the nonce and the tag of AES-GCM in TLS 1.2.
-const ENCRYPTION: usize = 8 + 16;
+pub(crate) const ENCRYPTION: usize = 8 + 16;

@@ -14,18 +14,29 @@ use crate::ca_file::CaFile;
 use crate::chain;
 use crate::provider::ALGORITHMS;
 
+/// Whether a listener with CAs for clients admits a client without a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientAuth {
+    /// Each client must present a valid certificate.
+    Required,
+    /// A client may present none. A certificate that is presented must be valid.
+    Optional,
+}
+
 /// Verifies the certificates of clients.
 #[derive(Debug)]
 pub(crate) struct ClientVerifier {
     cas: Arc<CaFile>,
     hints: Vec<DistinguishedName>,
+    client_auth: ClientAuth,
 }
 
 impl ClientVerifier {
-    pub(crate) fn new(cas: Arc<CaFile>) -> Self {
+    pub(crate) fn new(cas: Arc<CaFile>, client_auth: ClientAuth) -> Self {
         Self {
             hints: cas.hints(),
             cas,
+            client_auth,
         }
     }
 }
@@ -53,6 +64,10 @@ macro_rules! verify_signatures {
 }
 
 impl ClientCertVerifier for ClientVerifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.client_auth == ClientAuth::Required
+    }
+
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &self.hints
     }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use certs::ListenerTls;
 use gate::protocols::PROTOCOLS;
@@ -51,6 +52,8 @@ pub struct Sidecar {
     /// The limits as flags, for the log.
     limits: String,
     drain_times: DrainTimes,
+    /// The idle time after which each client is probed.
+    tcp_keepalive: Option<Duration>,
     /// The files that may change.
     files: FileReloader,
 }
@@ -117,6 +120,7 @@ impl Sidecar {
                 spread: config.drain_timeout,
                 linger: config.linger,
             },
+            tcp_keepalive: config.tcp_keepalive,
             files: FileReloader {
                 clients,
                 upstream: config.upstream_tls.map(|tls| tls.certificates),
@@ -131,11 +135,11 @@ impl Sidecar {
         let first = self.threads.pop().unwrap_or_default();
         for sockets in std::mem::take(&mut self.threads) {
             let shared = Arc::clone(&self.shared);
-            let runtime = runtime()?;
+            let (runtime, keepalive) = (runtime()?, self.tcp_keepalive);
             thread::Builder::new()
                 .name("relay".into())
                 .spawn(move || {
-                    if let Err(error) = runtime.block_on(serve(sockets, &shared)) {
+                    if let Err(error) = runtime.block_on(serve(sockets, &shared, keepalive)) {
                         error!(%error, "relay thread failed");
                     }
                 })
@@ -205,7 +209,7 @@ impl Sidecar {
             "listening"
         );
         select! {
-            served = serve(sockets, shared) => served?,
+            served = serve(sockets, shared, self.tcp_keepalive) => served?,
             () = signals.stop() => {}
         }
         let second_signal = signals.stop();
@@ -224,7 +228,11 @@ impl Sidecar {
 
 /// Accepts clients on all sockets of a thread until the drain begins, then waits until they have been
 /// served.
-async fn serve(sockets: ListeningSockets, shared: &Arc<RelayContext>) -> Result<(), RunError> {
+async fn serve(
+    sockets: ListeningSockets,
+    shared: &Arc<RelayContext>,
+    keepalive: Option<Duration>,
+) -> Result<(), RunError> {
     let lifecycle = &shared.lifecycle;
     for (socket, route, http_proxies) in sockets {
         let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
@@ -236,6 +244,9 @@ async fn serve(sockets: ListeningSockets, shared: &Arc<RelayContext>) -> Result<
             stop,
             expected,
             move |client, peer| {
+                if let Some(idle) = keepalive {
+                    listen::keep_alive(&client, idle);
+                }
                 relay::serve_behind(&shared, &route, Arc::clone(&http_proxies), client, peer);
             },
         ));

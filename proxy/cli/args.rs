@@ -139,8 +139,8 @@ define_flags! {
         /// the private key of --tls-cert (PEM)
         "--tls-key FILE" => tls_key: Option<PathBuf> = Optional(values::file);
 
-        /// the CAs for client certificates (PEM); each client must then present a certificate. A listener
-        /// before the file limits the flag to this listener. Repeatable
+        /// the CAs for client certificates (PEM); by default, each client must then present a certificate. A
+        /// listener before the file limits the flag to this listener. Repeatable
         "--tls-client-ca [ADDR:PORT=]FILE" =>
             tls_client_ca: Vec<ForListener<PathBuf>> = Repeated(values::client_ca);
 

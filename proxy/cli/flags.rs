@@ -59,7 +59,7 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
         place: FlagPlace::CommandLine,
         set: |_, _| Ok(()),
     };
-    // A new field would break programs that build or match `Args`, so this flag is only in `CommandLine::typed`.
+    // A new field would break programs that build or match `Args`, so these flags are only in `CommandLine::typed`.
     let on_oversize_for = Definition {
         flag: Flag {
             name: ON_OVERSIZE_FOR,
@@ -72,14 +72,48 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
         place: FlagPlace::LimitsFile,
         set: |_, value| values::text(value).map(drop),
     };
+    let tcp_keepalive = Definition {
+        flag: Flag {
+            name: TCP_KEEPALIVE,
+            value: Some("DURATION"),
+            topic: "timeouts",
+            meaning: "send a TCP keepalive probe to each client that has been idle for this time, so that load \
+                      balancers keep its connection",
+            default: None,
+            repeats: false,
+        },
+        place: FlagPlace::CommandLine,
+        set: |_, value| values::keepalive(value).map(drop),
+    };
+    let tls_client_auth = Definition {
+        flag: Flag {
+            name: TLS_CLIENT_AUTH,
+            value: Some("required|optional"),
+            topic: "TLS",
+            meaning: "whether a listener with --tls-client-ca also admits clients without a certificate; a \
+                      certificate that is presented must be valid",
+            default: Some("required"),
+            repeats: false,
+        },
+        place: FlagPlace::CommandLine,
+        set: |_, value| values::tls_client_auth(value).map(drop),
+    };
     let mut all = definitions();
-    let before = all.iter().position(|it| it.flag.name == "--on-oversize");
-    all.insert(before.expect("a defined flag") + 1, on_oversize_for);
+    for (previous, definition) in [
+        ("--on-oversize", on_oversize_for),
+        ("--drain-timeout", tcp_keepalive),
+        ("--tls-client-ca", tls_client_auth),
+    ] {
+        let previous = all.iter().position(|it| it.flag.name == previous);
+        all.insert(previous.expect("a defined flag") + 1, definition);
+    }
     all.push(help);
     all
 });
 
 pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
+pub(super) const TCP_KEEPALIVE: &str = "--tcp-keepalive";
+pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
 
 pub(super) fn definition(name: &str) -> Option<&'static Definition> {
     DEFINITIONS.iter().find(|it| it.flag.name == name)

@@ -18,13 +18,16 @@ mod table;
 mod values;
 
 use std::ffi::OsString;
+use std::time::Duration;
+
+use certs::internal::ClientAuth;
 
 pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;
-pub(crate) use flags::ON_OVERSIZE_FOR;
 pub use flags::{Flag, flags, in_effect, typed_flags};
+pub(crate) use flags::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
 pub use values::{Shell, server_name};
@@ -60,6 +63,18 @@ impl CommandLine {
     pub(crate) fn has_auto_control_size(&self) -> bool {
         self.args.max_control_size == values::AUTO_CONTROL_SIZE
             && self.values_of("--max-control-size").all(|it| it == "auto")
+    }
+
+    /// The value of `--tcp-keepalive`.
+    pub(crate) fn tcp_keepalive(&self) -> Option<Duration> {
+        values::keepalive(self.values_of(flags::TCP_KEEPALIVE).last()?).ok()
+    }
+
+    /// The value of `--tls-client-auth`.
+    pub(crate) fn tls_client_auth(&self) -> ClientAuth {
+        let typed = self.values_of(TLS_CLIENT_AUTH).last();
+        let value = typed.and_then(|word| values::tls_client_auth(word).ok());
+        value.unwrap_or(ClientAuth::Required)
     }
 
     fn has(&self, flag: &str) -> bool {

@@ -392,3 +392,20 @@ fn the_man_page_and_the_completions_have_every_flag_and_need_no_other() {
         }
     }
 }
+
+#[test]
+fn a_keepalive_time_is_one_that_the_kernel_accepts() {
+    for (value, is_valid) in [
+        ("0s", false),
+        ("999ms", false),
+        ("1s", true),
+        ("9h", true),
+        ("10h", false),
+    ] {
+        assert_eq!(
+            with(&["--tcp-keepalive", value]).is_ok(),
+            is_valid,
+            "{value}"
+        );
+    }
+}

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use certs::MinVersion;
+use certs::internal::ClientAuth;
 use gate::policy;
 use gate::policy::{ByteSize, OnOversize};
 use gate::protocols::amqp10::Presettled;
@@ -179,6 +180,16 @@ pub(super) fn tls_min_version(word: &str) -> Result<MinVersion, String> {
     )
 }
 
+pub(super) fn tls_client_auth(word: &str) -> Result<ClientAuth, String> {
+    one_of(
+        &[
+            ("required", ClientAuth::Required),
+            ("optional", ClientAuth::Optional),
+        ],
+        word,
+    )
+}
+
 pub(super) fn shell(word: &str) -> Result<Shell, String> {
     one_of(
         &[
@@ -268,6 +279,15 @@ pub(crate) fn duration(value: &str) -> Result<Duration, String> {
             None => "expected at most 365days, such as 10s".to_owned(),
         }),
         Err(_) => Err("expected a duration with a unit, such as 500ms, 10s or 2m".to_owned()),
+    }
+}
+
+/// The idle time of TCP keepalive. Linux counts it in whole seconds, up to 32,767.
+pub(super) fn keepalive(value: &str) -> Result<Duration, String> {
+    let idle = duration(value)?;
+    match idle.as_secs() {
+        1..=32_767 => Ok(idle),
+        _ => Err("expected a duration from 1s to 9h, such as 60s".to_owned()),
     }
 }
 

@@ -78,6 +78,8 @@ pub struct Config {
     pub linger: Duration,
     /// The time after SIGTERM over which the ends of connections are spread.
     pub drain_timeout: Duration,
+    /// The idle time after which each client is probed; none leaves that to the relay.
+    pub(crate) tcp_keepalive: Option<Duration>,
     /// TLS with the broker; none is plain TCP.
     pub upstream_tls: Option<UpstreamTls>,
     /// The address of the admin port.
@@ -100,7 +102,7 @@ impl Config {
         problems.extend(rules::violations(args));
         let limits = check_values(&merged, &mut problems);
         let mut listeners = setting::listeners(args);
-        let upstream_tls = tls::load(args, &mut listeners, &mut problems);
+        let upstream_tls = tls::load(&merged, &mut listeners, &mut problems);
         let threads = match NonZeroUsize::new(args.threads) {
             Some(threads) if problems.is_empty() => threads,
             _ => return Err(Problems(problems)),
@@ -110,7 +112,7 @@ impl Config {
             &limits,
             limits_file.as_ref().and_then(LimitsFile::text),
         );
-        let mut warnings = tls::warnings(args, &listeners, upstream_tls.as_ref());
+        let mut warnings = tls::warnings(&merged, &listeners, upstream_tls.as_ref());
         warnings.extend(warnings::find(&merged, &limits, &policy));
         Ok(Self {
             listeners,
@@ -125,6 +127,7 @@ impl Config {
             warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits,
+            tcp_keepalive: merged.tcp_keepalive(),
             typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
             connect_timeout: args.connect_timeout,

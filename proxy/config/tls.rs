@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use certs::internal::{distrusted_broker_cas, distrusted_client_cas};
+use certs::internal::{ClientAuth, distrusted_broker_cas, distrusted_client_cas, load_listener};
 use certs::{
     BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
     ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
@@ -15,7 +15,7 @@ use certs::{
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::{Listener, Problem, Warning};
-use crate::cli::{Args, ForListener, server_name};
+use crate::cli::{Args, CommandLine, ForListener, TLS_CLIENT_AUTH, server_name};
 
 /// TLS with the broker.
 #[derive(Clone, Debug)]
@@ -28,23 +28,24 @@ pub struct UpstreamTls {
 
 /// Checks the flags, loads the files for both sides, and adds any problems to `problems`.
 pub(super) fn load(
-    args: &Args,
+    line: &CommandLine,
     listeners: &mut [Listener],
     problems: &mut Vec<Problem>,
 ) -> Option<UpstreamTls> {
-    problems.extend(violations(args));
-    load_clients(args, listeners, problems);
-    upstream(args, problems)
+    problems.extend(violations(line));
+    load_clients(line, listeners, problems);
+    upstream(&line.args, problems)
 }
 
 /// Warnings about usable TLS files.
 pub(super) fn warnings(
-    args: &Args,
+    line: &CommandLine,
     listeners: &[Listener],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
     const VERSION_1: &str = "a certificate has X.509 version 1: it works as a CA, but a peer that \
         presents it is refused; issue it again with an extension, such as subjectAltName";
+    let args = &line.args;
     let distrusted = distrusted(args, listeners, upstream);
     let listeners = listeners.iter().filter_map(|it| it.tls.as_ref());
     let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
@@ -67,8 +68,15 @@ pub(super) fn warnings(
         ISSUER,
         "no client has a verified certificate, so none is issued; add --tls-client-ca",
     ));
+    let is_optional = line.tls_client_auth() == ClientAuth::Optional;
+    let lent = (is_optional && args.upstream_tls_cert.is_some()).then_some((
+        "--tls-client-auth optional",
+        "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
+         that this certificate alone logs nobody in",
+    ));
     caveats
         .chain(unused)
+        .chain(lent)
         .map(|(flag, hint)| Warning::effect(flag, hint))
         .chain(distrusted)
         .collect()
@@ -105,7 +113,9 @@ fn distrusted(args: &Args, listeners: &[Listener], upstream: Option<&UpstreamTls
 }
 
 /// Violations of the rules between TLS flags.
-fn violations(args: &Args) -> Vec<Problem> {
+fn violations(line: &CommandLine) -> Vec<Problem> {
+    let args = &line.args;
+    let client_auth = (line.tls_client_auth() == ClientAuth::Optional).then_some("optional");
     let min_version = (args.tls_min_version == MinVersion::Tls13).then_some("1.3");
     let name = args.upstream_tls_name.as_ref().map(ServerName::to_str);
     let name = name.as_deref();
@@ -133,6 +143,7 @@ fn violations(args: &Args) -> Vec<Problem> {
         ("--tls-min-version", min_version, "--tls-cert", tls),
         ("--tls-max-record", max_record.as_deref(), "--tls-cert", tls),
         ("--tls-client-crl", crl, "--tls-client-ca", ca.is_some()),
+        (TLS_CLIENT_AUTH, client_auth, CLIENT_FILES.ca, ca.is_some()),
         (ISSUER, issuer, ISSUER_KEY, issuer_key.is_some()),
         (ISSUER_KEY, issuer_key, ISSUER, issuer.is_some()),
         (ISSUER, issuer, "--upstream-tls", args.upstream_tls),
@@ -230,7 +241,8 @@ fn text(path: &Option<PathBuf>) -> Option<&str> {
 
 /// Loads the files for TLS with clients, if both flags are present. Listeners with the same files share
 /// them.
-fn load_clients(args: &Args, listeners: &mut [Listener], problems: &mut Vec<Problem>) {
+fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut Vec<Problem>) {
+    let args = &line.args;
     let Some(identity) = identity(args.tls_cert.as_ref(), args.tls_key.as_ref()) else {
         return;
     };
@@ -251,7 +263,7 @@ fn load_clients(args: &Args, listeners: &mut [Listener], problems: &mut Vec<Prob
             client_crl: client_ca.and(args.tls_client_crl.clone()),
             max_record: args.tls_max_record,
         };
-        listener.tls = match ListenerTls::load_with(files.clone(), options) {
+        listener.tls = match load_listener(files.clone(), options, line.tls_client_auth()) {
             Ok(certificates) => Some(Arc::new(certificates)),
             Err(error) if ListenerTls::load(files.clone()).is_ok() => {
                 let flag = "--tls-client-crl";

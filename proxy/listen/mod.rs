@@ -3,9 +3,11 @@
 //!
 //! The relay receives each client after that and detects its protocol.
 
+mod client_hello;
 mod forwarded_for;
 mod health_check;
 mod incoming;
+mod keepalive;
 mod looks_like;
 mod page_origin;
 mod proxy_header;
@@ -29,6 +31,7 @@ use tracing::warn;
 pub(crate) use health_check::{answer_http_check, is_http_check};
 pub(crate) use incoming::Negotiation;
 pub use incoming::{IncomingClient, ListenerSettings, Rejection, negotiate_client};
+pub(crate) use keepalive::keep_alive;
 pub use looks_like::looks_like;
 pub(crate) use proxy_header::read as read_proxy_header;
 pub use proxy_header::{ProxyHeaderMatch, match_proxy_header};

@@ -4,16 +4,18 @@
 //! text (AMQP 1.0 §5.2.1). All other clients are rejected. An AMQP client is sent the header that would
 //! have been right.
 
+use std::io;
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
 
+use certs::internal::{RECORD_OVERHEAD, with_max_record};
 use certs::{ListenerTls, SubjectError};
 use parsers::proxy_protocol::{ClientCertificate, TlsFields};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ProtocolVersion;
-use tokio_rustls::server::TlsStream;
+use tokio_rustls::server::{StartHandshake, TlsStream};
 
+use super::client_hello::{HANDSHAKE_RECORD, RecordLimit, read_hello};
 use super::health_check::is_hello_check;
 use super::{Rejection, looks_like};
 use crate::transport::{ClientTls, HandshakeError, SocketStream, TlsSocket};
@@ -51,9 +53,8 @@ pub(super) async fn accept_tls(
     let len = client.peek(&mut first).await?;
     let first = first.get(..len).unwrap_or_default();
     let client = expect_client_hello(client, first).await?;
-    let acceptor = TlsAcceptor::from(server.current());
-    match acceptor.accept(client).into_fallible().await {
-        Ok(stream) => client_from_handshake(stream, tls),
+    match handshake(server, client).await {
+        Ok((stream, limit)) => client_from_handshake(stream, limit, tls),
         Err(_) if is_hello_check(first) => Err(Rejection::Left),
         Err((error, client)) => Err(match error.into() {
             // Health checks leave as soon as they have seen the server's part of the handshake.
@@ -66,6 +67,23 @@ pub(super) async fn accept_tls(
             error => Rejection::Tls { error, client },
         }),
     }
+}
+
+/// Completes a handshake with the record size that the client requests. An error returns the client.
+async fn handshake(
+    server: &ListenerTls,
+    mut client: TcpStream,
+) -> Result<(TlsStream<TcpStream>, RecordLimit), (io::Error, TcpStream)> {
+    let (hello, limit) = match read_hello(&mut client).await {
+        Ok(read) => read,
+        Err(error) => return Err((error, client)),
+    };
+    let config = match limit {
+        RecordLimit::All(size) => with_max_record(server, size),
+        RecordLimit::None | RecordLimit::AfterHandshake(_) => server.current(),
+    };
+    let accept = StartHandshake::from_parts(hello, client).into_stream(config);
+    Ok((accept.into_fallible().await?, limit))
 }
 
 /// Removes an AMQP header before the ClientHello, and reads no further.
@@ -110,6 +128,7 @@ async fn exchange_amqp_header(mut client: TcpStream) -> Result<TcpStream, Reject
 /// Collects what the handshake revealed about the client.
 fn client_from_handshake(
     stream: TlsStream<TcpStream>,
+    limit: RecordLimit,
     tls: &mut ClientTls,
 ) -> Result<NegotiatedTls, Rejection> {
     let (_, connection) = stream.get_ref();
@@ -142,8 +161,12 @@ fn client_from_handshake(
         tls.fields = TlsFields::new(version, connection.server_name(), certificate)
             .with_cipher(&openssl_name(cipher.unwrap_or_default()));
     }
+    let mut socket = TlsSocket::server(stream);
+    if let RecordLimit::AfterHandshake(size) = limit {
+        socket.limit_records(size - RECORD_OVERHEAD);
+    }
     Ok(NegotiatedTls {
-        stream: SocketStream::Tls(TlsSocket::server(stream)),
+        stream: SocketStream::Tls(socket),
         server_name,
         subject,
     })
@@ -163,7 +186,5 @@ fn openssl_name(suite: &str) -> String {
 
 /// AMQP's protocol header for TLS: protocol id 2, version 1.0.0 (AMQP 1.0 §5.2).
 const AMQP_TLS: &[u8; 8] = b"AMQP\x02\x01\x00\x00";
-/// The content type of a handshake record, with which a ClientHello begins (RFC 8446 §5.1).
-const HANDSHAKE_RECORD: u8 = 0x16;
 /// Enough bytes to guess the protocol, and to recognize a health check.
 const FIRST_LEN: usize = 32;

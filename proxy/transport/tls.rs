@@ -5,6 +5,7 @@
 //! [`AsyncWrite::poll_flush`] has finished.
 
 use std::io::{self, IoSlice};
+use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
@@ -19,7 +20,10 @@ use tokio_rustls::{TlsStream, client, server};
 ///
 /// Boxed, because it is much larger than a socket, and most connections do not use TLS.
 #[derive(Debug)]
-pub struct TlsSocket<S>(Box<TlsStream<S>>, TlsCount);
+pub struct TlsSocket<S>(Box<TlsStream<S>>, TlsCount, MaxWrite);
+
+/// The most bytes that rustls gets at once, if there is a maximum. Each write begins a new record.
+type MaxWrite = Option<NonZeroUsize>;
 
 /// Counts a stream until this is dropped.
 #[derive(Debug)]
@@ -29,13 +33,19 @@ impl<S> TlsSocket<S> {
     /// The server's side of a connection.
     pub fn server(mut stream: server::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), TlsCount::new())
+        Self(Box::new(stream.into()), TlsCount::new(), None)
     }
 
     /// The client's side of a connection.
     pub fn client(mut stream: client::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), TlsCount::new())
+        Self(Box::new(stream.into()), TlsCount::new(), None)
+    }
+
+    /// Sends at most this many bytes of data in each further record. rustls can only limit all records of a
+    /// connection, those of the handshake included.
+    pub(crate) fn limit_records(&mut self, bytes: usize) {
+        self.2 = NonZeroUsize::new(bytes);
     }
 
     /// The stream that carries the TLS records.
@@ -86,6 +96,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        let bytes = self.2.and_then(|it| bytes.get(..it.get())).unwrap_or(bytes);
         Pin::new(&mut *self.0).poll_write(cx, bytes)
     }
 
@@ -94,6 +105,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if self.2.is_some() {
+            let first = slices.iter().find(|it| !it.is_empty());
+            return self.poll_write(cx, first.map_or(&[], |it| it));
+        }
         Pin::new(&mut *self.0).poll_write_vectored(cx, slices)
     }
 

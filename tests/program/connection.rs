@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 
 use crate::support::mqtt::{Connect, Version};
-use crate::support::{Conversation, FakeBroker, Peer, Sidecar, expect_quiet, field, program};
+use crate::support::{
+    Conversation, FakeBroker, PROTOCOLS, Peer, Sidecar, expect_quiet, field, program, wait_for,
+};
 
 #[test]
 fn each_listener_has_its_own_broker_and_either_address_family() {
@@ -84,4 +86,33 @@ fn an_unknown_protocol_is_logged_with_its_likely_name() {
     let labels = [("reason", "unknown-protocol")];
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes("sizegate_connections_closed_total", &labels, 4.0);
+}
+
+/// The time until the next keepalive probe of sizegate's socket for a client, in hundredths of a second; none while
+/// another timer runs, or none at all.
+#[cfg(target_os = "linux")]
+fn time_to_probe(sidecar: &Sidecar, client: &Peer) -> Option<u64> {
+    let ports = [sidecar.listen(), client.local_addr()].map(|it| format!(":{:04X}", it.port()));
+    let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
+    let mut rows = table
+        .lines()
+        .map(|it| Vec::from_iter(it.split_whitespace()));
+    let row = rows.find(|it| it[1].ends_with(&ports[0]) && it[2].ends_with(&ports[1]))?;
+    u64::from_str_radix(row[5].strip_prefix("02:")?, 16).ok()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn tcp_keepalive_probes_clients_with_and_without_heartbeats() {
+    let conversation = Conversation::start(&["--tcp-keepalive", "10m", "--threads", "2"]);
+    let mut clients = vec![conversation.connect()];
+    let greeted = PROTOCOLS.map(|it| conversation.greeted(it));
+    let (greeted, _brokers): (Vec<_>, Vec<_>) = greeted.into_iter().unzip();
+    clients.extend(greeted);
+    for client in &clients {
+        let time = wait_for("the keepalive timer", || {
+            time_to_probe(&conversation.sidecar, client)
+        });
+        assert!(time <= 10 * 60 * 100, "{time}");
+    }
 }

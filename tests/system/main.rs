@@ -28,6 +28,7 @@ mod quick_start;
 mod rates;
 mod real;
 mod restarts;
+mod small_devices;
 mod soak;
 mod syscalls;
 mod transactions;

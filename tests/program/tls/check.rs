@@ -154,3 +154,22 @@ fn each_entry_that_cannot_sign_is_named() {
         );
     }
 }
+
+#[test]
+fn optional_certificates_need_a_ca_and_warn_of_a_shared_certificate() {
+    let certificates = Certificates::new();
+    let optional = [&super::SERVER[..], &["--tls-client-auth", "optional"]].concat();
+    let problem = "sizegate: --tls-client-auth \"optional\": expected --tls-client-ca as well";
+    let expected = (Some(78), vec![problem.to_owned()]);
+    assert_eq!(check(&certificates, &optional), expected);
+
+    let flags = "--tls-client-ca @ca.crt --upstream-tls --upstream-tls-ca @ca.crt \
+                 --upstream-tls-cert @alice.crt --upstream-tls-key @alice.key";
+    let flags = [optional, Vec::from_iter(flags.split(' '))].concat();
+    let (code, report) = check(&certificates, &flags);
+    let warning = "warning: --tls-client-auth optional: clients without a certificate";
+    assert!(
+        code == Some(0) && report.iter().any(|it| it.starts_with(warning)),
+        "{report:#?}"
+    );
+}

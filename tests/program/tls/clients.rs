@@ -82,6 +82,49 @@ fn a_client_without_a_trusted_certificate_is_rejected_with_an_alert() {
 }
 
 #[test]
+fn an_optional_certificate_must_be_valid_and_alone_gives_its_name() {
+    let certificates = Certificates::new();
+    let flags = [
+        &SERVER[..],
+        &[
+            "--tls-client-ca",
+            "@ca.crt",
+            "--tls-client-auth",
+            "optional",
+        ],
+        &["--max-message-size", "100", "--limit", "user:CN=alice=200"],
+    ];
+    let conversation = start(&certificates, &flags.concat());
+    let alice = AsClient::with(&certificates, "alice");
+    let nobody = AsClient::of(&certificates);
+    let message = sized_publish(Version::V5, 1, "t", 150);
+    for (client, user, is_alice) in [
+        (alice.clone(), None, true),
+        (alice.tls_12(), None, true),
+        (nobody.clone(), None, false),
+        (nobody.tls_12(), Some("alice"), false),
+    ] {
+        let mut client = connect(&conversation, &client, "localhost").unwrap();
+        let mut hello = Connect::new(Version::V5, "c");
+        hello.user = user;
+        let mut broker = greet(&conversation, &mut client, &hello);
+        client.send(&message);
+        match is_alice {
+            true => broker.expect(&message, "the message"),
+            false => assert_eq!(client.read_packet()[4], 0x97),
+        }
+    }
+    certificates.client("expired", "CN=alice", Valid::Past);
+    for (count, (name, error)) in
+        (1..).zip([("stranger", "unknown issuer"), ("expired", "expired")])
+    {
+        let client = AsClient::with(&certificates, name).tls_12();
+        assert!(connect(&conversation, &client, "localhost").is_err());
+        expect_rejected(&conversation, count, error);
+    }
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn one_listener_requires_client_certificates_and_another_does_not() {
     let certificates = Certificates::new();

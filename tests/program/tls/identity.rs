@@ -51,6 +51,27 @@ fn each_client_has_its_own_name_at_a_broker_that_resumes_sessions() {
 }
 
 #[test]
+fn a_client_that_omits_an_optional_certificate_gets_none_issued() {
+    let certificates = Certificates::new();
+    let optional = ["--tls-client-auth", "optional"];
+    let flags = [&SERVER[..], &MUTUAL, &optional, &ISSUER].concat();
+    let conversation = start(&certificates, &flags);
+    let [cert, key, ca] =
+        ["server.crt", "server.key", "stranger-ca.crt"].map(|it| certificates.file(it));
+    let config = as_server(&cert, &key, Some(&ca));
+    let handshake = |client: &AsClient| {
+        let mut client = connect(&conversation, client, "localhost").unwrap();
+        client.send(Connect::new(Version::V5, "c").encode());
+        let broker = conversation.broker.accept();
+        broker.secure_client(Arc::clone(&config))
+    };
+    let alice = handshake(&AsClient::with(&certificates, "alice")).unwrap();
+    assert!(alice.certificate().is_some());
+    let error = handshake(&AsClient::of(&certificates)).err().unwrap();
+    assert_eq!(error.to_string(), "peer sent no certificates");
+}
+
+#[test]
 fn a_broker_that_refuses_probes_and_clients_without_a_certificate_is_up() {
     let certificates = Certificates::new();
     let conversation = start(&certificates, &ISSUER);

@@ -1,0 +1,198 @@
+//! The record size that a client requests in its ClientHello.
+//!
+//! Devices with small buffers request one, and rustls neither honours nor exposes the request. So the hello is
+//! copied while rustls reads it. rustls alone decides whether the hello is valid.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::rustls::server::{Accepted, Acceptor};
+
+/// The largest record that a client accepts, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RecordLimit {
+    /// The client has not requested small records.
+    None,
+    /// The limit applies to all records.
+    All(usize),
+    /// The limit applies after the handshake.
+    ///
+    /// Before version 3.6.3, Mbed TLS fails if a handshake message is split over two records. rustls splits its
+    /// answer at any byte, so a device whose buffer holds the whole answer must get it in one piece.
+    AfterHandshake(usize),
+}
+
+/// Reads the ClientHello. If it is invalid, the client has been sent an alert.
+pub(super) async fn read_hello(client: &mut TcpStream) -> io::Result<(Accepted, RecordLimit)> {
+    let copying = CopyingStream {
+        client,
+        copy: Vec::new(),
+    };
+    let start = LazyConfigAcceptor::new(Acceptor::default(), copying).await?;
+    Ok((start.accepted, record_limit(&start.io.copy)))
+}
+
+/// Finds the request in the first records of a client, which may be incomplete.
+fn record_limit(records: &[u8]) -> RecordLimit {
+    let hello = join_records(records);
+    let mut rest = extensions(&hello).unwrap_or_default();
+    let (mut sizes, mut previous, mut is_mbed_tls) = (Vec::new(), None, false);
+    while let Some((kind, body)) = take::<2>(&mut rest).zip(take_vector::<2>(&mut rest)) {
+        match (kind, body) {
+            // The codes 1 to 4 stand for 512 to 4,096 bytes (RFC 6066 §4).
+            (MAX_FRAGMENT_LENGTH, &[code @ 1..=4]) => {
+                sizes.push(256 << code);
+                // Mbed TLS writes the two in this order. OpenSSL, BearSSL and GnuTLS do not.
+                is_mbed_tls = previous == Some(EC_POINT_FORMATS);
+            }
+            (RECORD_SIZE_LIMIT, &[high, low]) => sizes.push(u16::from_be_bytes([high, low]).into()),
+            _ => {}
+        }
+        previous = Some(kind);
+    }
+    let small = sizes.into_iter().filter(|it| SMALL_RECORDS.contains(it));
+    match small.min() {
+        None => RecordLimit::None,
+        Some(size) if is_mbed_tls => RecordLimit::AfterHandshake(size),
+        Some(size) => RecordLimit::All(size),
+    }
+}
+
+/// The contents of the first handshake records (RFC 8446 §5.1).
+fn join_records(mut records: &[u8]) -> Vec<u8> {
+    let mut joined = Vec::new();
+    while let Some([HANDSHAKE_RECORD, _, _, high, low]) = take(&mut records) {
+        let len = usize::from(u16::from_be_bytes([high, low]));
+        let contents;
+        (contents, records) = records.split_at(len.min(records.len()));
+        joined.extend_from_slice(contents);
+    }
+    joined
+}
+
+/// The extensions of a ClientHello, as far as they are present (RFC 8446 §4.1.2).
+fn extensions(mut hello: &[u8]) -> Option<&[u8]> {
+    let _type_and_length = take::<4>(&mut hello)?;
+    let _version_and_random = take::<34>(&mut hello)?;
+    let _session_id = take_vector::<1>(&mut hello)?;
+    let _cipher_suites = take_vector::<2>(&mut hello)?;
+    let _compression_methods = take_vector::<1>(&mut hello)?;
+    let len = usize::from(u16::from_be_bytes(take(&mut hello)?));
+    hello.get(..len.min(hello.len()))
+}
+
+fn take<const LEN: usize>(input: &mut &[u8]) -> Option<[u8; LEN]> {
+    let (taken, rest) = input.split_first_chunk()?;
+    *input = rest;
+    Some(*taken)
+}
+
+/// Takes a length of `PREFIX` bytes, and as many bytes as it announces.
+fn take_vector<'a, const PREFIX: usize>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let prefix = take::<PREFIX>(input)?.into_iter();
+    let len = prefix.fold(0, |len, byte| len << 8 | usize::from(byte));
+    input.split_off(..len)
+}
+
+/// A client's stream that keeps a copy of the first [`MAX_COPIED`] bytes.
+struct CopyingStream<'a> {
+    client: &'a mut TcpStream,
+    copy: Vec<u8>,
+}
+
+impl AsyncRead for CopyingStream<'_> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut *self.client).poll_read(cx, buffer))?;
+        let read = buffer.filled().get(before..).unwrap_or_default();
+        let room = MAX_COPIED - self.copy.len();
+        self.copy.extend(read.get(..room).unwrap_or(read));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for CopyingStream<'_> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.client).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.client).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.client).poll_shutdown(cx)
+    }
+}
+
+/// The content type of a handshake record, with which a ClientHello begins (RFC 8446 §5.1).
+pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
+const MAX_FRAGMENT_LENGTH: [u8; 2] = [0, 1];
+const EC_POINT_FORMATS: [u8; 2] = [0, 11];
+const RECORD_SIZE_LIMIT: [u8; 2] = [0, 28];
+/// Less is invalid (RFC 8449 §4). GnuTLS and Firefox always send a limit, but that of a full record.
+const SMALL_RECORDS: std::ops::Range<usize> = 64..16_384;
+/// A hello with a post-quantum key share and a ticket has about half of this.
+const MAX_COPIED: usize = 4_096;
+
+#[cfg(test)]
+mod tests {
+    use super::RecordLimit::{AfterHandshake, All};
+    use super::*;
+
+    const FRAGMENTS_OF_512: &[u8] = &[0, 1, 0, 1, 1];
+    const POINT_FORMATS: &[u8] = &[0, 11, 0, 2, 1, 0];
+
+    /// A hello with these extensions, in records of at most `record` bytes.
+    fn hello(extensions: &[&[u8]], record: usize) -> Vec<u8> {
+        let sized = |bytes: &[u8]| [&(bytes.len() as u16).to_be_bytes(), bytes].concat();
+        let fields = [&[3; 34][..], &[1, 7], &[0, 2, 0x13, 1], &[1, 0]].concat();
+        let body = [fields, sized(&extensions.concat())].concat();
+        let message = [vec![1, 0], sized(&body)].concat();
+        let records = message.chunks(record);
+        Vec::from_iter(records.flat_map(|it| [vec![0x16, 3, 1], sized(it)].concat()))
+    }
+
+    #[test]
+    fn the_smallest_valid_request_applies_however_the_hello_is_split() {
+        let cases: [(&[&[u8]], _); 10] = [
+            (&[POINT_FORMATS], RecordLimit::None),
+            (&[FRAGMENTS_OF_512, POINT_FORMATS], All(512)),
+            (&[POINT_FORMATS, FRAGMENTS_OF_512], AfterHandshake(512)),
+            (&[&[0, 1, 0, 1, 4]], All(4_096)),
+            (&[&[0, 1, 0, 1, 5]], RecordLimit::None),
+            (&[&[0, 28, 0, 2, 0, 64]], All(64)),
+            (&[&[0, 28, 0, 2, 0, 63]], RecordLimit::None),
+            (&[&[0, 28, 0, 2, 0x40, 0]], RecordLimit::None),
+            (&[&[0, 28, 0, 2, 0x40, 1], FRAGMENTS_OF_512], All(512)),
+            (&[&[0, 28, 0, 2, 1, 0], FRAGMENTS_OF_512], All(256)),
+        ];
+        for (extensions, expected) in cases {
+            for record in [1, 7, 16_384] {
+                let found = record_limit(&hello(extensions, record));
+                assert_eq!(found, expected, "{extensions:?} in records of {record}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_request_counts_as_soon_as_it_is_complete() {
+        let hello = hello(&[FRAGMENTS_OF_512, POINT_FORMATS], 16_384);
+        for len in 0..hello.len() {
+            let is_complete = len >= hello.len() - POINT_FORMATS.len();
+            assert_eq!(record_limit(&hello[..len]) == All(512), is_complete);
+        }
+    }
+}
