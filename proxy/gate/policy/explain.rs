@@ -1,6 +1,6 @@
 //! Explains which rule applies to a message, and why the others do not.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::clients::KnownClient;
 use super::pattern::AddressMap;
@@ -60,7 +60,7 @@ impl Policy {
     /// Explains a limit. `spec` is the configuration of this policy.
     #[doc(hidden)]
     pub fn explain<'a>(
-        self: &'a Arc<Self>,
+        self: &Arc<Self>,
         spec: &'a PolicySpec,
         question: &Question<'_>,
     ) -> Explanation<'a> {
@@ -115,13 +115,28 @@ impl Policy {
         let raised = address.and_then(|it| limits.management(direction, position, it.as_bytes()));
         if let Some(least) = raised.and(self.management.as_ref()) {
             matching.insert(0, (limit, MANAGEMENT.to_owned()));
-            limit = least;
+            limit = lasting(least);
         }
         Explanation {
             limit,
             others: matching,
         }
     }
+}
+
+/// A copy of the limit of management addresses that outlives its policy.
+///
+/// An explanation borrows only from the [`PolicySpec`], which lacks this limit. One copy of each size is kept
+/// until the program ends.
+fn lasting(limit: &Limit) -> &'static Limit {
+    static COPIES: Mutex<Vec<&'static Limit>> = Mutex::new(Vec::new());
+    let mut copies = COPIES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(copy) = copies.iter().find(|copy| **copy == limit) {
+        return copy;
+    }
+    let copy = Box::leak(Box::new(limit.clone()));
+    copies.push(copy);
+    copy
 }
 
 /// The precedence of a rule for a message, or its first selector that does not match.

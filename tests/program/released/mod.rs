@@ -21,6 +21,8 @@ mod commit_d762efa {
     mod names;
 }
 
+mod explain;
+
 use std::fs;
 use std::time::SystemTime;
 
