@@ -3,7 +3,11 @@
 use std::io;
 use std::net::SocketAddr;
 
+use super::collect::Suggestion;
+#[cfg(not(all(target_os = "linux", not(portable))))]
+use super::no_socket as socket;
 use super::report::FullReport;
+#[cfg(all(target_os = "linux", not(portable)))]
 use super::socket;
 use crate::cli::{EarlyExit, listen_address};
 
@@ -34,15 +38,15 @@ impl Instance {
         }
     }
 
-    pub(super) fn report(&self) -> Result<FullReport, EarlyExit> {
-        serde_json::from_str(&self.json()?).map_err(|error| {
+    pub(super) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
+        serde_json::from_str(&self.json(suggestion)?).map_err(|error| {
             EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
         })
     }
 
-    pub(super) fn json(&self) -> Result<String, EarlyExit> {
+    pub(super) fn json(&self, suggestion: Suggestion) -> Result<String, EarlyExit> {
         let listen = &self.listen;
-        let json = socket::ask(listen).map_err(|error| {
+        let json = socket::ask_for(listen, suggestion).map_err(|error| {
             let running = socket::find().unwrap_or_default();
             EarlyExit::failed(match error.kind() {
                 io::ErrorKind::ConnectionRefused if !running.is_empty() => format!(

@@ -1,11 +1,11 @@
 //! Builds the report from one reading of the counters and the limits in force.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use gate::policy::{Direction, Limit, Mode, Policy, Volume};
+use gate::policy::{Direction, Limit, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
 use gate::protocols::Settings;
 use gate::{Histogram, VerdictKind};
 use tokio::task::spawn_blocking;
@@ -16,7 +16,8 @@ use super::report::{
     OtherRefusals, OversizedReport, RuleReport, VolumeReport,
 };
 use super::suggest;
-use crate::telemetry::traffic::{MOST_CLIENTS, Note, Peaks, ProblemReport, SizeClass};
+use crate::config::size_text;
+use crate::telemetry::traffic::{MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, SizeClass};
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
 
 /// Where the facts come from.
@@ -30,20 +31,32 @@ pub struct LiveFacts {
     pub listen: Vec<String>,
 }
 
+/// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Suggestion {
+    Included,
+    Omitted,
+}
+
 impl LiveFacts {
     /// The facts as JSON. They are collected on another thread, because that takes several milliseconds.
     pub async fn into_json(self) -> String {
-        let json = spawn_blocking(move || serde_json::to_string(&self.full_report()));
+        self.json(Suggestion::Included).await
+    }
+
+    /// The same, with or without the suggestion.
+    pub(super) async fn json(self, suggestion: Suggestion) -> String {
+        let json = spawn_blocking(move || serde_json::to_string(&self.full_report(suggestion)));
         let json = json.await.expect("the runtime still runs");
         json.expect("all keys are strings")
     }
 
     /// The facts of this moment.
     pub fn report(&self) -> LiveReport {
-        self.full_report().report
+        self.full_report(Suggestion::Omitted).report
     }
 
-    pub(super) fn full_report(&self) -> FullReport {
+    pub(super) fn full_report(&self, suggestion: Suggestion) -> FullReport {
         let replacement = self.settings.replacement();
         let policy = &replacement.as_ref().unwrap_or(&self.settings).policy;
         let traffic = self.metrics.traffic();
@@ -70,7 +83,7 @@ impl LiveFacts {
         let all = traffic.latest(self.metrics.sums());
         let [sent, received] = Direction::ALL.map(|it| now.direction(it, pick(it, all)));
         let (clients, by_client) = now.clients.iter().filter_map(|it| now.client(it)).unzip();
-        let mut rules = self.rules(policy);
+        let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&flows));
         FullReport {
             report: LiveReport {
                 version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -90,10 +103,13 @@ impl LiveFacts {
             by_user: sorted(now.users()),
             by_address: now.addresses(&flows),
             by_client: sorted(by_client),
-            rules: rules.by_ref().take(MAX_RULES).collect(),
-            unlisted_rules: rules.count(),
+            rules,
+            unlisted_rules,
             exact_from: [sent.1, received.1],
-            suggestion: suggest::limits_file(&flows, policy, &problems),
+            suggestion: match suggestion {
+                Suggestion::Included => suggest::limits_file(&flows, policy, &problems),
+                Suggestion::Omitted => String::new(),
+            },
             problems,
             oversized,
         }
@@ -112,38 +128,58 @@ impl LiveFacts {
         Vec::from_iter(brokers.chain(guest).chain(traffic.problems().report()))
     }
 
-    /// The rules that were exceeded, and then the others, each in their configured order.
-    fn rules(&self, policy: &Policy) -> impl Iterator<Item = RuleReport> {
-        [true, false].into_iter().flat_map(move |is_exceeded| {
-            let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
-            let sizes = policy.usage().map(move |it| RuleReport {
+    /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
+    ///
+    /// A resized rule begins with new counters, so `earlier` adds the sizes from before the last reload.
+    fn rules(&self, policy: &Policy, earlier: &HashMap<Arc<str>, u64>) -> (Vec<RuleReport>, usize) {
+        let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
+        let size_rule = |it: RuleUsage<'_>| {
+            let is_sent = it.direction == Direction::ToBroker;
+            let earlier = earlier.get(&it.limit.rule).filter(|_| is_sent);
+            let passed = policy.largest_passed(it.direction, &it.limit.rule);
+            RuleReport {
                 rule: it.limit.rule.to_string(),
                 kind: "size".to_owned(),
                 direction: it.direction.as_str().to_owned(),
                 limit: it.limit.size.0,
+                amount: None,
                 has_applied: it.has_applied,
-                largest: policy.largest_passed(it.direction, &it.limit.rule),
+                largest: match earlier {
+                    Some(&size) if it.has_applied => passed.max(size),
+                    _ => passed,
+                },
                 refused: volume(it.refused),
                 would_refuse: volume(it.would_refuse),
                 throttled: BTreeMap::new(),
+            }
+        };
+        let quota_rule = |quota: &Quota, has_applied, throttled| RuleReport {
+            rule: quota.rule.to_string(),
+            kind: quota.kind.name().to_owned(),
+            direction: Direction::ToBroker.as_str().to_owned(),
+            limit: quota.amount,
+            amount: Some(amount_text(quota)),
+            has_applied,
+            throttled,
+            ..RuleReport::default()
+        };
+        let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
+        let events = self.metrics.throttled_by_rule();
+        let mut rules = Vec::new();
+        for is_exceeded in [true, false] {
+            let has_excess =
+                |it: &RuleUsage<'_>| it.refused.messages + it.would_refuse.messages > 0;
+            let sizes = policy.usage().filter(|it| has_excess(it) == is_exceeded);
+            let quotas = quotas().filter_map(|(quota, has_applied)| {
+                let throttled = events.get(&*quota.rule).cloned().unwrap_or_default();
+                (throttled.is_empty() != is_exceeded)
+                    .then(|| quota_rule(quota, has_applied, throttled))
             });
-            let mut events = self.metrics.throttled_by_rule();
-            let quotas = policy.quotas().into_iter().flat_map(|it| it.usage());
-            let quotas = quotas.map(move |(it, has_applied)| RuleReport {
-                rule: it.rule.to_string(),
-                kind: it.kind.name().to_owned(),
-                direction: Direction::ToBroker.as_str().to_owned(),
-                limit: it.amount,
-                has_applied,
-                throttled: events.remove(&*it.rule).unwrap_or_default(),
-                ..RuleReport::default()
-            });
-            sizes.chain(quotas).filter(move |it| {
-                is_exceeded
-                    == (it.refused.messages + it.would_refuse.messages > 0
-                        || !it.throttled.is_empty())
-            })
-        })
+            let room = MAX_RULES - rules.len();
+            rules.extend(sizes.map(size_rule).chain(quotas).take(room));
+        }
+        let unlisted = (policy.usage().count() + quotas().count()).saturating_sub(rules.len());
+        (rules, unlisted)
     }
 }
 
@@ -162,10 +198,37 @@ impl Snapshot<'_> {
         new.unwrap_or_else(|| note.applied())
     }
 
+    /// The limit of the largest message of a user or client. Once it has sent under newer limits, those are shown.
+    fn peak_limit(&self, Peak { largest, recent }: &Peak) -> Limit {
+        // The gate's own verdict is better than a second lookup, because the gate also knew the token.
+        if (&largest.client, &largest.address) == (&recent.client, &recent.address) {
+            self.limit(recent)
+        } else {
+            largest.limit_under(self.policy)
+        }
+    }
+
+    /// For each limit in force, the largest message that it permits of those sent before the last reload.
+    fn largest_before_reload(&self, flows: &[SizeClass]) -> HashMap<Arc<str>, u64> {
+        let mut sizes = HashMap::new();
+        for note in flows.iter().map(|flow| &flow.largest) {
+            if note.reloads == self.traffic.reloads() || note.verdict == VerdictKind::Denied {
+                continue;
+            }
+            let limit = note.limit_under(self.policy);
+            if limit.allows(note.size) {
+                let largest = sizes.entry(limit.rule).or_default();
+                *largest = note.size.max(*largest);
+            }
+        }
+        sizes
+    }
+
     /// The limit for messages without an address, and whether it applies to all others too.
     fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
-        let limits = peaks.notes.iter().flatten().next()?.limits(self.policy);
-        Some(match pick(direction, peaks.notes.each_ref()) {
+        let any = Direction::ALL.into_iter().find_map(|it| peaks.of(it))?;
+        let limits = any.recent.limits(self.policy);
+        Some(match peaks.of(direction).map(|it| &it.recent) {
             Some(it)
                 if it.reloads == self.traffic.reloads() && !limits.heeds_addresses(direction) =>
             {
@@ -186,14 +249,16 @@ impl Snapshot<'_> {
         counts: [Latest<Count>; 2],
     ) -> Option<GroupReport> {
         let way = |direction| {
-            let (ever, latest) = (pick(direction, peaks.sizes), pick(direction, counts));
-            let (size, limit) = match pick(direction, peaks.notes.each_ref()) {
-                Some(note) => (note.size, self.limit(note)),
-                None => (0, self.general(peaks, direction)?.0),
+            let peak = peaks.of(direction);
+            let limit = match peak {
+                Some(peak) => self.peak_limit(peak),
+                None => self.general(peaks, direction)?.0,
             };
-            let largest = if limit.allows(ever) { ever } else { size };
-            let traffic = with_limit(&limit, latest);
-            Some(GroupDirection { largest, traffic })
+            Some(GroupDirection {
+                largest: peak.map_or(0, |it| it.largest.size),
+                largest_was_over: peak.is_some_and(|it| it.largest.verdict != VerdictKind::Allowed),
+                traffic: with_limit(&limit, pick(direction, counts)),
+            })
         };
         Some(GroupReport {
             name: name.to_owned(),
@@ -323,6 +388,20 @@ impl Snapshot<'_> {
         };
         (report, if is_exact { 0 } else { known_from })
     }
+}
+
+/// The amount of a quota as it would be typed, such as `20msg/s`.
+fn amount_text(quota: &Quota) -> String {
+    let amount = match quota.kind {
+        _ if quota.amount == 0 => return size_text(0),
+        QuotaKind::Connections => return quota.amount.to_string(),
+        QuotaKind::Messages => format!("{}msg", quota.amount),
+        QuotaKind::Bytes => size_text(quota.amount),
+    };
+    let period = humantime::format_duration(quota.period).to_string();
+    let unit = period.strip_prefix('1');
+    let unit = unit.filter(|it| it.chars().all(char::is_alphabetic));
+    format!("{amount}/{}", unit.unwrap_or(&period))
 }
 
 fn pick<T>(direction: Direction, [sent, received]: [T; 2]) -> T {

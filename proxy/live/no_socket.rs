@@ -4,6 +4,7 @@ use std::future::ready;
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::net::UnixListener;
 
+use super::collect::Suggestion;
 use super::report::LiveFacts;
 
 /// There is no socket.
@@ -19,6 +20,11 @@ pub async fn serve(_: UnixListener, _: u32, _: LiveFacts) {
 /// There is no answer.
 pub fn ask(_: &str) -> Result<String> {
     Err(unsupported())
+}
+
+/// There is no answer.
+pub(super) fn ask_for(listen: &str, _: Suggestion) -> Result<String> {
+    ask(listen)
 }
 
 /// Nothing can be found.

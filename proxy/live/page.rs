@@ -17,6 +17,7 @@ use hyper::header::{
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
+use super::collect::Suggestion;
 use super::report::LiveFacts;
 use crate::admin::http::{self, found, method_not_allowed, text};
 
@@ -51,7 +52,13 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
     }
     match request.uri().path() {
         "/" => found("text/html; charset=utf-8", PAGE),
-        "/live.json" => found("application/json", facts.into_json().await),
+        "/live.json" => {
+            let suggestion = match request.uri().query() {
+                Some("suggestion=no") => Suggestion::Omitted,
+                _ => Suggestion::Included,
+            };
+            found("application/json", facts.json(suggestion).await)
+        }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
 }

@@ -189,7 +189,7 @@ pub(super) struct FullReport {
     pub(super) unlisted_rules: usize,
     /// For sent and received messages, the other limit below which the refusals are an upper bound.
     pub(super) exact_from: [u64; 2],
-    /// A limits file.
+    /// A limits file; empty if the caller does not show it.
     pub(super) suggestion: String,
 }
 
@@ -215,6 +215,9 @@ pub(super) struct GroupReport {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct GroupDirection {
     pub(super) largest: u64,
+    /// Whether that message was over the limit that was in force then.
+    #[serde(default)]
+    pub(super) largest_was_over: bool,
     #[serde(flatten)]
     pub(super) traffic: ClientDirection,
 }
@@ -240,6 +243,8 @@ pub(super) struct RuleReport {
     pub(super) kind: String,
     pub(super) direction: String,
     pub(super) limit: u64,
+    /// The limit of a quota with its unit, such as `20msg/s`.
+    pub(super) amount: Option<String>,
     pub(super) has_applied: bool,
     /// The largest message within its limit.
     pub(super) largest: u64,

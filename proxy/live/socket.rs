@@ -2,17 +2,21 @@
 //!
 //! It has an abstract name with the address of the first listener, so it needs no file system, and each
 //! sizegate in a network namespace has another one. Only root and the user of the program get an answer.
+//!
+//! A caller may send [`WITHOUT_SUGGESTION`], and then ends its side. The answer is the facts as JSON.
 
 use std::fs::read_to_string;
-use std::io::{self, Read};
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::Shutdown;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::time::Duration;
 
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
+use super::collect::Suggestion;
 use super::report::LiveFacts;
 
 /// Opens the socket of the sizegate whose first listener has this address.
@@ -37,10 +41,18 @@ pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
             .peer_cred()
             .is_ok_and(|peer| may_ask(peer.uid(), user))
         {
-            let json = facts.clone().into_json().await;
+            let json = facts.clone().json(request(&mut stream).await).await;
             // A caller that does not read its answer loses it.
             let _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await;
         }
+    }
+}
+
+/// What a caller asks for.
+async fn request(stream: &mut tokio::net::UnixStream) -> Suggestion {
+    match timeout(REQUEST_TIMEOUT, stream.read_u8()).await {
+        Ok(Ok(WITHOUT_SUGGESTION)) => Suggestion::Omitted,
+        _ => Suggestion::Included,
     }
 }
 
@@ -54,11 +66,24 @@ fn address(listen: &str) -> io::Result<SocketAddr> {
 
 /// The facts of the sizegate that listens on this address, as JSON. Empty if it runs as another user.
 pub fn ask(listen: &str) -> io::Result<String> {
-    let stream = UnixStream::connect_addr(&address(listen)?)?;
+    ask_for(listen, Suggestion::Included)
+}
+
+/// The same, with or without the suggestion.
+pub(super) fn ask_for(listen: &str, suggestion: Suggestion) -> io::Result<String> {
+    let mut stream = UnixStream::connect_addr(&address(listen)?)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
+    // A sizegate of another user or of version 0.1.1 closes without reading the request. Then the request fails,
+    // or a reset follows the answer.
+    if suggestion == Suggestion::Omitted {
+        _ = stream.write_all(&[WITHOUT_SUGGESTION]);
+    }
+    _ = stream.shutdown(Shutdown::Write);
     let mut json = String::new();
-    stream.take(LONGEST).read_to_string(&mut json)?;
-    Ok(json)
+    match stream.take(LONGEST).read_to_string(&mut json) {
+        Err(error) if error.kind() != ErrorKind::ConnectionReset => Err(error),
+        _ => Ok(json),
+    }
 }
 
 /// The first listening address of each sizegate in this network namespace.
@@ -76,6 +101,10 @@ pub fn find() -> io::Result<Vec<String>> {
 
 /// Before the address in the name of the socket.
 const PREFIX: &str = "sizegate/";
+/// The request of a caller that does not show the suggestion.
+const WITHOUT_SUGGESTION: u8 = b'-';
+/// The time for a request. The callers of version 0.1.1 send none, and get all facts after this time.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 /// The time for an answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most bytes of an answer.

@@ -105,7 +105,9 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
             Sort::Largest => (group.sent.largest, &group.sent),
         };
         // Such a message was refused before this span.
-        let is_older = over_limit == 0 && (1..shown.largest).contains(&shown.traffic.limit);
+        let is_older = over_limit == 0
+            && shown.largest_was_over
+            && (1..shown.largest).contains(&shown.traffic.limit);
         let largest = (!is_older).then_some(shown.largest);
         let row = [
             largest.map_or("-".into(), bytes),
@@ -165,10 +167,7 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
             .iter()
             .map(|(what, &it)| format!("{} {what}", count(it)));
         let over = volumes.chain(events).reduce(|a, b| format!("{a}, {b}"));
-        let limit = match it.rule.rsplit_once('=') {
-            Some((_, amount)) if it.kind != "size" => amount.to_owned(),
-            _ => limit(it.limit),
-        };
+        let limit = it.amount.clone().unwrap_or_else(|| limit(it.limit));
         let largest = Some(it.largest)
             .filter(|&it| it > 0)
             .map_or("-".into(), bytes);

@@ -3,6 +3,7 @@ use std::sync::Arc;
 use gate::policy::ByteSize;
 use gate::protocols::{PROTOCOLS, Settings};
 
+use super::collect::Suggestion;
 use super::report::{FullReport, LiveFacts};
 use super::text::bytes;
 use super::view::View;
@@ -40,6 +41,63 @@ async fn only_root_and_the_same_user_get_an_answer() {
     }
 }
 
+#[cfg(all(target_os = "linux", not(portable)))]
+#[tokio::test]
+async fn only_a_caller_that_shows_the_suggestion_gets_it() {
+    use std::io::Read;
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::{SocketAddr, UnixStream};
+
+    use super::socket;
+
+    let name = format!("test of process {}", std::process::id());
+    let listener = socket::bind(&name).unwrap();
+    let user = rustix::process::geteuid().as_raw();
+    tokio::spawn(socket::serve(listener, user, facts(&name)));
+    let answers = tokio::task::spawn_blocking(move || {
+        // As version 0.1.1 asks: without a request.
+        let address = SocketAddr::from_abstract_name(format!("sizegate/{name}")).unwrap();
+        let mut earlier = String::new();
+        let mut stream = UnixStream::connect_addr(&address).unwrap();
+        stream.read_to_string(&mut earlier).unwrap();
+        let brief = socket::ask_for(&name, Suggestion::Omitted).unwrap();
+        [earlier, socket::ask(&name).unwrap(), brief]
+    });
+    let has_suggestion = |json: String| {
+        let report: FullReport = serde_json::from_str(&json).unwrap();
+        !report.suggestion.is_empty()
+    };
+    assert_eq!(
+        answers.await.unwrap().map(has_suggestion),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn refused_clients_come_first_and_are_not_cut_above_empty_lines() {
+    let facts = facts("127.0.0.1:1883");
+    let traffic = facts.metrics.traffic();
+    let (user, address) = ("billing-worker-eu-west", "invoices/2026/monthly/export");
+    let refusal = gate::Refusal {
+        direction: gate::Direction::ToBroker,
+        verdict: gate::VerdictKind::Denied,
+        action: gate::policy::Action::Reject,
+        address: Some(address.to_owned()),
+        size: 5000,
+        limit: 100,
+        rule: "--max-message-size".into(),
+    };
+    traffic.refused(&fields_of(user), &refusal);
+    let problems = traffic.problems();
+    problems.add("client rejected", &fields_of("other"), "why");
+    let report = facts.full_report(Suggestion::Omitted);
+    let screen = View::default().draw(&report, 80, 24).join("\n");
+    let (above, _) = screen.split_once("client rejected").unwrap();
+    for whole in [user, address, "--max-message-size"] {
+        assert!(above.contains(whole), "{screen}");
+    }
+}
+
 /// A report with more rows in each table than a terminal has, and with `text` wherever a peer chooses it.
 fn crowded_report(text: &str) -> FullReport {
     let facts = facts(text);
@@ -51,7 +109,7 @@ fn crowded_report(text: &str) -> FullReport {
             .problems()
             .add("client rejected", &fields_of(&name), text);
     }
-    facts.full_report()
+    facts.full_report(Suggestion::Omitted)
 }
 
 #[test]

@@ -31,8 +31,8 @@ impl TitledTable {
         self.rows.len()
     }
 
-    /// The title, the headings, and up to `most` rows from `first` on. The widest columns shrink to fit.
-    pub(super) fn lines(&self, first: usize, most: usize, width: usize) -> Vec<String> {
+    /// The title, the headings, and up to `most` rows from `first` on, for a terminal of this width.
+    pub(super) fn lines(&self, first: usize, most: usize, width: usize, fit: Fit) -> Vec<String> {
         let rows: Vec<_> = self.rows.iter().skip(first).take(most).collect();
         let title = match rows.len() {
             0 => return vec![self.title.clone()],
@@ -52,23 +52,82 @@ impl TitledTable {
                 *width = cell.chars().count().max(*width);
             }
         }
-        while widths.iter().map(|it| it + 2).sum::<usize>() - 2 > width
+        let layout = match fit {
+            Fit::Shorten => self.shortened(widths, width),
+            Fit::Fold => self.folded(widths, width),
+        };
+        let mut lines = vec![title];
+        lines.extend(all().flat_map(|row| self.row(row, &layout)));
+        lines
+    }
+
+    /// All columns in one line. The widest ones shrink to fit.
+    fn shortened(&self, mut widths: Vec<usize>, width: usize) -> Vec<Column> {
+        while widths.iter().map(|it| it + GAP.len()).sum::<usize>() - GAP.len() > width
             && let Some(widest) = widths.iter_mut().skip(self.numbers).max()
             && *widest > MIN_COLUMN
         {
             *widest -= 1;
         }
-        let lines = all().map(|row| {
-            let cells = row.iter().zip(&widths).enumerate();
-            let cells = cells.map(|(at, (cell, &width))| match cell.chars().count() {
+        let column = |width| Column {
+            width,
+            begins_line: false,
+        };
+        widths.into_iter().map(column).collect()
+    }
+
+    /// A column that does not fit begins another line. It shrinks only if that line is too short as well.
+    fn folded(&self, widths: Vec<usize>, width: usize) -> Vec<Column> {
+        let widest = width.saturating_sub(INDENT.len()).max(MIN_COLUMN);
+        let mut used = 0;
+        let mut columns = Vec::new();
+        for (at, own) in widths.into_iter().enumerate() {
+            let begins_line = at >= self.numbers && used + own > width;
+            if begins_line {
+                used = INDENT.len();
+            }
+            let width = own.min(widest);
+            used += width + GAP.len();
+            columns.push(Column { width, begins_line });
+        }
+        columns
+    }
+
+    /// The lines of one row.
+    fn row(&self, cells: &[String], layout: &[Column]) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut line = String::new();
+        for (at, (cell, &Column { width, begins_line })) in cells.iter().zip(layout).enumerate() {
+            if begins_line {
+                lines.push(line.trim_end().to_owned());
+                line = INDENT.to_owned();
+            }
+            line += &match cell.chars().count() {
                 _ if at < self.numbers => format!("{cell:>width$}"),
                 len if len > width => format!("{cell:.*}…", width - 1),
                 _ => format!("{cell:<width$}"),
-            });
-            cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
-        });
-        [title].into_iter().chain(lines).collect()
+            };
+            line += GAP;
+        }
+        lines.push(line.trim_end().to_owned());
+        lines
     }
+}
+
+/// What happens to rows that are wider than the terminal.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Fit {
+    /// Each row stays one line, and long texts are cut.
+    Shorten,
+    /// Each row takes several lines, and texts stay whole.
+    Fold,
+}
+
+/// The place of a column in a row.
+#[derive(Clone, Copy, Debug)]
+struct Column {
+    width: usize,
+    begins_line: bool,
 }
 
 /// A text without characters that a terminal could obey.
@@ -111,3 +170,7 @@ fn scaled(number: u64, step: u128, units: &[&str]) -> String {
 
 /// The characters to which a column can shrink.
 const MIN_COLUMN: usize = 8;
+/// Between two columns.
+const GAP: &str = "  ";
+/// Before the further lines of a folded row.
+const INDENT: &str = "    ";

@@ -8,6 +8,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
 use super::ask::Instance;
+use super::collect::Suggestion;
 use super::view::{View, everything};
 use crate::cli::EarlyExit;
 
@@ -39,10 +40,10 @@ impl TopArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
         let instance = Instance::find("top", self.listen.as_deref())?;
         if self.json {
-            return Err(EarlyExit::done(instance.json()?));
+            return Err(EarlyExit::done(instance.json(Suggestion::Included)?));
         }
         if self.once || !stdin().is_terminal() || !stdout().is_terminal() {
-            let text = everything(&instance.report()?);
+            let text = everything(&instance.report(Suggestion::Omitted)?);
             return Err(EarlyExit::done(text.join("\n")));
         }
         let _terminal = KeyMode::enter().map_err(failed)?;
@@ -53,7 +54,7 @@ impl TopArgs {
 /// Draws the facts again and again until the user quits.
 fn watch(instance: &Instance) -> Result<(), EarlyExit> {
     let mut view = View::default();
-    let mut report = instance.report()?;
+    let mut report = instance.report(Suggestion::Omitted)?;
     loop {
         let size = tcgetwinsize(stdout()).map_err(failed)?;
         // A terminal over a network may not know its size.
@@ -68,7 +69,7 @@ fn watch(instance: &Instance) -> Result<(), EarlyExit> {
         let written = out.write_all(screen.as_bytes());
         written.and_then(|()| out.flush()).map_err(failed)?;
         match keys().map_err(failed)? {
-            None => report = instance.report()?,
+            None => report = instance.report(Suggestion::Omitted)?,
             // The end of the input, Ctrl+C and Ctrl+D.
             Some(keys) if keys.is_empty() || keys.contains(['q', '\x03', '\x04']) => return Ok(()),
             Some(keys) => view.press(&keys),

@@ -2,7 +2,7 @@
 
 use super::report::FullReport;
 use super::tables::{self, Sort, Span};
-use super::text::{TitledTable, printable};
+use super::text::{Fit, TitledTable, printable};
 
 /// What the keys have selected.
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,7 +36,7 @@ pub(super) fn everything(full: &FullReport) -> Vec<String> {
         let most = (page == Page::Clients).then_some(PRINTED_CLIENTS);
         for table in View::default().tables(page, full) {
             lines.push(String::new());
-            lines.extend(table.lines(0, most.unwrap_or(usize::MAX), usize::MAX));
+            lines.extend(table.lines(0, most.unwrap_or(usize::MAX), usize::MAX, Fit::Shorten));
         }
     }
     lines.iter().map(|it| printable(it)).collect()
@@ -109,10 +109,21 @@ impl View {
         let has_gaps = needed(self.visible) + tables.len() <= room;
         // Scrolling to the right shows the columns at their full width.
         let fitted = if self.column == 0 { width } else { usize::MAX };
+        let gaps = if has_gaps { tables.len() } else { 0 };
+        let mut spare = room.saturating_sub(needed(self.visible) + gaps);
         let mut body = Vec::new();
         for table in &tables {
+            let lines = |fit| table.lines(self.row.min(last(table)), self.visible, fitted, fit);
+            let (shortened, folded) = (lines(Fit::Shorten), lines(Fit::Fold));
             body.extend(has_gaps.then(String::new));
-            body.extend(table.lines(self.row.min(last(table)), self.visible, fitted));
+            // No name is cut while there are empty lines for it.
+            match spare.checked_sub(folded.len() - shortened.len()) {
+                Some(rest) => {
+                    spare = rest;
+                    body.extend(folded);
+                }
+                None => body.extend(shortened),
+            }
         }
         body.resize(room, String::new());
         let widest = body.iter().map(|it| it.chars().count()).max().unwrap_or(0);
@@ -133,7 +144,7 @@ impl View {
 
     fn tables(&self, page: Page, full: &FullReport) -> Vec<TitledTable> {
         let groups = |heading, groups| tables::groups(heading, groups, self.sort, self.span);
-        let mut shown = match page {
+        match page {
             Page::Overview => {
                 // Where nobody logs in, clients say more than users.
                 let has_users = full
@@ -149,7 +160,16 @@ impl View {
                 let pages = [Page::Problems, who, Page::Addresses, Page::Rules].into_iter();
                 pages.flat_map(|page| self.tables(page, full)).collect()
             }
-            Page::Problems => vec![tables::problems(full)],
+            Page::Problems => {
+                let oversized = (!full.oversized.is_empty()).then(|| tables::oversized(full));
+                let problems = tables::problems(full);
+                match oversized {
+                    None => vec![problems],
+                    // Without rows, the title of the problems is the heading of the refusals.
+                    Some(oversized) if problems.len() == 0 => vec![problems, oversized],
+                    Some(oversized) => vec![oversized, problems],
+                }
+            }
             Page::Users => vec![groups("USER", &full.by_user)],
             Page::Addresses => vec![tables::addresses(full)],
             Page::Clients => vec![groups("CLIENT", &full.by_client)],
@@ -158,11 +178,7 @@ impl View {
                 tables::largest(&full.report),
                 tables::other_limits(full, self.sort),
             ],
-        };
-        if page == Page::Problems && !full.oversized.is_empty() {
-            shown.push(tables::oversized(full));
         }
-        shown
     }
 }
 

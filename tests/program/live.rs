@@ -180,6 +180,36 @@ fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
 
 #[test]
 #[cfg(target_os = "linux")]
+fn the_largest_size_outlasts_a_reload() {
+    for (limit, rule_row) in [
+        ("64Ki", " 100 yes 64Ki --max-message-size "),
+        ("2Mi", " 100Ki yes 2Mi --max-message-size "),
+    ] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let conversation = Conversation::start(&["--limits-file", file.path().to_str().unwrap()]);
+        let (mut client, mut broker) = conversation.client(Version::V5, "c");
+        let mut send = |address, size| {
+            let message = sized_publish(Version::V5, 0, address, size);
+            client.send(&message);
+            broker.expect(&message, "the message");
+            expect_quiet(&mut client, &mut broker);
+        };
+        send("big", 102_400);
+        std::fs::write(&file, format!("--max-message-size {limit}\n")).unwrap();
+        conversation.sidecar.signal("HUP");
+        conversation.sidecar.nth_line("limits reloaded", 1);
+        send("small", 100);
+        let text = top(&conversation.sidecar, "--once");
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        let row = |name| format!(" 100Ki {limit} 0 2 100.1Ki 0 {name} ");
+        for row in [&row("(no user)"), &row("c"), rule_row] {
+            assert!(words.contains(row), "{row}: {text}");
+        }
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
 fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let broker = SocketAddr::from(([127, 0, 0, 1], support::free_port()));
@@ -424,6 +454,9 @@ fn the_live_page_answers_only_get_requests_to_an_address() {
     assert_eq!(status, 200);
     let facts: Value = serde_json::from_str(&body).unwrap();
     assert_eq!(facts["connections"], 0);
+    assert_ne!(facts["suggestion"], "");
+    let (_, _, body) = ask(page, "GET", "/live.json?suggestion=no", "localhost");
+    assert!(body.contains(r#""suggestion":"""#), "{body}");
     for (method, path, host, expected) in [
         ("POST", "/", "127.0.0.1", 405),
         ("HEAD", "/", "127.0.0.1", 405),

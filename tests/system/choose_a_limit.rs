@@ -99,6 +99,7 @@ fn a_browser_shows_the_state_the_histogram_the_suggestion_and_names_as_text() {
     );
     for part in [
         "Problems: messages over their limit.",
+        "forwarded in dry run",
         r#"<i title="up to 128 bytes: 1 messages"#,
         r#"<i class="over" title="up to 128 KiB: 1 messages"#,
         ">16 MiB</span>",

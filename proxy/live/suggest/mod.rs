@@ -16,6 +16,7 @@ use gate::policy::Policy;
 
 use self::plan::Plan;
 use super::ask::Instance;
+use super::collect::Suggestion;
 use crate::cli::EarlyExit;
 use crate::config::{Draft, IDLE, REMARK, merge, rule_line};
 use crate::telemetry::Incident;
@@ -37,7 +38,11 @@ pub(crate) struct SuggestArgs {
 impl SuggestArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
         let file = match (self.listen.as_deref(), &self.merge[..]) {
-            (listen, []) => Instance::find("suggest", listen)?.report()?.suggestion,
+            (listen, []) => {
+                Instance::find("suggest", listen)?
+                    .report(Suggestion::Included)?
+                    .suggestion
+            }
             (None, files) => merge(files)?,
             (Some(word), _) => {
                 return Err(EarlyExit::usage([format!(

@@ -33,7 +33,7 @@ pub(crate) use flows::{MIN_SUGGESTED, SizeClass, with_room};
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
-pub(crate) use note::{Note, Peaks};
+pub(crate) use note::{Note, Peak, Peaks};
 pub(crate) use problems::ProblemReport;
 
 use clients::{KnownCounters, ListedClients};

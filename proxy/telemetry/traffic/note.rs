@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
-use gate::{Limits, VerdictKind};
+use gate::{Direction, Limits, VerdictKind};
 
 use super::NotedMessage;
 
@@ -74,20 +74,43 @@ impl Deref for Note {
 
 /// The largest messages of a user or a client, by direction.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Peaks {
+pub(crate) struct Peaks([Option<Peak>; 2]);
+
+/// The largest messages of a user or a client in one direction.
+#[derive(Clone, Debug)]
+pub(crate) struct Peak {
     /// Since it was listed.
-    pub(crate) sizes: [u64; 2],
+    pub(crate) largest: Arc<Note>,
     /// Under the latest limits that it has met.
-    pub(crate) notes: [Option<Arc<Note>>; 2],
+    pub(crate) recent: Arc<Note>,
 }
 
 impl Peaks {
     pub(super) fn add(&mut self, note: &Arc<Note>) {
-        let mut both = self.sizes.iter_mut().zip(&mut self.notes);
-        if let Some((size, known)) = both.nth(note.direction as usize) {
-            *size = note.size.max(*size);
-            known.take_if(|it| (it.reloads, it.size) < (note.reloads, note.size));
-            known.get_or_insert_with(|| Arc::clone(note));
+        let [sent, received] = &mut self.0;
+        let peak = match note.direction {
+            Direction::ToBroker => sent,
+            Direction::ToClient => received,
+        };
+        let peak = peak.get_or_insert_with(|| Peak {
+            largest: Arc::clone(note),
+            recent: Arc::clone(note),
+        });
+        if (note.size, note.reloads) > (peak.largest.size, peak.largest.reloads) {
+            peak.largest = Arc::clone(note);
         }
+        if (note.reloads, note.size) > (peak.recent.reloads, peak.recent.size) {
+            peak.recent = Arc::clone(note);
+        }
+    }
+
+    /// None until a message in this direction has been noted.
+    pub(crate) fn of(&self, direction: Direction) -> Option<&Peak> {
+        self.0.get(direction as usize)?.as_ref()
+    }
+
+    /// The largest sizes, by direction.
+    pub(super) fn sizes(&self) -> [u64; 2] {
+        Direction::ALL.map(|direction| self.of(direction).map_or(0, |peak| peak.largest.size))
     }
 }

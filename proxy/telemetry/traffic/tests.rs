@@ -281,7 +281,7 @@ fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
     }
     watch(&traffic, &[message("after", "a", 10_000)]);
     let users = traffic.users().into_iter();
-    let mut users = Vec::from_iter(users.map(|it| (it.peaks.sizes[0], it.counts[0][0][0])));
+    let mut users = Vec::from_iter(users.map(|it| (it.peaks.sizes()[0], it.counts[0][0][0])));
     users.sort_unstable();
     assert_eq!(users, [(10_000, 1), (20_000, 1), (50_000, 600)]);
     let largest = Vec::from_iter(traffic.largest().iter().map(|it| it.size));

@@ -117,10 +117,10 @@ impl ListedUsers {
     fn make_room(&mut self, largest: [u64; 2]) -> bool {
         if self.list.len() >= MAX_USERS
             && largest > self.smallest
-            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.peaks.sizes)
+            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.peaks.sizes())
         {
-            self.smallest = user.peaks.sizes;
-            if largest > user.peaks.sizes {
+            self.smallest = user.peaks.sizes();
+            if largest > user.peaks.sizes() {
                 self.list.remove(&name.clone());
             }
         }
