@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
+use gate::internal::{AnyRule, Choice, explain_action, explain_quotas};
 use gate::policy::{
     AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
 };
@@ -136,25 +137,18 @@ impl Config {
             _ => AddressSyntax::Topic,
         };
         let question = self.question(message, Direction::ToBroker, syntax);
-        for (kind, spec, policy) in self
-            .settings
-            .policy
-            .quotas()
-            .iter()
-            .flat_map(|it| it.searches())
-        {
-            let Explanation { limit, others } = policy.explain(spec, &question);
-            let (name, others) = (kind.name(), other_rules(&others));
-            paragraphs.push(format!("{name}: {}{others}", limit.rule));
+        for (kind, choice) in explain_quotas(&self.settings.policy, &question) {
+            let rule = choice.rule.map_or("no limit", AnyRule::text);
+            paragraphs.push(format!("{}: {rule}{}", kind.name(), other_rules(&choice)));
         }
-        if let Some((actions, policy)) = self.settings.policy.actions() {
-            let Explanation { limit, others } = policy.explain(actions, &question);
-            let action = match OnOversize::of_rule(limit).unwrap_or(spec.on_oversize) {
+        if let Some(choice) = explain_action(&self.settings.policy, &question) {
+            let action = match choice.rule.map_or(spec.on_oversize, |it| it.value) {
                 OnOversize::Reject => "reject",
                 OnOversize::Detach => "detach",
                 OnOversize::Close => "close",
             };
-            let (rule, others) = (&limit.rule, other_rules(&others));
+            let rule = choice.rule.map_or("--on-oversize", AnyRule::text);
+            let others = other_rules(&choice);
             paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
         }
         if spec.mode == Mode::DryRun {
@@ -224,9 +218,9 @@ fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) ->
 }
 
 /// One line for each rule of a rate, of connections or of an action that does not apply.
-fn other_rules(others: &[(&Limit, String)]) -> String {
-    let rules = others.iter().filter(|(other, _)| other.size.0 > 0);
-    let lines = rules.map(|(other, reason)| format!("\n  {}: {reason}", other.rule));
+fn other_rules(choice: &Choice<'_, impl AnyRule>) -> String {
+    let rules = choice.others.iter();
+    let lines = rules.map(|(other, reason)| format!("\n  {}: {reason}", other.text()));
     lines.collect()
 }
 

@@ -1,19 +1,44 @@
-//! Reads the limits and groups of a command line.
+//! Reads the rules of all kinds and the groups of a command line, and compiles them.
 
 use std::collections::HashMap;
 use std::iter::repeat;
 use std::sync::Arc;
 
+use gate::internal::{ClientRule, with_actions, with_source_path, with_unadvertised};
 use gate::policy::{
-    Limit, Mode, Policy, PolicySpec, Quotas, Selector, group_spec, limit_spec, unadvertised_spec,
+    Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
 };
 use gate::protocols::mqtt::VhostSource;
 
-use super::{Problem, actions, quotas};
+use super::{Problem, Warning, actions, quotas};
 use crate::cli::{CommandLine, typed_flags};
 
-/// Reads all limits and groups, and adds any problems to `problems`.
-pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
+/// The valid rules of a command line. Each is parsed once, and all later steps use these values.
+#[derive(Debug)]
+pub(super) struct Rules {
+    /// The limits for sizes, and the groups.
+    pub(super) spec: PolicySpec,
+    pub(super) quotas: Vec<Quota>,
+    pub(super) actions: Vec<ClientRule<OnOversize>>,
+    pub(super) unadvertised: Vec<ClientRule<()>>,
+    /// The values that may not mean what they look like.
+    pub(super) ambiguous: Vec<Warning>,
+}
+
+/// Reads all rules and groups, and adds any problems to `problems`.
+pub(super) fn read(line: &CommandLine, problems: &mut Vec<Problem>) -> Rules {
+    let spec = policy_spec(line, problems);
+    let mut ambiguous = Vec::new();
+    Rules {
+        unadvertised: actions::read_unadvertised(line, &spec.groups, problems, &mut ambiguous),
+        quotas: quotas::read(line, &spec.groups, problems, &mut ambiguous),
+        actions: actions::read(line, &spec.groups, problems),
+        ambiguous,
+        spec,
+    }
+}
+
+fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
     let args = &line.args;
     let send = Limit::new(args.max_message_size, "--max-message-size");
     let receive = Limit::new(args.max_receive_size, "--max-receive-size");
@@ -43,15 +68,6 @@ pub(super) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> Po
                 .map_or(Ok(()), Err)
         });
     }
-    parse_each(
-        line,
-        "--no-advertise-to",
-        &args.no_advertise_to,
-        problems,
-        |text| check_unadvertised(text, &spec),
-    );
-    quotas::read(line, &spec.groups, problems);
-    actions::read(line, &spec.groups, problems);
     spec
 }
 
@@ -61,7 +77,7 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
     flag: &str,
     texts: &[String],
     problems: &mut Vec<Problem>,
-    parse: impl Fn(&str) -> Result<T, E>,
+    mut parse: impl FnMut(&str) -> Result<T, E>,
 ) -> Vec<T> {
     let mut values = Vec::new();
     for (text, number) in texts.iter().zip(line.lines_of(flag).chain(repeat(None))) {
@@ -73,53 +89,22 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
     values
 }
 
-/// Compiles the limits of a command line without problems.
-pub(super) fn policy(line: &CommandLine, spec: &PolicySpec, file: Option<Arc<str>>) -> Policy {
-    let args = &line.args;
-    let quotas = quotas::read(line, &spec.groups, &mut Vec::new());
-    let rules = args
-        .no_advertise_to
-        .iter()
-        .flat_map(|text| unadvertised_spec(text));
-    let policy = match args.mqtt_vhost {
-        VhostSource::ServerName => Policy::compile(spec).with_server_names(),
-        VhostSource::UserName | VhostSource::Nowhere => Policy::compile(spec),
-    };
-    let policy = match line.has_auto_control_size() {
-        true => policy.with_auto_control_size(),
-        false => policy,
-    };
-    let actions = actions::read(line, &spec.groups, &mut Vec::new());
+/// Compiles the rules of a command line without problems.
+pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) -> Policy {
+    let (args, groups) = (&line.args, &rules.spec.groups);
+    let mut policy = Policy::compile(&rules.spec)
+        .with_management_size(args.max_control_size)
+        .with_quotas(Quotas::new(rules.quotas.clone(), groups));
+    policy = with_actions(policy, &rules.actions, groups);
+    policy = with_unadvertised(policy, &rules.unadvertised, groups);
+    if args.mqtt_vhost == VhostSource::ServerName {
+        policy = policy.with_server_names();
+    }
+    if line.has_auto_control_size() {
+        policy = policy.with_auto_control_size();
+    }
     let typed = line.typed.iter().filter(|it| it.line.is_none());
     let typed = typed.filter(|it| ["--max-message-size", "--limit", "--group"].contains(&it.flag));
-    policy
-        .with_source(
-            typed_flags(&Vec::from_iter(typed.cloned())).join("\n"),
-            file,
-        )
-        .with_unadvertised(rules.collect(), &spec.groups)
-        .with_actions(actions, &spec.groups)
-        .with_management_size(args.max_control_size)
-        .with_quotas(Quotas::new(quotas, &spec.groups))
-}
-
-/// Checks a value of `--no-advertise-to`.
-fn check_unadvertised(text: &str, spec: &PolicySpec) -> Result<(), Problem> {
-    for selector in unadvertised_spec(text)?.selectors() {
-        let expected = match selector {
-            Selector::Address(_) => {
-                "selectors for clients: peer:, client:, user:, group: or vhost:"
-            }
-            Selector::Group(name) if spec.groups.iter().all(|it| it.name != *name) => {
-                "a group that --group declares"
-            }
-            _ => continue,
-        };
-        return Err(Problem::Setting {
-            flag: "--no-advertise-to",
-            value: text.to_owned(),
-            expected: expected.to_owned(),
-        });
-    }
-    Ok(())
+    let typed = typed_flags(&Vec::from_iter(typed.cloned())).join("\n");
+    with_source_path(policy.with_source(typed, file), args.limits_file.clone())
 }

@@ -184,10 +184,10 @@ fn make(
     text: Option<Arc<str>>,
     mut problems: Vec<Problem>,
 ) -> Result<(Settings, Vec<Warning>), Problems> {
-    let spec = check_values(merged, &mut problems);
+    let rules = check_values(merged, &mut problems);
     if problems.is_empty() {
-        let policy = limits::policy(merged, &spec, text);
-        let warnings = warnings::find(merged, &spec, &policy);
+        let policy = limits::policy(merged, &rules, text);
+        let warnings = warnings::find(merged, &rules, &policy);
         Ok((settings(&merged.args, policy), warnings))
     } else {
         Err(Problems(problems))

@@ -106,7 +106,7 @@ impl<'a> File<'a> {
         Self {
             path,
             draft: Draft::read(&text.unwrap_or_default()),
-            spec: check_values(&line, problems),
+            spec: check_values(&line, problems).spec,
         }
     }
 
@@ -159,7 +159,7 @@ fn meanings(line: &Line, spec: &PolicySpec) -> Vec<(String, String)> {
     let parsed = || cli::with_limits_file(&no_flags(), &line.text).0;
     match flag {
         "--rate" | "--connections" => {
-            let quotas = quotas::read(&parsed(), &spec.groups, &mut Vec::new());
+            let quotas = quotas::read(&parsed(), &spec.groups, &mut Vec::new(), &mut Vec::new());
             Vec::from_iter(quotas.iter().map(|it| {
                 (
                     format!("{:?} {}", it.kind, text(&it.selectors)),
@@ -171,8 +171,8 @@ fn meanings(line: &Line, spec: &PolicySpec) -> Vec<(String, String)> {
             let rules = actions::read(&parsed(), &spec.groups, &mut Vec::new());
             Vec::from_iter(rules.iter().map(|it| {
                 (
-                    format!("{flag} {}", text(it.selectors())),
-                    it.limit().size.to_string(),
+                    format!("{flag} {}", text(&it.selectors)),
+                    format!("{:?}", it.value),
                 )
             }))
         }

@@ -126,7 +126,7 @@ impl Config {
             limits_file: limits_file.map(|file| file.with_warnings(warnings.clone())),
             warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
-            limits,
+            limits: limits.spec,
             tcp_keepalive: merged.tcp_keepalive(),
             typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
@@ -155,10 +155,10 @@ pub(crate) fn value_problems(line: &CommandLine) -> Vec<Problem> {
     problems
 }
 
-/// Checks each value, and returns the limits.
-fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
+/// Checks each value, and returns the rules.
+fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> limits::Rules {
     problems.extend(rules::out_of_range(line));
-    limits::policy_spec(line, problems)
+    limits::read(line, problems)
 }
 
 /// The settings that the program keeps until it ends. If a reload can replace them, they are a stand-in without
@@ -206,6 +206,8 @@ fn settings(args: &Args, policy: Policy) -> Settings {
 mod input_tests;
 #[cfg(test)]
 mod redirect_tests;
+#[cfg(test)]
+mod rule_kinds_tests;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use gate::policy::{ByteSize, Group, Quota, QuotaKind, Selector, limit_spec};
+use gate::policy::{ByteSize, Group, Quota, QuotaKind, Selector};
 
-use super::Problem;
 use super::limits::parse_each;
+use super::{Problem, Warning};
 use crate::cli::{CommandLine, ambiguous_month, duration};
 
 /// All valid rules. Adds the problems with the others to `problems`.
@@ -13,6 +13,7 @@ pub(super) fn read(
     line: &CommandLine,
     groups: &[Group],
     problems: &mut Vec<Problem>,
+    warnings: &mut Vec<Warning>,
 ) -> Vec<Quota> {
     let mut quotas = Vec::new();
     for (flag, texts, amount, example) in [
@@ -29,18 +30,20 @@ pub(super) fn read(
             "user:*=100",
         ),
     ] {
-        let rule = |text: &str| {
+        let mut rule = |text: &str| {
             let (selectors, value) = text.rsplit_once('=').ok_or("the `=` is missing")?;
-            let (kinds, amount, period) = amount(value.trim())?;
-            let selectors = for_clients(flag, selectors, groups)?;
+            let amount = amount(value.trim())?;
+            let selectors = for_clients(selectors, groups)?;
+            let rule = format!("{flag} {text}");
+            warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));
             let quota = |&kind| Quota {
                 kind,
                 selectors: selectors.clone(),
-                amount,
-                period,
-                rule: format!("{flag} {text}").into(),
+                amount: amount.most,
+                period: amount.period,
+                rule: rule.as_str().into(),
             };
-            Ok(kinds.iter().map(quota).collect::<Vec<_>>())
+            Ok(amount.kinds.iter().map(quota).collect::<Vec<_>>())
         };
         let rules = parse_each(line, flag, texts, problems, |text| {
             rule(text).map_err(|fault: String| Problem::Setting {
@@ -54,8 +57,16 @@ pub(super) fn read(
     quotas
 }
 
-/// What a rule counts, how much it allows, and in which period.
-type Amount = (&'static [QuotaKind], u64, Duration);
+/// The value of a rule.
+struct Amount {
+    /// What it counts.
+    kinds: &'static [QuotaKind],
+    /// How much it allows in each period; 0 is no limit.
+    most: u64,
+    period: Duration,
+    /// What to write instead, if the value is ambiguous.
+    hint: Option<String>,
+}
 
 /// `SIZE/PERIOD` or `Nmsg/PERIOD`. A plain 0 lifts both kinds of rate.
 fn rate(value: &str) -> Result<Amount, String> {
@@ -78,6 +89,8 @@ fn rate(value: &str) -> Result<Amount, String> {
     } else {
         ""
     };
+    let hint = with_units(amount, period)
+        .map(|choice| format!("a number without a unit means bytes; write {choice}"));
     let period =
         duration(&format!("{one}{period}")).map_err(|fault| format!("for the period, {fault}"))?;
     if period < MIN_PERIOD {
@@ -85,27 +98,20 @@ fn rate(value: &str) -> Result<Amount, String> {
     }
     let lower = amount.to_ascii_lowercase();
     let mut units = ["msg", "msgs", "message", "messages"].into_iter();
-    Ok(match units.find_map(|unit| lower.strip_suffix(unit)) {
-        _ if is_none(amount) => (&[Messages, Bytes], 0, period),
-        Some(messages) => (&[Messages], count(messages)?, period),
-        None => (
-            &[Bytes],
-            amount
-                .parse::<ByteSize>()
-                .map_err(|fault| fault.to_string())?
-                .0,
-            period,
-        ),
+    let (kinds, most): (&[_], _) = match units.find_map(|unit| lower.strip_suffix(unit)) {
+        _ if is_none(amount) => (&[Messages, Bytes], 0),
+        Some(messages) => (&[Messages], count(messages)?),
+        None => {
+            let size = amount.parse::<ByteSize>();
+            (&[Bytes], size.map_err(|fault| fault.to_string())?.0)
+        }
+    };
+    Ok(Amount {
+        kinds,
+        most,
+        period,
+        hint,
     })
-}
-
-/// The warning for a rule such as `user:*=100/s`.
-pub(super) fn missing_unit(rule: &str) -> Option<String> {
-    let (amount, period) = rule.rsplit_once('=')?.1.split_once('/')?;
-    let choice = with_units(amount.trim(), period.trim())?;
-    Some(format!(
-        "a number without a unit means bytes; write {choice}"
-    ))
 }
 
 /// Both meanings of a plain number.
@@ -116,7 +122,12 @@ fn with_units(amount: &str, period: &str) -> Option<String> {
 
 fn connections(value: &str) -> Result<Amount, String> {
     let amount = if is_none(value) { 0 } else { count(value)? };
-    Ok((&[QuotaKind::Connections], amount, Duration::ZERO))
+    Ok(Amount {
+        kinds: &[QuotaKind::Connections],
+        most: amount,
+        period: Duration::ZERO,
+        hint: None,
+    })
 }
 
 fn is_none(value: &str) -> bool {
@@ -130,13 +141,9 @@ fn count(text: &str) -> Result<u64, String> {
 }
 
 /// Selectors that name clients.
-pub(super) fn for_clients(
-    flag: &'static str,
-    text: &str,
-    groups: &[Group],
-) -> Result<Vec<Selector>, String> {
-    let rule = limit_spec(flag, &format!("{text}=0")).map_err(|error| error.fault.to_string())?;
-    let checked = rule.selectors().iter().map(|selector| match selector {
+pub(super) fn for_clients(text: &str, groups: &[Group]) -> Result<Vec<Selector>, String> {
+    let selectors = gate::internal::selectors(text).map_err(|fault| fault.to_string())?;
+    let checked = selectors.iter().map(|selector| match selector {
         Selector::Address(_) => Err(
             "address: is not possible here; use peer:, client:, user:, group: or vhost:".to_owned(),
         ),

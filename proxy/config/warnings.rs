@@ -5,15 +5,16 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use gate::internal::{AnyRule, mistake, shadowed_client_rules};
 use gate::policy::{
-    AddressSyntax, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector,
-    VhostPattern, unadvertised_spec,
+    AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
 };
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::VhostSource;
 use tracing::warn;
 
-use super::{Config, ProtocolChoice, quotas};
+use super::limits::Rules;
+use super::{Config, ProtocolChoice};
 use crate::cli::{self, Args, CommandLine, TypedFlag};
 
 /// An effect of a setting.
@@ -36,7 +37,7 @@ impl Warning {
         }
     }
 
-    fn rule(flag: &str, hint: String) -> Self {
+    pub(super) fn rule(flag: &str, hint: String) -> Self {
         Self {
             flag: flag.to_owned(),
             hint,
@@ -79,13 +80,14 @@ impl Config {
 }
 
 /// Finds the warnings for valid flags, their limits, and the policy compiled from these.
-pub(super) fn find(line: &CommandLine, limits: &PolicySpec, policy: &Policy) -> Vec<Warning> {
-    let args = &line.args;
+pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Warning> {
+    let (args, limits) = (&line.args, &rules.spec);
     let review = Review { args, limits };
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
+    warnings.extend(rules.ambiguous.iter().cloned());
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
-        warnings.extend(review.delivery_limit(policy));
+        warnings.extend(review.delivery_limit(rules));
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
     }
@@ -95,36 +97,21 @@ pub(super) fn find(line: &CommandLine, limits: &PolicySpec, policy: &Policy) -> 
             .filter(|(name, _)| review.allows(name))
             .map(|&(_, it)| it),
     );
-    let quotas = policy.quotas().into_iter().flat_map(|it| it.searches());
-    let quotas = quotas.map(|(_, limits, policy)| (limits, &**policy));
-    let actions = policy.actions().map(|(limits, policy)| (limits, &**policy));
-    for (limits, policy) in [(limits, policy)].into_iter().chain(quotas).chain(actions) {
-        let mistaken = limits
-            .send_rules
-            .iter()
-            .chain(&limits.receive_rules)
-            .filter_map(|rule| Some((rule, review.mistake(rule, &syntaxes)?)));
-        let rules = mistaken.chain(policy.shadowed(limits, &syntaxes));
-        warnings.extend(rules.map(|(rule, hint)| Warning::rule(&rule.limit().rule, hint)));
-    }
+    warnings.extend(review.mistakes(&limits.send_rules, &syntaxes));
+    warnings.extend(review.mistakes(&limits.receive_rules, &syntaxes));
+    warnings.extend(review.mistakes(&rules.quotas, &syntaxes));
+    warnings.extend(review.mistakes(&rules.actions, &syntaxes));
+    warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
+    let sizes = policy.shadowed(limits, &syntaxes).into_iter();
+    let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
+    let shadowed = sizes.chain(shadowed_client_rules(policy, &syntaxes));
+    warnings.extend(shadowed.map(|(rule, hint)| Warning::rule(rule, hint)));
     for (group, text) in limits.groups.iter().zip(&args.group) {
         warnings.extend(
             group
                 .mistake()
                 .map(|hint| Warning::rule(&format!("--group {text}"), hint)),
         );
-    }
-    for text in &args.no_advertise_to {
-        let has_size = text.rsplit_once('=').is_some_and(|(start, size)| {
-            // An attribute of a subject may be a number.
-            !start.ends_with(char::is_uppercase) && size.parse::<ByteSize>().is_ok()
-        });
-        let hint = unadvertised_spec(text)
-            .ok()
-            .and_then(|rule| review.mistake(&rule, &syntaxes));
-        let hint =
-            hint.or(has_size.then(|| "the size is read as part of the name; remove it".to_owned()));
-        warnings.extend(hint.map(|it| Warning::rule(&format!("--no-advertise-to {text}"), it)));
     }
     warnings
 }
@@ -137,7 +124,6 @@ fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
             || value.starts_with("user:")
     };
     let hint = match typed.flag {
-        "--rate" => quotas::missing_unit(value)?,
         "--local-user" if is_no_name() => {
             "this is read as one exact name; repeat --local-user NAME for each user".to_owned()
         }
@@ -154,10 +140,15 @@ struct Review<'a> {
 }
 
 impl Review<'_> {
-    fn mistake(&self, rule: &Rule, syntaxes: &[AddressSyntax]) -> Option<String> {
-        let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
-        rule.mistake(syntaxes)
-            .or_else(|| unmatched().map(str::to_owned))
+    /// The rules with a selector that does not match what it seems to.
+    fn mistakes(&self, rules: &[impl AnyRule], syntaxes: &[AddressSyntax]) -> Vec<Warning> {
+        let warnings = rules.iter().filter_map(|rule| {
+            let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
+            let hint =
+                mistake(rule.selectors(), syntaxes).or_else(|| unmatched().map(str::to_owned));
+            Some(Warning::rule(rule.text(), hint?))
+        });
+        warnings.collect()
     }
 
     /// Why a selector cannot match under the other flags. Without a listener, TLS is unknown.
@@ -197,16 +188,12 @@ impl Review<'_> {
         ))
     }
 
-    fn delivery_limit(&self, policy: &Policy) -> Option<Warning> {
+    fn delivery_limit(&self, rules: &Rules) -> Option<Warning> {
         self.amqp_receive_limits().next()?;
-        let rules = policy
-            .actions()
+        let mut actions = [("--on-oversize", self.limits.on_oversize)]
             .into_iter()
-            .flat_map(|(it, _)| &it.send_rules);
-        let mut actions = [("--on-oversize", Some(self.limits.on_oversize))]
-            .into_iter()
-            .chain(rules.map(|it| (&*it.limit().rule, OnOversize::of_rule(it.limit()))));
-        let (flag, _) = actions.find(|(_, action)| *action != Some(OnOversize::Reject))?;
+            .chain(rules.actions.iter().map(|it| (it.text(), it.value)));
+        let (flag, _) = actions.find(|(_, action)| *action != OnOversize::Reject)?;
         Some(Warning::effect(
             flag,
             "with a receive limit, detach and close use up the delivery limit of a quorum \

@@ -13,6 +13,12 @@ mod settings;
 mod timer;
 mod walk;
 
+/// For the program only; these items may change.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::policy::internal::*;
+}
+
 pub use contract::{
     Direction, Ending, Gate, Histogram, Identity, LargeMessage, Limits, Meter, NotAccepted,
     OwnChanges, OwnMetric, OwnMetricKind, PeerClose, PerSide, Phase, Reason, Refusal, Report, Side,

@@ -162,10 +162,7 @@ impl Guard {
             client: self.enforces() && self.has_limit(Side::Client),
             broker: self.enforces() && self.has_limit(Side::Broker),
         };
-        self.chosen_action = policy.actions().and_then(|(_, actions)| {
-            let matches = self.names.limits(actions, self.grammar.addresses);
-            OnOversize::of_rule(matches.limit(Side::Client.direction(), b""))
-        });
+        self.chosen_action = policy.action_for(&self.names.all(self.grammar.addresses));
         self.admission.claim();
     }
 
@@ -190,10 +187,8 @@ impl Guard {
     /// The same, if they are advertised to the client.
     pub(crate) fn advertised_limits(&self) -> Option<&Limits> {
         let advertises = self.settings.advertise == Advertise::Largest && self.enforces();
-        let is_exempt = self.settings.policy.unadvertised().is_some_and(|policy| {
-            let matches = self.names.limits(policy, self.grammar.addresses);
-            !matches.allow_anywhere(Side::Client.direction(), u64::MAX)
-        });
+        let names = self.names.all(self.grammar.addresses);
+        let is_exempt = self.settings.policy.is_unadvertised(&names);
         self.limits().filter(|_| advertises && !is_exempt)
     }
 

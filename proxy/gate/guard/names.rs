@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::token::Token;
-use crate::policy::{AddressSyntax, Identity, Limits, Policy};
+use crate::policy::{AddressSyntax, ClientNames, Identity, Limits, Policy};
 use crate::settings::Opening;
 
 /// The names of a client. Invalid UTF-8 is replaced, because no rule can contain it.
@@ -126,21 +126,31 @@ impl Names {
             .collect()
     }
 
-    /// The limits for these names. A name that is not verified can only lower them.
-    pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
+    /// All names that rules see. A name that is not verified is among the others, which can only lower a limit.
+    pub(super) fn all(&self, syntax: AddressSyntax) -> ClientNames<'_> {
         let (own, other) = self.verified();
-        let mut limits = policy.identify(&own, syntax);
         let mut claimed = Vec::from_iter(self.token_subject().filter(|it| Some(*it) != own.user));
         if self.is_unverified {
-            limits = limits.with_unverified_user();
             claimed.extend(self.user.as_deref());
             claimed.extend(self.known_as.as_deref().map(|[_, user]| &**user));
         }
         let claimed = claimed
             .into_iter()
             .flat_map(|user| self.with_user(user, syntax));
-        claimed
-            .chain(other)
-            .fold(limits, |limits, other| limits.or_known_as(&other))
+        ClientNames {
+            own,
+            others: claimed.chain(other).collect(),
+            syntax,
+        }
+    }
+
+    /// The limits for these names.
+    pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
+        let names = self.all(syntax);
+        let mut limits = policy.identify(&names.own, syntax);
+        if self.is_unverified {
+            limits = limits.with_unverified_user();
+        }
+        names.others.iter().fold(limits, Limits::or_known_as)
     }
 }

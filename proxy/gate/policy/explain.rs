@@ -2,11 +2,15 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::client_rules::{ClientNames, ClientRule};
 use super::clients::KnownClient;
 use super::pattern::AddressMap;
 use super::precedence::{Fit, Precedence};
+use super::rule::{AnyRule, address_of};
+use super::rule_set::{RuleId, RuleSet, with_ids};
 use super::{
-    AddressPattern, AddressSyntax, Direction, Identity, Limit, Policy, PolicySpec, Rule, Selector,
+    AddressPattern, AddressSyntax, Direction, Identity, Limit, OnOversize, Policy, PolicySpec,
+    Quota, QuotaKind, Selector,
 };
 
 /// A message whose limit is to be explained.
@@ -25,6 +29,43 @@ pub struct Question<'a> {
 }
 
 impl Question<'_> {
+    fn names(&self) -> ClientNames<'_> {
+        ClientNames {
+            own: self.who,
+            others: Vec::from_iter(self.known_as),
+            syntax: self.syntax,
+        }
+    }
+
+    /// Why each rule but the chosen one does not apply. Those that match come first.
+    fn reasons<'a, R: AnyRule>(
+        &self,
+        rules: &'a [R],
+        chosen: Option<RuleId>,
+        client: &KnownClient<'_>,
+    ) -> Vec<(&'a R, String)> {
+        let place = |id, rule| place(rule, id, client, self.address, self.syntax);
+        let first = chosen.and_then(|id| place(id, rules.get(id.index())?));
+        let (mut matching, mut others) = (Vec::new(), Vec::new());
+        for (id, rule) in with_ids(rules).filter(|&(id, _)| Some(id) != chosen) {
+            if let Some(later) = place(id, rule) {
+                let first = first.as_ref().filter(|&first| *first < later);
+                let reason = first.map_or(OTHER_NAME, |first| first.advantage_over(&later));
+                matching.push((rule, format!("matches, but the chosen rule {reason}")));
+                continue;
+            }
+            let mismatches = rule.selectors().iter().filter(|it| match it {
+                Selector::Address(pattern) => {
+                    address_fit(pattern, self.address, self.syntax).is_none()
+                }
+                _ => !client.matches(it),
+            });
+            others.push((rule, self.describe(mismatches)));
+        }
+        matching.extend(others);
+        matching
+    }
+
     /// Names a selector that does not match, or else the names that the question lacks.
     fn describe<'a>(&self, mismatches: impl Iterator<Item = &'a Selector>) -> String {
         let (who, mut missing) = (self.who, Vec::new());
@@ -76,43 +117,17 @@ impl Policy {
             .fold(self.identify(&who, syntax), |limits, other| {
                 limits.or_known_as(other)
             });
-        let position = limits.position(direction, address.map(str::as_bytes).as_slice());
-        let chosen = self.table(direction, syntax).given(position);
-        let client = self.clients.know(&who, syntax);
+        let chosen = limits.rule(direction, address.map(str::as_bytes).as_slice());
+        let client = self.clients.know(self.reading(&who, syntax));
         let (rules, default) = spec.of(direction);
-        let place = |given, rule| place(rule, given, &client, address, syntax);
-        let winner = rules.get(chosen);
-        let first = winner.and_then(|rule| place(chosen, rule).ok());
-        let (mut matching, mut others) = (Vec::new(), Vec::new());
-        for (given, rule) in rules
-            .iter()
-            .enumerate()
-            .filter(|&(given, _)| given != chosen)
-        {
-            match place(given, rule) {
-                Ok(later) => {
-                    let first = first.as_ref().filter(|&first| *first < later);
-                    let reason = first.map_or(OTHER_NAME, |first| first.advantage_over(&later));
-                    matching.push((
-                        rule.limit(),
-                        format!("matches, but the chosen rule {reason}"),
-                    ));
-                }
-                Err(_) => {
-                    let mismatches = rule.selectors().iter().filter(|it| match it {
-                        Selector::Address(pattern) => {
-                            address_fit(pattern, address, syntax).is_none()
-                        }
-                        _ => !client.matches(it),
-                    });
-                    others.push((rule.limit(), question.describe(mismatches)));
-                }
-            }
+        let reasons = question.reasons(rules, chosen, &client).into_iter();
+        let mut matching = Vec::from_iter(reasons.map(|(rule, why)| (rule.limit(), why)));
+        let mut limit = default;
+        if let Some(winner) = chosen.and_then(|id| rules.get(id.index())) {
+            matching.push((default, "applies only if no rule matches".to_owned()));
+            limit = winner.limit();
         }
-        matching.extend(others);
-        matching.extend(winner.map(|_| (default, "applies only if no rule matches".to_owned())));
-        let mut limit = winner.map_or(default, Rule::limit);
-        let raised = address.and_then(|it| limits.management(direction, position, it.as_bytes()));
+        let raised = address.and_then(|it| limits.management(direction, chosen, it.as_bytes()));
         if let Some(least) = raised.and(self.management.as_ref()) {
             matching.insert(0, (limit, MANAGEMENT.to_owned()));
             limit = lasting(least);
@@ -121,6 +136,57 @@ impl Policy {
             limit,
             others: matching,
         }
+    }
+}
+
+/// The answer to a [`Question`] for another kind of rule.
+#[derive(Debug)]
+pub struct Choice<'a, R> {
+    /// The rule that applies.
+    pub rule: Option<&'a R>,
+    /// The other rules, each with the reason why it was not chosen.
+    pub others: Vec<(&'a R, String)>,
+}
+
+/// Explains the quota of each kind that has rules.
+pub fn explain_quotas<'a>(
+    policy: &'a Policy,
+    question: &Question<'_>,
+) -> Vec<(QuotaKind, Choice<'a, Quota>)> {
+    let kinds = policy.quotas().into_iter().flat_map(|it| it.kinds());
+    let choices = kinds.map(|(kind, set)| {
+        // Each reading of the names is charged.
+        let ids = Vec::from_iter(policy.rules_for(set, &question.names()));
+        let mut choice = choice(policy, set, ids.first().copied(), question);
+        for (rule, why) in &mut choice.others {
+            if ids.iter().any(|&id| std::ptr::eq(set.value(id), *rule)) {
+                ALSO_APPLIES.clone_into(why);
+            }
+        }
+        (kind, choice)
+    });
+    choices.collect()
+}
+
+/// Explains the action, if there are rules for it.
+pub fn explain_action<'a>(
+    policy: &'a Policy,
+    question: &Question<'_>,
+) -> Option<Choice<'a, ClientRule<OnOversize>>> {
+    let chosen = policy.action_rule(&question.names());
+    Some(choice(policy, policy.actions.as_ref()?, chosen, question))
+}
+
+fn choice<'a, R: AnyRule>(
+    policy: &Policy,
+    set: &'a RuleSet<R>,
+    chosen: Option<RuleId>,
+    question: &Question<'_>,
+) -> Choice<'a, R> {
+    let reading = policy.reading(&question.who, question.syntax);
+    Choice {
+        rule: chosen.map(|id| set.value(id)),
+        others: question.reasons(set.values(), chosen, &set.clients().know(reading)),
     }
 }
 
@@ -139,27 +205,26 @@ fn lasting(limit: &Limit) -> &'static Limit {
     copy
 }
 
-/// The precedence of a rule for a message, or its first selector that does not match.
-pub(super) fn place<'a>(
-    rule: &'a Rule,
-    given: usize,
+/// The precedence of a rule for a message; `None` if it does not match.
+pub(super) fn place(
+    rule: &impl AnyRule,
+    id: RuleId,
     client: &KnownClient<'_>,
     address: Option<&str>,
     syntax: AddressSyntax,
-) -> Result<Precedence, &'a Selector> {
-    let fit = rule
-        .address()
-        .and_then(|it| address_fit(it, address, syntax));
-    let mismatch = rule.selectors().iter().find(|selector| match selector {
-        Selector::Address(_) => fit.is_none(),
-        _ => !client.matches(selector),
-    });
+) -> Option<Precedence> {
+    let selectors = rule.selectors();
+    let fit = match address_of(selectors) {
+        Some(pattern) => Some(address_fit(pattern, address, syntax)?),
+        None => None,
+    };
     let member = rule.group().and_then(|group| client.fit_in(group));
-    mismatch.map_or_else(|| Ok(Precedence::of(rule, given, member, fit)), Err)
+    let matches = selectors.iter().all(|it| client.matches(it));
+    matches.then(|| Precedence::of(selectors, id, member, fit))
 }
 
 /// How specific the best reading of a pattern is that matches an address.
-fn address_fit(
+pub(super) fn address_fit(
     pattern: &AddressPattern,
     address: Option<&str>,
     syntax: AddressSyntax,
@@ -173,4 +238,5 @@ fn address_fit(
 }
 
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";
+const ALSO_APPLIES: &str = "applies too, to the user name read as VHOST:USER";
 const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0";

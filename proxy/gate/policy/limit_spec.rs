@@ -28,6 +28,13 @@ pub fn unadvertised_spec(text: &str) -> Result<Rule, LimitSpecError> {
     narrowed(rule, text).map_err(|fault| LimitSpecError::new(NO_ADVERTISE_TO, text, fault))
 }
 
+/// Parses the selectors of any kind of rule. They are sorted from the highest rank to the lowest.
+pub fn selectors(text: &str) -> Result<Vec<Selector>, Fault> {
+    Ok(narrowed(Rule::new(ByteSize(0), ""), text)?
+        .selectors()
+        .to_vec())
+}
+
 const NO_ADVERTISE_TO: &str = "--no-advertise-to";
 
 /// Parses the value of `--group`.

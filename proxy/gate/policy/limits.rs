@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use super::clients::{KnownClient, Labels};
+use super::clients::{KnownClient, Labels, Reading};
 use super::management::is_management;
+use super::rule_set::RuleId;
+use super::size_rules::{Reach, SizeRules};
 use super::subject::Both;
-use super::table::{Position, Reach, RuleTable};
 use super::usage::Samples;
 use super::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
 
@@ -33,17 +34,17 @@ pub struct Limits {
 impl Limits {
     /// Finds the rules that apply to a client.
     pub(super) fn new(policy: &Arc<Policy>, who: &Identity<'_>, syntax: AddressSyntax) -> Self {
-        Self::of(policy, &policy.clients.know(who, syntax), syntax)
+        let client = policy.clients.know(policy.reading(who, syntax));
+        Self::of(policy, &client, syntax)
     }
 
     fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
-        let (scopes, labels) = (client.scopes(), client.labels());
         let limits = Self {
             policy: Arc::clone(policy),
             syntax,
-            reach: Both::new(|it| policy.table(it, syntax).reach(&scopes)),
+            reach: Both::new(|it| policy.sizes.get(it).reach(client, syntax)),
             others: Box::default(),
-            labels,
+            labels: client.labels(),
             samples: Samples::default(),
             has_unverified_user: false,
         };
@@ -53,8 +54,7 @@ impl Limits {
     /// Also applies the rules for other names under which the broker may know the client. For each
     /// message, the smallest of the limits applies.
     pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
-        // These names are complete, so no vhost is implied.
-        let client = self.policy.clients.know(who, AddressSyntax::Name);
+        let client = self.policy.clients.know(Reading::complete(*who));
         let other = Self::of(&self.policy, &client, self.syntax).reach;
         let lower = |own: &mut Reach, other: &Reach| own.floor = own.floor.min(other.floor);
         lower(&mut self.reach.to_broker, &other.to_broker);
@@ -90,7 +90,7 @@ impl Limits {
 
     #[inline]
     fn needs_samples(&self, direction: Direction) -> bool {
-        self.heeds_addresses(direction) && self.policy.usage.get(direction).has_unapplied()
+        self.heeds_addresses(direction) && self.sizes(direction).usage.has_unapplied()
     }
 
     /// Allows some more lookups for small messages in each `second`, while a rule has not applied.
@@ -154,54 +154,52 @@ impl Limits {
     /// For protocols in which many messages share an address. [`Limits::weigh`] then compares each
     /// message with this limit.
     pub fn limit(&self, direction: Direction, address: &[u8]) -> &Limit {
-        let position = self.position(direction, &[address]);
-        self.management(direction, position, address)
-            .unwrap_or_else(|| self.table(direction).limit(position))
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.sizes(direction).limit(rule))
     }
 
     /// The same, and records that the rule has applied.
     pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
-        let position = self.position(direction, &[address]);
-        self.management(direction, position, address)
-            .unwrap_or_else(|| self.applied(direction, position))
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.applied(direction, rule))
     }
 
-    /// The limit of a management address, if it replaces the limit at a position.
+    /// The limit of a management address, if it replaces the limit of a rule.
     #[inline]
     pub(super) fn management(
         &self,
         direction: Direction,
-        position: Position,
+        rule: Option<RuleId>,
         address: &[u8],
     ) -> Option<&Limit> {
         if self.syntax != AddressSyntax::Node || !is_management(address) {
             return None;
         }
-        let (table, least) = (self.table(direction), self.policy.management.as_ref()?);
-        let is_kept =
-            table.names_management(position) || table.limit(position).allows(least.size.0);
+        let (sizes, least) = (self.sizes(direction), self.policy.management.as_ref()?);
+        let is_kept = sizes.names_management(rule) || sizes.limit(rule).allows(least.size.0);
         (!is_kept).then_some(least)
     }
 
     /// Judges a message to a client by the first rule for its address or for its queue.
     pub(crate) fn judge_delivery(&self, address: &[u8], queue: &[u8], size: u64) -> Verdict<'_> {
-        let position = self.position(Direction::ToClient, &[address, queue]);
-        self.weigh(self.measured(Direction::ToClient, position, size), size)
+        let rule = self.rule(Direction::ToClient, &[address, queue]);
+        self.weigh(self.measured(Direction::ToClient, rule, size), size)
     }
 
     /// The limit of a message. Its rule records the size, if that is within the limit.
     #[doc(hidden)]
     pub fn measure(&self, direction: Direction, address: &[u8], size: u64) -> &Limit {
-        let position = self.position(direction, &[address]);
-        self.management(direction, position, address)
-            .unwrap_or_else(|| self.measured(direction, position, size))
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.measured(direction, rule, size))
     }
 
-    fn measured(&self, direction: Direction, position: Position, size: u64) -> &Limit {
-        let limit = self.applied(direction, position);
+    fn measured(&self, direction: Direction, rule: Option<RuleId>, size: u64) -> &Limit {
+        let limit = self.applied(direction, rule);
         if limit.allows(size) {
-            let given = self.table(direction).given(position);
-            self.policy.usage.get(direction).mark_passed(given, size);
+            self.sizes(direction).usage.mark_passed(rule, size);
         }
         limit
     }
@@ -212,27 +210,32 @@ impl Limits {
         self.syntax
     }
 
-    fn applied(&self, direction: Direction, position: Position) -> &Limit {
-        let table = self.table(direction);
+    fn applied(&self, direction: Direction, rule: Option<RuleId>) -> &Limit {
+        let sizes = self.sizes(direction);
         self.samples.take(direction);
-        self.policy
-            .usage
-            .get(direction)
-            .mark_applied(table.given(position));
-        table.limit(position)
+        sizes.usage.mark_applied(rule);
+        sizes.limit(rule)
     }
 
-    /// The first rule for any of the addresses of a message.
-    pub(super) fn position(&self, direction: Direction, addresses: &[&[u8]]) -> Position {
-        let table = self.table(direction);
+    /// The rule for a message with these addresses; `None` for the default.
+    pub(super) fn rule(&self, direction: Direction, addresses: &[&[u8]]) -> Option<RuleId> {
+        let ceiling = |rule: &Option<RuleId>| self.sizes(direction).limit(*rule).ceiling();
+        let (own, others) = self.rules(direction, addresses);
+        others.fold(own, |least, other| {
+            std::cmp::min_by_key(least, Some(other), ceiling)
+        })
+    }
+
+    /// The rule for the client's own names, and the rules for its other names.
+    pub(super) fn rules(
+        &self,
+        direction: Direction,
+        addresses: &[&[u8]],
+    ) -> (Option<RuleId>, impl Iterator<Item = RuleId>) {
+        let sizes = self.sizes(direction);
         let decide =
-            |reach: &Both<Reach>| table.decide(reach.get(direction), addresses, self.syntax);
-        let others = self.others.iter().map(decide);
-        others
-            .filter(|&other| other != Position::DEFAULT)
-            .fold(decide(&self.reach), |own, other| {
-                std::cmp::min_by_key(own, other, |&it| table.limit(it).ceiling())
-            })
+            move |reach: &Both<Reach>| sizes.decide(reach.get(direction), addresses, self.syntax);
+        (decide(&self.reach), self.others.iter().filter_map(decide))
     }
 
     /// Judges a message of `size` bytes by a limit from [`Limits::limit`].
@@ -250,8 +253,8 @@ impl Limits {
     ///
     /// The limits that actually apply may all be smaller, if there is a rule for every address.
     pub fn largest(&self, direction: Direction) -> &Limit {
-        self.table(direction)
-            .limit(self.reach.get(direction).largest)
+        self.sizes(direction)
+            .largest(self.reach.get(direction), self.syntax)
     }
 
     /// The virtual host under which this client is counted: one of [`Policy::vhost_labels`].
@@ -283,8 +286,9 @@ impl Limits {
             .sum()
     }
 
-    fn table(&self, direction: Direction) -> &RuleTable {
-        self.policy.table(direction, self.syntax)
+    #[inline]
+    fn sizes(&self, direction: Direction) -> &SizeRules {
+        self.policy.sizes.get(direction)
     }
 }
 

@@ -5,7 +5,8 @@ use std::fmt::Write;
 
 use super::pattern::Pattern;
 use super::precedence::{Fit, Precedence};
-use super::rule::{Rule, Selector};
+use super::rule::{AnyRule, Rule, Selector};
+use super::rule_set::with_ids;
 use super::{Direction, GroupName, Limit, PolicySpec};
 
 impl PolicySpec {
@@ -20,13 +21,10 @@ impl PolicySpec {
         let member = |rule: &Rule| members.get(rule.group()?).copied().flatten();
         let mut rows = vec![["DIRECTION", "LIMIT", "RANK", "RULE"].map(str::to_owned)];
         for direction in Direction::ALL {
-            let mut sorted: Vec<_> = self
-                .of(direction)
-                .0
-                .iter()
-                .enumerate()
-                .map(|(given, rule)| (Precedence::of(rule, given, member(rule), None), rule))
-                .collect();
+            let precedence =
+                |id, rule: &Rule| Precedence::of(rule.selectors(), id, member(rule), None);
+            let rules = with_ids(self.of(direction).0);
+            let mut sorted = Vec::from_iter(rules.map(|(id, rule)| (precedence(id, rule), rule)));
             sorted.sort_by(|(one, _), (other, _)| one.cmp(other));
             let row = |(_, rule): (_, &Rule)| row(direction, rule.limit(), rule.selectors());
             rows.extend(sorted.into_iter().map(row));

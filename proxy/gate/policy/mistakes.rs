@@ -7,13 +7,18 @@ impl Rule {
     /// A likely mistake for connections with these syntaxes, and what to write instead.
     #[doc(hidden)]
     pub fn mistake(&self, syntaxes: &[AddressSyntax]) -> Option<String> {
-        self.selectors().iter().find_map(|selector| match selector {
-            Selector::Address(it) => in_any(it.text()).or_else(|| in_address(it, syntaxes)),
-            Selector::Client(it) | Selector::User(it) => in_name(it.text()),
-            Selector::Vhost(it) => in_any(it.text()).or_else(|| in_vhost(it.text())),
-            Selector::Peer(_) | Selector::Group(_) => None,
-        })
+        mistake(self.selectors(), syntaxes)
     }
+}
+
+/// The same for the selectors of any kind of rule.
+pub fn mistake(selectors: &[Selector], syntaxes: &[AddressSyntax]) -> Option<String> {
+    selectors.iter().find_map(|selector| match selector {
+        Selector::Address(it) => in_any(it.text()).or_else(|| in_address(it, syntaxes)),
+        Selector::Client(it) | Selector::User(it) => in_name(it.text()),
+        Selector::Vhost(it) => in_any(it.text()).or_else(|| in_vhost(it.text())),
+        Selector::Peer(_) | Selector::Group(_) => None,
+    })
 }
 
 impl Group {

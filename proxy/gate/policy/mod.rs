@@ -4,28 +4,33 @@
 //! with the limit that applies. This module knows nothing of protocols, frames or time. It contains the
 //! configured action on a message over its limit, and the protocols carry it out.
 //!
-//! A [`PolicySpec`] contains the configured [`Rule`]s and is compiled into a [`Policy`]. Each
-//! connection searches the policy once by the identity of its client (`clients`) and keeps the
-//! resulting [`Limits`]. These are searched by address for each message that is over the smallest limit
-//! of the client (`table`).
+//! A [`PolicySpec`] contains the configured [`Rule`]s and is compiled into a [`Policy`]. Rules for sizes, rates,
+//! connections, actions and advertising all use one matcher (`rule_set`). Each connection searches the policy once
+//! by the identity of its client and keeps the resulting [`Limits`]. These are searched by address for each message
+//! that is over the smallest limit of the client (`size_rules`).
 
 mod action;
+mod client_rules;
 mod clients;
+mod deprecated;
 mod explain;
+pub(crate) mod internal;
 mod limit;
 mod limit_spec;
 mod limits;
 mod listing;
 mod management;
 mod mistakes;
-mod on_oversize;
 mod pattern;
 mod precedence;
 mod quota;
 mod rule;
+mod rule_set;
 mod scope_index;
+mod scopes;
 mod shadows;
 mod size;
+mod size_rules;
 mod spec;
 mod subject;
 mod table;
@@ -35,7 +40,8 @@ mod union;
 mod usage;
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 pub use action::{Action, Mode, OnOversize};
 #[doc(hidden)]
@@ -55,23 +61,24 @@ pub use union::unite;
 #[doc(hidden)]
 pub use usage::{RuleUsage, Volume};
 
-use clients::Clients;
+pub(crate) use client_rules::ClientNames;
+
+use client_rules::ClientRule;
+use clients::{Clients, Reading};
 use limits::OTHER;
+use rule_set::RuleSet;
+use size_rules::SizeRules;
 use subject::Both;
-use table::RuleTable;
-use usage::Usage;
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]
 pub struct Policy {
-    /// The scopes of all rules, searched by identity.
-    clients: Clients,
-    /// The rules for connections with names as addresses.
-    names: Both<RuleTable>,
-    /// The rules for connections with topics as addresses.
-    topics: Both<RuleTable>,
-    /// What each rule has done.
-    usage: Both<Usage>,
+    /// The groups, and the vhosts that size rules name.
+    clients: Arc<Clients>,
+    /// The rules for sizes.
+    sizes: Both<SizeRules>,
+    /// Whether the vhost of an MQTT client is the server name of TLS.
+    has_server_names: bool,
     /// The action on a message over its limit.
     on_oversize: OnOversize,
     /// Whether limits are enforced.
@@ -80,10 +87,12 @@ pub struct Policy {
     local_users: Vec<String>,
     /// Whether the broker sees the names in the certificates of clients.
     has_issuer: bool,
-    /// A policy that limits exactly the clients to which no limit is advertised.
-    unadvertised: Option<Box<(PolicySpec, Arc<Self>)>>,
+    /// The rules for the clients to which no limit is advertised.
+    unadvertised: Option<RuleSet<ClientRule<()>>>,
     /// The rules that choose the action for certain clients.
-    actions: Option<Box<(PolicySpec, Arc<Self>)>>,
+    actions: Option<RuleSet<ClientRule<OnOversize>>>,
+    /// Only for `deprecated`.
+    actions_as_sizes: OnceLock<Box<deprecated::AsSizes>>,
     /// The least limit of a management address that no rule names.
     management: Option<Limit>,
     /// Whether control data that is only streamed may be as large as the messages of its client.
@@ -92,6 +101,8 @@ pub struct Policy {
     quotas: Option<Quotas>,
     /// The limits for sending on the command line, one a line, and the text of the limits file.
     source: (String, Option<Arc<str>>),
+    /// The name of that file.
+    source_path: Option<PathBuf>,
 }
 
 impl Policy {
@@ -106,28 +117,27 @@ impl Policy {
 
     /// Compiles a configuration without checking it for problems.
     pub fn compile(spec: &PolicySpec) -> Self {
-        let (clients, rules) = Clients::new(spec);
-        let usage = Both::new(|it| Usage::new(spec.of(it).0, spec.of(it).1));
-        let tables = |syntax| {
-            Both::new(|it| {
-                RuleTable::new(rules.get(it), usage.get(it).limits(), spec.of(it).1, syntax)
-            })
-        };
+        let rules = spec.send_rules.iter().chain(&spec.receive_rules);
+        let clients = Arc::new(Clients::new(rules, &spec.groups));
         Self {
-            names: tables(AddressSyntax::Name),
-            topics: tables(AddressSyntax::Topic),
+            sizes: Both::new(|direction| {
+                let (rules, default) = spec.of(direction);
+                SizeRules::new(rules, default, Arc::clone(&clients))
+            }),
             clients,
-            usage,
+            has_server_names: false,
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             local_users: Vec::new(),
             has_issuer: false,
             unadvertised: None,
             actions: None,
+            actions_as_sizes: OnceLock::new(),
             management: None,
             has_auto_control_size: false,
             quotas: None,
             source: Default::default(),
+            source_path: None,
         }
     }
 
@@ -143,25 +153,8 @@ impl Policy {
     /// The same policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
     #[doc(hidden)]
     pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
-        Self {
-            unadvertised: self.for_clients(rules, groups, ""),
-            ..self
-        }
-    }
-
-    /// Compiles rules that only select clients; none without a rule. `default` names the absence of a match.
-    fn for_clients(
-        &self,
-        rules: Vec<Rule>,
-        groups: &[Group],
-        default: &str,
-    ) -> Option<Box<(PolicySpec, Arc<Self>)>> {
-        (!rules.is_empty()).then(|| {
-            let spec = PolicySpec::selecting(rules, groups, default);
-            let mut policy = Self::compile(&spec);
-            policy.clients.has_server_names = self.clients.has_server_names;
-            Box::new((spec, Arc::new(policy)))
-        })
+        let rules = Vec::from_iter(rules.into_iter().map(|rule| ClientRule::like(&rule, ())));
+        internal::with_unadvertised(self, &rules, groups)
     }
 
     /// The same policy for `--max-control-size auto`.
@@ -181,13 +174,8 @@ impl Policy {
     /// The same policy for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
     #[doc(hidden)]
     pub fn with_server_names(mut self) -> Self {
-        self.clients.has_server_names = true;
+        self.has_server_names = true;
         self
-    }
-
-    /// A policy that limits exactly the clients to which no limit is advertised.
-    pub(crate) fn unadvertised(&self) -> Option<&Arc<Self>> {
-        self.unadvertised.as_deref().map(|(_, policy)| policy)
     }
 
     /// The same policy for a broker that sees the names in certificates (`--upstream-tls-issuer`).
@@ -253,7 +241,7 @@ impl Policy {
 
     /// Whether no message is ever refused or delayed: in a dry run, or without any limit.
     pub fn only_observes(&self) -> bool {
-        let is_unlimited = |&direction: &Direction| self.names.get(direction).is_unlimited();
+        let is_unlimited = |&direction: &Direction| self.sizes.get(direction).is_unlimited();
         self.mode == Mode::DryRun
             || Direction::ALL.iter().all(is_unlimited) && self.quotas.is_none()
     }
@@ -275,12 +263,11 @@ impl Policy {
         labels(self.clients.group_texts())
     }
 
-    /// The rules of one direction.
-    fn table(&self, direction: Direction, syntax: AddressSyntax) -> &RuleTable {
-        match syntax {
-            AddressSyntax::Name | AddressSyntax::Node => self.names.get(direction),
-            AddressSyntax::Topic => self.topics.get(direction),
-        }
+    /// The names that a client has sent, as rules of all kinds read them. A server name that a size rule names is
+    /// a vhost for the other kinds too.
+    fn reading<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
+        let is_ignored = |vhost: &str| self.has_server_names && !self.clients.names_vhost(vhost);
+        Reading::sent(*who, syntax, is_ignored)
     }
 }
 

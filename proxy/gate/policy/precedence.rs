@@ -11,7 +11,8 @@
 use std::cmp::Reverse;
 
 use super::pattern::{Pattern, VhostPattern};
-use super::rule::{Rule, Selector};
+use super::rule::Selector;
+use super::rule_set::RuleId;
 
 /// The precedence of a rule. The rule with the lowest value applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,18 +23,22 @@ pub(crate) struct Precedence {
     selectors: Reverse<u8>,
     /// How specific each selector is, from the highest rank to the lowest.
     fits: Reverse<[(Fit, Fit); 6]>,
-    /// The number of rules before this one on the command line.
-    given: usize,
+    /// The order on the command line.
+    id: RuleId,
 }
 
 impl Precedence {
-    /// The precedence of a rule that has `given` rules before it.
+    /// The precedence of a rule with these selectors.
     ///
     /// A group selector is compared by the virtual host of the group first, and then by the matching
     /// entry in its list of users (`member`). So a group that lists the user by name comes before a
     /// group that contains `*`. `address` is for the matching reading of the address, if that is known.
-    pub(crate) fn of(rule: &Rule, given: usize, member: Option<Fit>, address: Option<Fit>) -> Self {
-        let selectors = rule.selectors();
+    pub(crate) fn of(
+        selectors: &[Selector],
+        id: RuleId,
+        member: Option<Fit>,
+        address: Option<Fit>,
+    ) -> Self {
         let fit = |selector: &Selector| match selector {
             Selector::Group(_) => (Fit::of_selector(selector), member.unwrap_or(Fit::ANY)),
             Selector::Address(_) => (
@@ -48,7 +53,7 @@ impl Precedence {
             fits: Reverse(std::array::from_fn(|at| {
                 selectors.get(at).map_or((Fit::ANY, Fit::ANY), fit)
             })),
-            given,
+            id,
         }
     }
 

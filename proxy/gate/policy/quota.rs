@@ -2,11 +2,24 @@
 //!
 //! This module finds a client's rules and says with whom the client shares them. Counting needs a clock and
 //! shared state, and is left to the relay.
+//!
+//! ```text
+//! --connections 'vhost:shop,user:*=2'
+//!     alice in shop, first connection     owner [alice, shop]  \ share two places
+//!     alice in shop, second connection    owner [alice, shop]  /
+//!     bob in shop                         owner [bob, shop]      has two places of its own
+//! ```
 
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::{AddressSyntax, Direction, Group, Identity, Limit, Policy, PolicySpec, Rule, Selector};
+use super::clients::Reading;
+use super::deprecated::QuotasAsSizes;
+use super::rule::AnyRule;
+use super::rule_set::RuleSet;
+use super::{Group, Identity, Selector};
 
 /// What a quota counts. One rule of each kind can apply to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -62,56 +75,99 @@ impl Quota {
     }
 }
 
+impl AnyRule for Quota {
+    fn selectors(&self) -> &[Selector] {
+        &self.selectors
+    }
+
+    fn text(&self) -> &str {
+        &self.rule
+    }
+}
+
+/// A rule that applies to a client.
+#[derive(Debug)]
+pub struct Share<'a> {
+    /// The rule.
+    pub quota: &'a Quota,
+    /// See [`Quota::owner`].
+    pub owner: Vec<Option<String>>,
+}
+
 /// All rules, ready to be searched.
 #[derive(Debug)]
 pub struct Quotas {
-    all: Vec<Quota>,
-    searches: Vec<(QuotaKind, PolicySpec, Arc<Policy>)>,
+    /// The kinds that have rules, in the order of [`QuotaKind::ALL`].
+    kinds: Vec<OfOneKind>,
+    /// Only for `deprecated`.
+    pub(super) as_sizes: OnceLock<QuotasAsSizes>,
+}
+
+/// The rules that compete for a client.
+#[derive(Debug)]
+struct OfOneKind {
+    kind: QuotaKind,
+    rules: RuleSet<Quota>,
+    /// Whether each rule has applied to a client, by id.
+    has_applied: Vec<AtomicBool>,
 }
 
 impl Quotas {
     /// None without any rule.
-    pub fn new(all: Vec<Quota>, groups: &[Group]) -> Option<Self> {
-        let kinds = QuotaKind::ALL
-            .into_iter()
-            .filter(|kind| all.iter().any(|it| it.kind == *kind));
-        let searches = kinds.map(|kind| {
-            let spec = Self::spec(&all, kind, groups);
-            let policy = Arc::new(Policy::compile(&spec));
-            (kind, spec, policy)
-        });
-        let searches: Vec<_> = searches.collect();
-        (!all.is_empty()).then_some(Self { all, searches })
-    }
-
-    /// The rules of one kind as size limits, so that they have the same selectors and precedence. The size
-    /// of each is its position in `all`, from 1.
-    fn spec(all: &[Quota], kind: QuotaKind, groups: &[Group]) -> PolicySpec {
-        let numbered = all.iter().zip(1..).filter(|(quota, _)| quota.kind == kind);
-        let rules =
-            numbered.map(|(it, at)| Rule::with_selectors(at, Arc::clone(&it.rule), &it.selectors));
-        PolicySpec::selecting(rules.collect(), groups, "no limit")
-    }
-
-    /// The rules of each kind that has any, in the form of size limits.
-    pub fn searches(&self) -> &[(QuotaKind, PolicySpec, Arc<Policy>)] {
-        &self.searches
+    pub fn new(mut all: Vec<Quota>, groups: &[Group]) -> Option<Self> {
+        let mut kinds = Vec::new();
+        for kind in QuotaKind::ALL {
+            let rules = Vec::from_iter(all.extract_if(.., |quota| quota.kind == kind));
+            if !rules.is_empty() {
+                kinds.push(OfOneKind {
+                    kind,
+                    rules: RuleSet::of(&rules, groups),
+                    has_applied: rules.iter().map(|_| AtomicBool::default()).collect(),
+                });
+            }
+        }
+        (!kinds.is_empty()).then(|| Self {
+            kinds,
+            as_sizes: OnceLock::new(),
+        })
     }
 
     /// Each rule, and whether it has applied to a client.
     pub fn usage(&self) -> impl Iterator<Item = (&Quota, bool)> {
-        let rules = self.searches.iter().flat_map(|(.., search)| search.usage());
-        rules.filter_map(|it| Some((self.of_limit(it.limit)?, it.has_applied)))
+        self.marks()
+            .map(|(quota, has_applied)| (quota, has_applied.load(Relaxed)))
     }
 
-    /// The rule of each kind that applies to a client, in the order of [`QuotaKind::ALL`].
-    pub fn of(&self, who: &Identity<'_>, syntax: AddressSyntax) -> impl Iterator<Item = &Quota> {
-        self.searches.iter().filter_map(move |(_, _, search)| {
-            self.of_limit(search.identify(who, syntax).apply(Direction::ToBroker, b""))
-        })
+    /// The rules of each kind that has any.
+    pub(super) fn kinds(&self) -> impl Iterator<Item = (QuotaKind, &RuleSet<Quota>)> {
+        self.kinds.iter().map(|it| (it.kind, &it.rules))
     }
 
-    fn of_limit(&self, limit: &Limit) -> Option<&Quota> {
-        self.all.get(limit.size.0.checked_sub(1)? as usize)
+    /// The rule of each kind that applies to a client. Records that these rules have applied.
+    pub(super) fn shares(&self, reading: Reading<'_>) -> Vec<Share<'_>> {
+        let shares = self.kinds.iter().filter_map(|kind| {
+            let id = kind.rules.first_for(reading)?;
+            kind.has_applied.get(id.index())?.store(true, Relaxed);
+            let quota = kind.rules.value(id);
+            // The owner has the vhost that the rule has matched. Otherwise a client in the vhost `/` would get
+            // another allowance with each server name that it sends.
+            let owner = quota.owner(kind.rules.clients().know(reading).names());
+            Some(Share { quota, owner })
+        });
+        shares.collect()
+    }
+
+    /// Continues the usage of the rules that were in force before a reload too.
+    pub(super) fn inherit_usage(&self, earlier: &Self) {
+        let applied = earlier.usage().filter(|(_, has_applied)| *has_applied);
+        let applied: HashSet<&Quota> = applied.map(|(quota, _)| quota).collect();
+        for (_, has_applied) in self.marks().filter(|(quota, _)| applied.contains(quota)) {
+            has_applied.store(true, Relaxed);
+        }
+    }
+
+    fn marks(&self) -> impl Iterator<Item = (&Quota, &AtomicBool)> {
+        let kinds = self.kinds.iter();
+        kinds.flat_map(|kind| kind.rules.values().iter().zip(&kind.has_applied))
     }
 }

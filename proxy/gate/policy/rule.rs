@@ -68,19 +68,43 @@ impl Rule {
 
     /// The address selector; without one, the rule applies to any address.
     pub fn address(&self) -> Option<&AddressPattern> {
-        self.selectors.iter().find_map(|selector| match selector {
-            Selector::Address(pattern) => Some(pattern),
-            _ => None,
-        })
+        address_of(&self.selectors)
     }
+}
+
+/// What rules of all kinds have in common.
+pub trait AnyRule {
+    /// The selectors, from the highest rank to the lowest.
+    fn selectors(&self) -> &[Selector];
+
+    /// The flag and its value, as the user typed them.
+    fn text(&self) -> &str;
 
     /// The group selector; without one, the rule applies to any client.
-    pub(crate) fn group(&self) -> Option<&GroupName> {
-        self.selectors.iter().find_map(|selector| match selector {
+    fn group(&self) -> Option<&GroupName> {
+        self.selectors().iter().find_map(|selector| match selector {
             Selector::Group(name) => Some(name),
             _ => None,
         })
     }
+}
+
+impl AnyRule for Rule {
+    fn selectors(&self) -> &[Selector] {
+        &self.selectors
+    }
+
+    fn text(&self) -> &str {
+        &self.limit.rule
+    }
+}
+
+/// The address among some selectors.
+pub(super) fn address_of(selectors: &[Selector]) -> Option<&AddressPattern> {
+    selectors.iter().find_map(|selector| match selector {
+        Selector::Address(pattern) => Some(pattern),
+        _ => None,
+    })
 }
 
 /// A condition on the client or the address of a message.

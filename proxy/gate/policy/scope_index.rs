@@ -1,13 +1,13 @@
 //! Finds the scopes that a client may be in without trying each of them.
 //!
-//! Each scope is filed under one of its selectors. `clients` checks the others.
+//! Each scope is filed under one of its selectors. `scopes` checks the others.
 
 use std::collections::{BTreeSet, HashMap};
 
 use ipnet::IpNet;
 
-use super::clients::ScopeId;
 use super::pattern::{Glob, PatternMap, UserMap, VhostPattern};
+use super::scopes::ScopeId;
 use super::{GroupName, Identity, Selector};
 
 /// All scopes, by one selector.

@@ -5,13 +5,60 @@
 //! takes a few lookups for each rule, and never compares all pairs.
 
 use std::collections::HashMap;
+use std::fmt;
 
+use super::clients::Reading;
 use super::explain::place;
 use super::pattern::Pattern;
+use super::rule::{AnyRule, address_of};
+use super::rule_set::{RuleId, RuleSet, with_ids};
 use super::{
     AddressPattern, AddressSyntax, Direction, Glob, GroupName, Identity, Policy, PolicySpec, Rule,
     Selector,
 };
+
+/// Why a rule never applies.
+#[derive(Debug)]
+pub(super) enum Shadow<'a> {
+    /// Its user or vhost contradicts its group.
+    NotInGroup(&'a GroupName),
+    /// Another rule always comes first.
+    Behind {
+        /// The text of that rule.
+        winner: &'a str,
+        /// Why it comes first, as the predicate of a sentence.
+        advantage: &'static str,
+        /// Whether only the order on the command line decides.
+        is_tie: bool,
+    },
+}
+
+/// The reason and the remedy.
+impl fmt::Display for Shadow<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotInGroup(group) => write!(
+                f,
+                "never applies, because its user or vhost is not in the group; remove group:{group}, or add the \
+                 user with --group"
+            ),
+            Self::Behind {
+                winner,
+                advantage,
+                is_tie,
+            } => {
+                let remedy = match is_tie {
+                    true => "put this rule before it, or remove one of them",
+                    false => "add its selectors to this rule, or narrow it",
+                };
+                write!(
+                    f,
+                    "never applies: it is shadowed by {winner}, which {advantage}; {remedy}"
+                )
+            }
+        }
+    }
+}
 
 impl Policy {
     /// The rules that apply to no address of these syntaxes, each with the reason and the remedy. `spec`
@@ -22,50 +69,66 @@ impl Policy {
         spec: &'a PolicySpec,
         syntaxes: &[AddressSyntax],
     ) -> Vec<(&'a Rule, String)> {
-        let mut members = HashMap::<_, Vec<_>>::new();
-        for group in &spec.groups {
-            members.entry(&group.name).or_default().extend(&group.users);
-        }
-        let mut found = Vec::new();
-        for direction in Direction::ALL {
-            let (rules, _) = spec.of(direction);
-            let tables = syntaxes
-                .iter()
-                .map(|&it| self.table(direction, it).cost())
-                .max();
-            let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
-            let lookups = comparisons / (1 + self.clients.cost() + tables.unwrap_or(0));
-            let lookups = lookups.min(SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len());
-            let mut search = Search {
-                policy: self,
-                rules,
-                members: &members,
-                direction,
+        let of = |direction| {
+            find(
+                &self.sizes.get(direction).set,
+                spec.of(direction).0,
                 syntaxes,
-                lookups,
-            };
-            let rules = rules.iter().enumerate();
-            found
-                .extend(rules.filter_map(|(given, rule)| Some((rule, search.fault(given, rule)?))));
-        }
-        found
+            )
+        };
+        let found = Direction::ALL.into_iter().flat_map(of);
+        found.map(|(rule, why)| (rule, why.to_string())).collect()
     }
 }
 
-/// The search among the rules of one direction.
-struct Search<'a> {
-    policy: &'a Policy,
-    rules: &'a [Rule],
+/// The texts of the shadowed rules of a set, each with the reason and the remedy.
+pub(super) fn described<'a>(
+    set: &'a RuleSet<impl AnyRule>,
+    syntaxes: &[AddressSyntax],
+) -> Vec<(&'a str, String)> {
+    let found = find(set, set.values(), syntaxes).into_iter();
+    found
+        .map(|(rule, why)| (rule.text(), why.to_string()))
+        .collect()
+}
+
+/// The rules that apply to no address of these syntaxes. `set` is compiled from `rules`.
+pub(super) fn find<'a, R: AnyRule, V>(
+    set: &RuleSet<V>,
+    rules: &'a [R],
+    syntaxes: &[AddressSyntax],
+) -> Vec<(&'a R, Shadow<'a>)> {
+    let mut members = HashMap::<_, Vec<_>>::new();
+    for group in set.clients().declared() {
+        members.entry(&group.name).or_default().extend(&group.users);
+    }
+    let cost = syntaxes.iter().map(|&it| set.cost(it)).max().unwrap_or(0);
+    let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
+    let needed = SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len();
+    let mut search = Search {
+        set,
+        members: &members,
+        syntaxes,
+        lookups: needed.min(comparisons / (1 + cost)),
+    };
+    with_ids(rules)
+        .filter_map(|(id, rule)| Some((rule, search.shadow(id, rules)?)))
+        .collect()
+}
+
+/// The search among the rules of one kind.
+struct Search<'a, V> {
+    set: &'a RuleSet<V>,
     members: &'a HashMap<&'a GroupName, Vec<&'a Glob>>,
-    direction: Direction,
     syntaxes: &'a [AddressSyntax],
     /// The lookups that are left.
     lookups: usize,
 }
 
-impl Search<'_> {
+impl<V> Search<'_, V> {
     /// Why a rule never applies; `None` if it may apply.
-    fn fault(&mut self, given: usize, rule: &Rule) -> Option<String> {
+    fn shadow<'r>(&mut self, id: RuleId, rules: &'r [impl AnyRule]) -> Option<Shadow<'r>> {
+        let rule = rules.get(id.index())?;
         let (mut network, mut client, mut user, mut vhost) = (None, None, None, None);
         for selector in rule.selectors() {
             match selector {
@@ -77,19 +140,18 @@ impl Search<'_> {
                 Selector::Address(_) => {}
             }
         }
+        let pattern = address_of(rule.selectors());
         let members = rule
             .group()
             .filter(|_| user.is_none())
             .and_then(|it| self.members.get(it));
         let users = members.into_iter().flatten().map(|&it| Some(it));
         let has_depth = vhost.is_some_and(|it| it.text().contains('#'))
-            || rule
-                .address()
-                .is_some_and(|it| it.text().contains(['#', '*', '>']));
+            || pattern.is_some_and(|it| it.text().contains(['#', '*', '>']));
         let depths = DEPTHS.iter().take(if has_depth { DEPTHS.len() } else { 1 });
         let are_names = user.is_none_or(|it| it.wildcard().is_none())
             && vhost.is_none_or(|it| it.wildcard().is_none());
-        let mut fault = None;
+        let mut shadow = None;
         for user in users.chain(members.is_none().then_some(user)) {
             for &depth in depths.clone() {
                 let (user, vhost) = (user.map(name), vhost.map(|it| words(it.text(), '.', depth)));
@@ -99,41 +161,35 @@ impl Search<'_> {
                     user: user.as_deref(),
                     client: client.as_deref(),
                 };
-                for (syntax, address) in addresses(rule.address(), self.syntaxes, depth) {
+                for (syntax, address) in addresses(pattern, self.syntaxes, depth) {
                     self.lookups = self.lookups.checked_sub(1)?;
-                    // As for AMQP, which implies no vhost: any MQTT client can name another one.
-                    let client = self.policy.clients.know(&who, AddressSyntax::Name);
+                    // No vhost is implied, because any MQTT client can name another one.
+                    let client = self.set.clients().know(Reading::complete(who));
                     if let Some(group) = rule.group().filter(|it| client.fit_in(it).is_none()) {
-                        return are_names.then(|| format!("never applies, because its user or vhost is not in the group; remove group:{group}, or add the user with --group"));
+                        return are_names.then_some(Shadow::NotInGroup(group));
                     }
-                    let table = self.policy.table(self.direction, syntax);
-                    let first =
-                        table.given(table.first(&client.scopes(), address.as_bytes(), syntax));
-                    let Some(winner) = self.rules.get(first) else {
+                    let Some(first) = self.set.first(&client, address.as_bytes(), syntax) else {
                         continue;
                     };
+                    let winner = rules.get(first.index())?;
                     let is_subnet = matches!((winner.selectors().first(), network), (Some(Selector::Peer(other)), Some(own)) if !other.contains(own));
-                    if first == given || is_subnet {
+                    if first == id || is_subnet {
                         return None;
                     }
-                    let place = |rule, given| place(rule, given, &client, Some(&address), syntax);
-                    if fault.is_none()
-                        && let (Ok(own), Ok(other)) = (place(rule, given), place(winner, first))
+                    let place = |rule, id| place(rule, id, &client, Some(&address), syntax);
+                    if shadow.is_none()
+                        && let (Some(own), Some(other)) = (place(rule, id), place(winner, first))
                     {
-                        let remedy = match other.ties_with(&own) {
-                            true => REORDER,
-                            false => "add its selectors to this rule, or narrow it",
-                        };
-                        let (winner, advantage) =
-                            (&winner.limit().rule, other.advantage_over(&own));
-                        fault = Some(format!(
-                            "never applies: it is shadowed by {winner}, which {advantage}; {remedy}"
-                        ));
+                        shadow = Some(Shadow::Behind {
+                            winner: winner.text(),
+                            advantage: other.advantage_over(&own),
+                            is_tie: other.ties_with(&own),
+                        });
                     }
                 }
             }
         }
-        fault
+        shadow
     }
 }
 
@@ -184,8 +240,6 @@ fn name(pattern: &Glob) -> String {
     pattern.text().replace('*', UNNAMED)
 }
 
-/// The remedy for a rule that is shadowed by one of the same precedence.
-pub(super) const REORDER: &str = "put this rule before it, or remove one of them";
 /// A text that no rule contains.
 const UNNAMED: &str = "\0";
 /// The numbers of words that are tried for a wildcard.

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use super::rule::{Group, GroupName, Rule};
-use super::{ByteSize, Direction, Limit, Mode, OnOversize};
+use super::rule::{AnyRule, Group, GroupName, Rule};
+use super::{Direction, Limit, Mode, OnOversize};
 
 /// The configuration of a policy.
 #[derive(Clone, Debug)]
@@ -35,16 +35,6 @@ impl PolicySpec {
             groups: Vec::new(),
             on_oversize: OnOversize::default(),
             mode: Mode::default(),
-        }
-    }
-
-    /// Rules whose sizes stand for something else. `default` names the absence of a match.
-    pub(super) fn selecting(send_rules: Vec<Rule>, groups: &[Group], default: &str) -> Self {
-        let none = Limit::new(ByteSize(0), default);
-        Self {
-            send_rules,
-            groups: groups.to_vec(),
-            ..Self::new(none.clone(), none)
         }
     }
 

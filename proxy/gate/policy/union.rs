@@ -8,8 +8,9 @@ use std::collections::{HashMap, HashSet};
 
 use super::pattern::{Pattern, matches_user};
 use super::precedence::{Fit, Precedence};
-use super::shadows::REORDER;
-use super::{AddressPattern, AddressSyntax, ByteSize, Limit, Policy, PolicySpec, Rule, Selector};
+use super::rule_set::{RuleId, RuleSet};
+use super::shadows::{self, Shadow};
+use super::{AddressPattern, AddressSyntax, ByteSize, Limit, Rule, Selector};
 
 /// Unites lists of rules, each with its default if it has one. The result needs the largest of the defaults.
 pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
@@ -37,7 +38,7 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
         sizes.push(size);
     }
     let rules = all.iter().zip(sizes).map(|(it, size)| resized(it, size));
-    let spec = PolicySpec::selecting(rules.collect(), &[], "");
+    let rules = Vec::from_iter(rules);
     // A pattern of one list can shadow a pattern of another, and then has its size. But a filter that begins with
     // a wildcard leaves the topics with a `$` to the rules that it shadows.
     if all
@@ -45,21 +46,19 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
         .filter_map(Rule::address)
         .any(|it| it.has_word_wildcards() && it.wildcard() == Some(0))
     {
-        return spec.send_rules;
+        return rules;
     }
     let syntaxes = [
         AddressSyntax::Topic,
         AddressSyntax::Name,
         AddressSyntax::Node,
     ];
-    let shadowed = Policy::compile(&spec)
-        .shadowed(&spec, &syntaxes)
-        .into_iter();
+    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &syntaxes).into_iter();
     let shadowed: HashSet<_> = shadowed
-        .filter(|it| it.1.ends_with(REORDER))
+        .filter(|it| matches!(it.1, Shadow::Behind { is_tie: true, .. }))
         .map(|it| it.0.selectors())
         .collect();
-    spec.send_rules
+    rules
         .iter()
         .filter(|it| !shadowed.contains(it.selectors()))
         .cloned()
@@ -178,8 +177,13 @@ impl<'a> MergedRule<'a> {
         Self {
             rule,
             place,
-            best: Precedence::of(rule, 0, Some(Fit::NAME), None),
-            worst: Precedence::of(rule, 0, None, readings().map(|it| it.1).min()),
+            best: Precedence::of(rule.selectors(), RuleId::at(0), Some(Fit::NAME), None),
+            worst: Precedence::of(
+                rule.selectors(),
+                RuleId::at(0),
+                None,
+                readings().map(|it| it.1).min(),
+            ),
             spellings,
         }
     }

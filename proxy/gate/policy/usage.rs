@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 use super::pattern::with_key;
+use super::rule_set::{RuleId, with_ids};
 use super::subject::Both;
-use super::{Direction, Limit, Mode, Policy, Rule};
+use super::{Direction, Limit, Mode, Policy};
 
 /// What a rule or a default limit has done since it was configured.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +41,7 @@ impl Policy {
     #[doc(hidden)]
     pub fn usage(&self) -> impl Iterator<Item = RuleUsage<'_>> {
         Direction::ALL.into_iter().flat_map(move |direction| {
-            let rules = self.usage.get(direction).rules();
+            let rules = self.sizes.get(direction).usage.rules();
             rules.map(move |(limit, entry)| {
                 let volumes = entry
                     .excess
@@ -61,7 +62,7 @@ impl Policy {
     /// Counts a message of `size` bytes that was over the limit of the rule with this text.
     #[doc(hidden)]
     pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
-        if let Some(entry) = self.usage.get(direction).entry(rule) {
+        if let Some(entry) = self.sizes.get(direction).usage.entry(rule) {
             let [enforced, dry] = &**entry.excess();
             match mode {
                 Mode::Enforce => enforced.add(size),
@@ -73,108 +74,105 @@ impl Policy {
     /// The largest message within the limit of the rule with this text.
     #[doc(hidden)]
     pub fn largest_passed(&self, direction: Direction, rule: &str) -> u64 {
-        let entry = self.usage.get(direction).entry(rule);
+        let entry = self.sizes.get(direction).usage.entry(rule);
         entry.map_or(0, |it| it.largest.load(Relaxed))
     }
 
     /// Continues the usage of the rules that an earlier policy has too.
     pub(crate) fn inherit_usage(&self, earlier: &Self) {
         for direction in Direction::ALL {
-            self.usage
-                .get(direction)
-                .inherit(earlier.usage.get(direction));
+            let usage = &self.sizes.get(direction).usage;
+            usage.inherit(&earlier.sizes.get(direction).usage);
         }
-        let [own, earlier] =
-            [self, earlier].map(|it| it.quotas().map_or(&[][..], |it| it.searches()));
-        for (kind, _, search) in own {
-            let same = earlier.iter().filter(|(other, ..)| other == kind);
-            same.for_each(|(.., earlier)| search.inherit_usage(earlier));
+        if let Some((own, earlier)) = self.quotas().zip(earlier.quotas()) {
+            own.inherit_usage(earlier);
         }
     }
 }
 
-/// The usage of the rules of one direction.
+/// The usage of the rules of one direction. Where a rule is optional, `None` is the default.
 #[derive(Debug)]
 pub(super) struct Usage {
-    /// The rules in the configured order, and then the default.
+    /// The limits of the rules, by id.
     limits: Arc<[Limit]>,
-    /// One for each limit.
-    entries: Vec<RuleCounts>,
-    /// The indices of the limits, sorted by their text.
-    by_text: Vec<usize>,
-    /// The number of entries that have not applied.
+    /// Their counts, by id.
+    counts: Vec<RuleCounts>,
+    default: (Limit, RuleCounts),
+    /// The rules, sorted by their text. A [`Refusal`](crate::Refusal) names its rule by the text.
+    by_text: Vec<RuleId>,
+    /// The number of rules that have not applied, including the default.
     unapplied: AtomicUsize,
 }
 
 impl Usage {
-    pub(super) fn new(rules: &[Rule], default: &Limit) -> Self {
-        let limits: Arc<[_]> = rules
-            .iter()
-            .map(Rule::limit)
-            .chain([default])
-            .cloned()
-            .collect();
-        let mut by_text = Vec::from_iter(0..limits.len());
-        by_text.sort_by_key(|&at| limits.get(at).map(|it| &it.rule));
+    pub(super) fn new(limits: &Arc<[Limit]>, default: &Limit) -> Self {
+        let mut by_text = Vec::from_iter(with_ids(limits));
+        by_text.sort_by_key(|(_, limit)| &limit.rule);
         Self {
-            entries: limits.iter().map(|_| RuleCounts::default()).collect(),
-            unapplied: limits.len().into(),
-            by_text,
-            limits,
+            limits: Arc::clone(limits),
+            counts: limits.iter().map(|_| RuleCounts::default()).collect(),
+            default: (default.clone(), RuleCounts::default()),
+            by_text: by_text.iter().map(|&(id, _)| id).collect(),
+            unapplied: (limits.len() + 1).into(),
         }
     }
 
-    pub(super) fn limits(&self) -> &Arc<[Limit]> {
-        &self.limits
-    }
-
+    /// The rules in the configured order, and then the default.
     fn rules(&self) -> impl Iterator<Item = (&Limit, &RuleCounts)> {
-        self.limits.iter().zip(&self.entries)
+        let (default, counts) = &self.default;
+        let rules = self.limits.iter().zip(&self.counts);
+        rules.chain([(default, counts)])
     }
 
-    /// The index of the first rule with this text.
-    fn find(&self, rule: &str) -> Option<usize> {
-        let text = |&at: &usize| self.limits.get(at).map(|it| &*it.rule);
-        with_key(&self.by_text, Some(rule), text).first().copied()
+    /// The first rule with this text.
+    pub(super) fn rule_id(&self, text: &str) -> Option<RuleId> {
+        let text_of = |id: &RuleId| self.limits.get(id.index()).map(|it| &*it.rule);
+        with_key(&self.by_text, Some(text), text_of)
+            .first()
+            .copied()
     }
 
-    fn entry(&self, rule: &str) -> Option<&RuleCounts> {
-        self.entries.get(self.find(rule)?)
+    /// The counts of the rule or default with this text.
+    fn entry(&self, text: &str) -> Option<&RuleCounts> {
+        let rule = self.rule_id(text);
+        (rule.is_some() || *self.default.0.rule == *text).then(|| self.counts(rule))
+    }
+
+    #[inline]
+    fn counts(&self, rule: Option<RuleId>) -> &RuleCounts {
+        let counts = rule.and_then(|id| self.counts.get(id.index()));
+        counts.unwrap_or(&self.default.1)
     }
 
     fn inherit(&self, earlier: &Self) {
-        for (limit, old) in earlier
-            .rules()
-            .filter(|(_, it)| it.has_applied.load(Relaxed))
-        {
+        for (limit, old) in earlier.rules() {
+            if !old.has_applied.load(Relaxed) {
+                continue;
+            }
+            let rule = self.rule_id(&limit.rule);
             // Only the text of the default lacks its size.
-            if let Some(at) = self.find(&limit.rule)
-                && let Some(new) = self.entries.get(at)
-                && (at + 1 < self.limits.len() || self.limits.last() == Some(limit))
-            {
-                new.excess.get_or_init(|| Arc::clone(old.excess()));
-                self.mark_applied(at);
-                self.mark_passed(at, old.largest.load(Relaxed));
+            if rule.is_some() || self.default.0 == *limit {
+                let excess = &self.counts(rule).excess;
+                excess.get_or_init(|| Arc::clone(old.excess()));
+                self.mark_applied(rule);
+                self.mark_passed(rule, old.largest.load(Relaxed));
             }
         }
     }
 
-    /// Records a message within the limit of the rule with this index.
-    pub(super) fn mark_passed(&self, given: usize, size: u64) {
-        if let Some(entry) = self.entries.get(given).or(self.entries.last())
-            && size > entry.largest.load(Relaxed)
-        {
-            entry.largest.fetch_max(size, Relaxed);
+    /// Records a message within the limit of a rule.
+    pub(super) fn mark_passed(&self, rule: Option<RuleId>, size: u64) {
+        let largest = &self.counts(rule).largest;
+        if size > largest.load(Relaxed) {
+            largest.fetch_max(size, Relaxed);
         }
     }
 
-    /// Records that the rule with this index has applied. Any larger index is the default.
-    pub(super) fn mark_applied(&self, given: usize) {
+    /// Records that a rule has applied.
+    pub(super) fn mark_applied(&self, rule: Option<RuleId>) {
+        let has_applied = &self.counts(rule).has_applied;
         // Reading first keeps the cache line shared between threads.
-        if let Some(entry) = self.entries.get(given).or(self.entries.last())
-            && !entry.has_applied.load(Relaxed)
-            && !entry.has_applied.swap(true, Relaxed)
-        {
+        if !has_applied.load(Relaxed) && !has_applied.swap(true, Relaxed) {
             self.unapplied.fetch_sub(1, Relaxed);
         }
     }

@@ -7,6 +7,7 @@ use super::mqtt::{self, MessageSize, VhostSource};
 use super::{Advertise, Opening, PROTOCOLS, Settings};
 use crate::contract::harness::Harness;
 use crate::contract::{Ending, Report, Side};
+use crate::internal::{ClientRule, with_actions};
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
@@ -121,12 +122,9 @@ impl Terms {
             .map(|text| unadvertised_spec(text).expect("selectors"));
         let policy = policy.with_unadvertised(unadvertised.collect(), &[]);
         let actions = self.actions.iter().map(|(text, action)| {
-            action.rule(
-                unadvertised_spec(text).expect("selectors").selectors(),
-                text,
-            )
+            ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
         });
-        let policy = policy.with_actions(actions.collect(), &[]);
+        let policy = with_actions(policy, &Vec::from_iter(actions), &[]);
         let policy = match self.is_control_auto {
             true => policy.with_auto_control_size(),
             false => policy,

@@ -1,9 +1,11 @@
 //! The allowances and places of all clients, and which of them belong to a client.
 
 use std::hash::{BuildHasher, RandomState};
+use std::iter::repeat;
 use std::sync::Arc;
 
 use gate::contract::{Paced, Standing};
+use gate::internal::Share;
 use gate::policy::{AddressSyntax, Identity, Policy, Quota, Selector};
 use tokio::time::Instant;
 
@@ -45,19 +47,19 @@ impl QuotaUsage {
         identities: &[Identity<'_>],
         syntax: AddressSyntax,
     ) -> Vec<(&'a Quota, u64)> {
-        let Some(quotas) = policy
-            .quotas()
-            .filter(|_| gate.standing() > Standing::Unnamed)
-        else {
+        if policy.quotas().is_none() || gate.standing() == Standing::Unnamed {
             return Vec::new();
-        };
+        }
         let tokens = gate.token_identities();
         let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
         let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
         let mut shares = Vec::new();
-        for (who, pool) in identities.iter().map(|who| (who, None)).chain(pooled) {
-            for quota in quotas.of(who, syntax) {
-                let owner = (&quota.selectors, quota.owner(who), pool);
+        // Only the names that the client has sent may lack their vhost. All other readings are complete.
+        let syntaxes = [syntax].into_iter().chain(repeat(AddressSyntax::Name));
+        let readings = identities.iter().map(|who| (who, None)).chain(pooled);
+        for ((who, pool), syntax) in readings.zip(syntaxes) {
+            for Share { quota, owner } in gate::internal::shares(policy, who, syntax) {
+                let owner = (&quota.selectors, owner, pool);
                 let share = (quota, self.hasher.hash_one(owner));
                 let applies = pool.is_none() || quota.selectors.iter().any(by_user);
                 if applies && quota.amount > 0 && !shares.contains(&share) {

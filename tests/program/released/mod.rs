@@ -22,6 +22,8 @@ mod commit_d762efa {
 }
 
 mod explain;
+#[allow(deprecated, reason = "it tests these items")]
+mod rules_as_sizes;
 
 use std::fs;
 use std::time::SystemTime;

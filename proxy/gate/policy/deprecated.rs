@@ -1,0 +1,102 @@
+//! Items of earlier releases, so that programs that use them still compile and work.
+//!
+//! They present rules of other kinds as size limits. Nothing else in sizegate uses that form.
+
+#![allow(deprecated, reason = "these items use each other")]
+
+use std::sync::Arc;
+
+use super::client_rules::ClientRule;
+use super::clients::Reading;
+use super::rule::AnyRule;
+use super::rule_set::{RuleSet, with_ids};
+use super::{
+    AddressSyntax, ByteSize, Group, Identity, Limit, OnOversize, Policy, PolicySpec, Quota,
+    QuotaKind, Quotas, Rule, Selector, internal,
+};
+
+/// Rules of another kind as size limits, and the policy compiled from them.
+pub(super) type AsSizes = (PolicySpec, Arc<Policy>);
+/// The same for each kind of quota.
+pub(super) type QuotasAsSizes = Vec<(QuotaKind, PolicySpec, Arc<Policy>)>;
+
+impl OnOversize {
+    /// In the order of their sizes, from 1.
+    const BY_SIZE: [Self; 3] = [Self::Reject, Self::Detach, Self::Close];
+
+    /// A rule whose size stands for this action. `text` is the flag and its value.
+    #[doc(hidden)]
+    #[deprecated = "pass --on-oversize-for to `Config::new`"]
+    pub fn rule(self, selectors: &[Selector], text: &str) -> Rule {
+        let milder = Self::BY_SIZE.iter().take_while(|it| **it != self).count();
+        Rule::with_selectors(milder as u64 + 1, text, selectors)
+    }
+
+    /// The action that the limit of such a rule stands for; `None` for the default.
+    #[doc(hidden)]
+    #[deprecated = "pass --on-oversize-for to `Config::new`"]
+    pub fn of_rule(limit: &Limit) -> Option<Self> {
+        let at = limit.size.0.checked_sub(1)?;
+        Self::BY_SIZE.get(at as usize).copied()
+    }
+}
+
+impl Policy {
+    /// The same policy with rules from [`OnOversize::rule`].
+    #[doc(hidden)]
+    #[deprecated = "pass --on-oversize-for to `Config::new`"]
+    pub fn with_actions(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
+        let typed = |rule: Rule| Some(ClientRule::like(&rule, OnOversize::of_rule(rule.limit())?));
+        let rules = Vec::from_iter(rules.into_iter().filter_map(typed));
+        internal::with_actions(self, &rules, groups)
+    }
+
+    /// These rules and their policy, if there are any.
+    #[doc(hidden)]
+    #[deprecated = "use `sizegate explain`"]
+    pub fn actions(&self) -> Option<&(PolicySpec, Arc<Self>)> {
+        let actions = self.actions.as_ref()?;
+        Some(self.actions_as_sizes.get_or_init(|| {
+            let rules = actions.values().iter();
+            let rules = rules.map(|it| it.value.rule(&it.selectors, &it.text));
+            let spec = spec_of(rules.collect(), actions, "--on-oversize");
+            let mut policy = Self::compile(&spec);
+            policy.has_server_names = self.has_server_names;
+            Box::new((spec, Arc::new(policy)))
+        }))
+    }
+}
+
+impl Quotas {
+    /// The rules of each kind that has any, in the form of size limits.
+    #[deprecated = "use `usage`"]
+    pub fn searches(&self) -> &[(QuotaKind, PolicySpec, Arc<Policy>)] {
+        self.as_sizes.get_or_init(|| {
+            let searches = self.kinds().map(|(kind, quotas)| {
+                let rules = with_ids(quotas.values()).map(|(id, it)| {
+                    Rule::with_selectors(id.index() as u64 + 1, it.text(), &it.selectors)
+                });
+                let spec = spec_of(rules.collect(), quotas, "no limit");
+                let policy = Arc::new(Policy::compile(&spec));
+                (kind, spec, policy)
+            });
+            searches.collect()
+        })
+    }
+
+    /// The rule of each kind that applies to a client, in the order of [`QuotaKind::ALL`].
+    #[deprecated = "takes each server name of TLS for a vhost"]
+    pub fn of(&self, who: &Identity<'_>, syntax: AddressSyntax) -> impl Iterator<Item = &Quota> {
+        let shares = self.shares(Reading::sent(*who, syntax, |_| false));
+        shares.into_iter().map(|share| share.quota)
+    }
+}
+
+fn spec_of<V>(send_rules: Vec<Rule>, set: &RuleSet<V>, default: &str) -> PolicySpec {
+    let none = Limit::new(ByteSize(0), default);
+    PolicySpec {
+        send_rules,
+        groups: set.clients().declared().to_vec(),
+        ..PolicySpec::new(none.clone(), none)
+    }
+}

@@ -1,0 +1,84 @@
+//! What the program needs from the policy beyond its public interface.
+
+use std::path::{Path, PathBuf};
+
+use super::client_rules::ClientNames;
+pub use super::client_rules::ClientRule;
+pub use super::explain::{Choice, explain_action, explain_quotas};
+pub use super::limit_spec::selectors;
+pub use super::mistakes::mistake;
+pub use super::quota::Share;
+pub use super::rule::AnyRule;
+pub use super::rule_set::RuleId;
+use super::rule_set::RuleSet;
+use super::{AddressSyntax, Direction, Group, Identity, Limits, OnOversize, Policy, shadows};
+
+/// The same policy with the rules of `--on-oversize-for`.
+pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[Group]) -> Policy {
+    Policy {
+        actions: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
+        actions_as_sizes: Default::default(),
+        ..policy
+    }
+}
+
+/// The same policy with the rules of `--no-advertise-to`.
+pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Group]) -> Policy {
+    Policy {
+        unadvertised: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
+        ..policy
+    }
+}
+
+/// The same policy with the name of the limits file from which it was made.
+pub fn with_source_path(policy: Policy, source_path: Option<PathBuf>) -> Policy {
+    Policy {
+        source_path,
+        ..policy
+    }
+}
+
+/// The name of that file.
+pub fn source_path(policy: &Policy) -> Option<&Path> {
+    policy.source_path.as_deref()
+}
+
+/// The quota of each kind that applies to a client. Under [`AddressSyntax::Topic`], its vhost may be implied.
+pub fn shares<'a>(policy: &'a Policy, who: &Identity<'_>, syntax: AddressSyntax) -> Vec<Share<'a>> {
+    let quotas = policy.quotas();
+    quotas.map_or_else(Vec::new, |it| it.shares(policy.reading(who, syntax)))
+}
+
+/// Whether a rule keeps a client with only these names from being told its limit.
+pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSyntax) -> bool {
+    policy.is_unadvertised(&ClientNames {
+        own: *who,
+        others: Vec::new(),
+        syntax,
+    })
+}
+
+/// The rules for rates, connections and actions that never apply, each with the reason and the remedy.
+pub fn shadowed_client_rules<'a>(
+    policy: &'a Policy,
+    syntaxes: &[AddressSyntax],
+) -> Vec<(&'a str, String)> {
+    let quotas = policy.quotas().into_iter().flat_map(|it| it.kinds());
+    let quotas = quotas.flat_map(|(_, set)| shadows::described(set, syntaxes));
+    let actions = policy.actions.iter();
+    let actions = actions.flat_map(|set| shadows::described(set, syntaxes));
+    quotas.chain(actions).collect()
+}
+
+/// The size rule with this text; `None` for a default.
+pub fn rule_id(policy: &Policy, direction: Direction, text: &str) -> Option<RuleId> {
+    policy.sizes.get(direction).usage.rule_id(text)
+}
+
+/// The rules whose limits a message to the broker must keep: that for the client's own names, which is `None` for
+/// the default, and those for other readings of its names.
+pub fn deciding_rules(limits: &Limits, address: &[u8]) -> (Option<RuleId>, Vec<RuleId>) {
+    let addresses = [address];
+    let (own, others) = limits.rules(Direction::ToBroker, &addresses);
+    (own, others.collect())
+}

@@ -1,0 +1,114 @@
+//! The rules for the sizes of messages in one direction.
+//!
+//! Unlike other rules, these can depend on the address, so they are consulted for each message. A connection
+//! keeps a [`Reach`], which settles most messages with one comparison.
+
+use std::sync::Arc;
+
+use super::clients::{Clients, KnownClient};
+use super::management::names_management;
+use super::rule_set::{RuleId, RuleSet, with_ids};
+use super::scopes::ScopeId;
+use super::table::Position;
+use super::usage::Usage;
+use super::{AddressSyntax, Limit, Rule};
+
+/// The rules and the default of one direction. Where a rule is optional, `None` is the default.
+#[derive(Debug)]
+pub(super) struct SizeRules {
+    pub(super) set: RuleSet<Limit>,
+    /// What each rule has done.
+    pub(super) usage: Usage,
+    default: Limit,
+    /// The rules that name a management address, sorted.
+    management: Box<[RuleId]>,
+}
+
+/// The limits that can apply to one client in one direction.
+#[derive(Debug)]
+pub(super) struct Reach {
+    /// The smallest of these limits. A message of this size is always allowed.
+    pub(super) floor: u64,
+    /// The rule with the largest of these limits.
+    largest: Position,
+    /// The rule that applies if no rule with an address matches.
+    everywhere: Position,
+    /// The scopes of the client that have a rule with an address and with a higher precedence than
+    /// `everywhere`.
+    pub(super) scopes: Box<[ScopeId]>,
+}
+
+impl SizeRules {
+    pub(super) fn new(rules: &[Rule], default: &Limit, clients: Arc<Clients>) -> Self {
+        let set = RuleSet::new(rules, clients, |rule| rule.limit().clone());
+        let management = with_ids(rules)
+            .filter(|(_, rule)| rule.address().is_some_and(names_management))
+            .map(|(id, _)| id);
+        Self {
+            usage: Usage::new(set.values(), default),
+            default: default.clone(),
+            management: management.collect(),
+            set,
+        }
+    }
+
+    /// The limits that can apply to a client.
+    pub(super) fn reach(&self, client: &KnownClient<'_>, syntax: AddressSyntax) -> Reach {
+        let table = self.set.table(syntax);
+        let ceiling = |position| self.limit(table.rule(position)).ceiling();
+        let mut scopes = self.set.scopes_of(client);
+        let everywhere = table.first_everywhere(&scopes);
+        let earlier = |scope| table.with_address(scope).take_while(|it| *it < everywhere);
+        scopes.retain(|&scope| earlier(scope).next().is_some());
+        let mut floor = ceiling(everywhere);
+        let mut largest = everywhere;
+        for position in scopes.iter().flat_map(|&scope| earlier(scope)) {
+            floor = floor.min(ceiling(position));
+            if ceiling(position) > ceiling(largest) {
+                largest = position;
+            }
+        }
+        Reach {
+            floor,
+            largest,
+            everywhere,
+            scopes: scopes.into(),
+        }
+    }
+
+    /// The first rule for any of the addresses of a message.
+    pub(super) fn decide(
+        &self,
+        reach: &Reach,
+        addresses: &[&[u8]],
+        syntax: AddressSyntax,
+    ) -> Option<RuleId> {
+        let table = self.set.table(syntax);
+        let found = addresses
+            .iter()
+            .map(|address| table.first_by_address(&reach.scopes, address, syntax));
+        table.rule(found.fold(reach.everywhere, Position::min))
+    }
+
+    /// The largest limit that can apply to a client.
+    pub(super) fn largest(&self, reach: &Reach, syntax: AddressSyntax) -> &Limit {
+        self.limit(self.set.table(syntax).rule(reach.largest))
+    }
+
+    #[inline]
+    pub(super) fn limit(&self, rule: Option<RuleId>) -> &Limit {
+        rule.map_or(&self.default, |id| self.set.value(id))
+    }
+
+    /// Whether a rule names a management address.
+    pub(super) fn names_management(&self, rule: Option<RuleId>) -> bool {
+        rule.is_some_and(|id| self.management.binary_search(&id).is_ok())
+    }
+
+    /// Whether there is no limit at all.
+    pub(super) fn is_unlimited(&self) -> bool {
+        let rules = self.set.table(AddressSyntax::Name).rules().iter();
+        let mut limits = rules.map(|&id| self.set.value(id)).chain([&self.default]);
+        limits.all(|limit| limit.size.0 == 0)
+    }
+}
