@@ -143,6 +143,15 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
             "a rule cannot match a shared subscription; write address:{filter}"
         ));
     }
+    // EMQX removes these prefixes from a subscription, so no message has them.
+    if let Some(filter) = text
+        .strip_prefix("$q/")
+        .or(text.strip_prefix("$exclusive/"))
+    {
+        return Some(format!(
+            "a rule cannot match the prefix of a subscription; write address:{filter}"
+        ));
+    }
     if let Some(mistake) = in_spelling(pattern, syntaxes) {
         return Some(mistake);
     }

@@ -43,6 +43,8 @@ enum PatternSyntax {
     Binding,
     /// The same, but the exchange does not matter.
     Key,
+    /// The same, but the exchange is a pattern of words too, as in `shop.*/#`.
+    Exchanges,
 }
 
 impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
@@ -133,11 +135,12 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
 
 impl PatternSyntax {
     fn shape(self, text: &str) -> Shape {
-        let (_, key) = text.split_at(split_key(text.as_bytes()).0.len());
+        let (exchange, key) = text.split_at(split_key(text.as_bytes()).0.len());
         match self {
             Self::Glob => Shape::ends(text),
             Self::TopicFilter => Shape::words(text, b'/', "+"),
             Self::Binding | Self::Key => Shape::words(key, b'.', "*"),
+            Self::Exchanges => Shape::words(exchange.trim_end_matches('/'), b'.', "*"),
         }
     }
 
@@ -148,6 +151,7 @@ impl PatternSyntax {
             Self::Glob | Self::TopicFilter => shape.fingerprint(text),
             Self::Binding => shape.fingerprint(key) ^ Shape::WHOLE.fingerprint(exchange),
             Self::Key => shape.fingerprint(key),
+            Self::Exchanges => shape.fingerprint(without_slash(exchange)),
         }
     }
 
@@ -155,12 +159,21 @@ impl PatternSyntax {
         match self {
             Self::Glob => glob_matches(pattern, name),
             Self::TopicFilter => filter_matches(pattern, name),
-            Self::Binding | Self::Key => {
+            Self::Binding | Self::Key | Self::Exchanges => {
                 let [(bound, pattern), (exchange, key)] = [pattern, name].map(split_key);
-                (self == Self::Key || bound == exchange) && key_matches(pattern, key)
+                let is_bound = match self {
+                    Self::Key => true,
+                    Self::Exchanges => key_matches(without_slash(bound), without_slash(exchange)),
+                    _ => bound == exchange,
+                };
+                is_bound && key_matches(pattern, key)
             }
         }
     }
+}
+
+fn without_slash(exchange: &[u8]) -> &[u8] {
+    exchange.strip_suffix(b"/").unwrap_or(exchange)
 }
 
 /// What a pattern means for addresses of a syntax.
@@ -187,10 +200,12 @@ fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(Pattern
     let binding = |exchange: &str, key: &str| {
         let grammar = if matches!(exchange, "*/" | "+/") {
             PatternSyntax::Key
+        } else if exchange.contains(['*', '+']) {
+            PatternSyntax::Exchanges
         } else {
             PatternSyntax::Binding
         };
-        let key = key.replace('+', "*");
+        let [exchange, key] = [exchange, key].map(|it| it.replace('+', "*"));
         VhostPattern::new(&*key)
             .ok()
             .map(|_| (grammar, format!("{exchange}{key}")))

@@ -46,11 +46,16 @@ pub(super) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) {
     let name = match split_key(address) {
         (b"queue://" | b"topic://", name) => name,
         (b"amqp://" | b"amqps://" | b"sb://", rest) => split_key(rest).1,
+        // URLs without a host, and without a scheme.
+        (b"amqp:/" | b"amqps:/", name) => name,
+        (b"/", [b'/', rest @ ..]) if rest.contains(&b'/') => split_key(rest).1,
+        // One of RabbitMQ's forms, in which `::` has no meaning.
+        (b"/", _) => return,
         (b"", name) => {
             find(&[b"queue://", name].concat());
             name
         }
-        _ => return,
+        _ => address,
     };
     if name != address {
         find(&destination(name));

@@ -83,13 +83,18 @@ pub(super) fn link_limit(
     match (terminus, limits) {
         (Terminus::Coordinator, _) | (_, None) => LinkLimit::Control,
         // The anonymous terminus (AMQP 1.0 §2.6.3, "Using the Anonymous Terminus").
-        (Terminus::Node { address, dynamic }, _)
-            if address.is_none() && !dynamic && sender == Side::Client =>
+        (Terminus::Node { dynamic, .. }, _)
+            if named_address(terminus).is_none() && !dynamic && sender == Side::Client =>
         {
             LinkLimit::ByMessage
         }
         (_, Some(limits)) => named_limit(sender, terminus.address().unwrap_or_default(), limits),
     }
+}
+
+/// The address of a terminus. Qpid's routers and Artemis take an empty address for none.
+pub(super) fn named_address<'a>(terminus: &Terminus<'a>) -> Option<&'a str> {
+    terminus.address().filter(|it| !it.is_empty())
 }
 
 /// The limit of a link with this address.

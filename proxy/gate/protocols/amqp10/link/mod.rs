@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parsers::amqp10::{Attach, Detach, Handle, ReceiverSettleMode, Role, SenderSettleMode};
 
-use self::limit::{LinkLimit, link_limit, named_limit};
+use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
@@ -96,7 +96,7 @@ impl Link {
         // The client names the node. Only if the broker creates the node, the broker names it in its
         // answer.
         if side == Side::Client || self.address.is_none() {
-            self.address = terminus.address().map(Into::into);
+            self.address = named_address(terminus).map(Into::into);
             self.limit = link_limit(self.sender, terminus, limits);
         }
     }

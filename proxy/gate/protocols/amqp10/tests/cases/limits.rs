@@ -56,8 +56,15 @@ fn the_address_of_a_link_selects_the_limit_of_its_messages() {
 
 #[test]
 fn the_address_of_a_message_selects_its_limit_on_an_anonymous_link() {
+    // Qpid's routers and Artemis take an empty address for none.
+    [None, Some("")]
+        .into_iter()
+        .for_each(send_on_an_anonymous_link);
+}
+
+fn send_on_an_anonymous_link(target: Option<&'static str>) {
     let mut raw = Raw::begun(under(&["address:big=200"]), Start::USUAL, None);
-    raw.attach(&to(node(None)));
+    raw.attach(&to(node(target)));
     let message = |id, to, size| carries(first(id), &with_properties(Some(to), None, size));
     raw.passes(Side::Client, &message(0, "big", 200));
     raw.passes(Side::Client, &message(1, "small", 100));
