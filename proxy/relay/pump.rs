@@ -164,6 +164,9 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         self.gate.finish(&mut meter);
         self.record.take(&mut meter, [0; 2], &*self.gate);
+        let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
+        self.record
+            .check_answer(&PerSide { client, broker }, ending, &*self.gate);
         self.record
             .close(ending, Some(&*self.gate), [lost, lost_received]);
     }

@@ -6,14 +6,17 @@ use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome, set_note_scope};
 use gate::policy::Mode;
-use gate::{Direction, Ending, Gate, Limits, Meter, OwnChanges, Reason, Report, Side, VerdictKind};
+use gate::{
+    Direction, Ending, Gate, Limits, Meter, OwnChanges, PerSide, Reason, Report, Side, VerdictKind,
+};
 use tokio::time::Instant;
 
 use crate::telemetry::{
-    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    Metrics, ProtocolMetrics, QuotaEvent,
+    self, AcceptedClient, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic,
+    Incident, Metrics, ProtocolMetrics, QuotaEvent,
 };
 use crate::transport;
+use crate::upstream::BrokerLeg;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]
@@ -38,6 +41,21 @@ pub(super) struct ConnectionRecord {
     has_login_outcome: bool,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
+    answer: BrokerAnswer,
+}
+
+/// What the broker has made of the client's first bytes.
+///
+/// ```text
+/// Unknown --the route is known--> Awaited --the broker accepts the client--> Accepted
+///                                    +--the connection ends without an answer--> Missing
+/// ```
+#[derive(Debug)]
+enum BrokerAnswer {
+    Unknown,
+    Awaited(Box<BrokerLeg>),
+    Accepted { _counted: AcceptedClient },
+    Missing,
 }
 
 /// What identifies a connection besides the names that the gate knows.
@@ -88,6 +106,7 @@ impl ConnectionRecord {
             seems_local: false,
             has_login_outcome: false,
             is_closed: false,
+            answer: BrokerAnswer::Unknown,
         })
     }
 
@@ -154,6 +173,29 @@ impl ConnectionRecord {
         self.seems_local = !self.details.peer.ip().to_canonical().is_loopback() && sees_loopback();
     }
 
+    /// Records how the client will be connected to its broker.
+    pub(super) fn await_answer(&mut self, leg: BrokerLeg) {
+        self.answer = BrokerAnswer::Awaited(Box::new(leg));
+    }
+
+    /// Warns if the connection has ended without an answer of the broker in the client's protocol.
+    pub(super) fn check_answer(&mut self, first: &PerSide<&[u8]>, ending: Ending, gate: &dyn Gate) {
+        let (BrokerAnswer::Awaited(leg), Some(protocol)) = (&self.answer, self.details.protocol)
+        else {
+            return;
+        };
+        let Some(mismatch) = leg.mismatch(first, ending) else {
+            return;
+        };
+        // The flags fit a broker that serves other clients of this protocol.
+        if !mismatch.may_concern_one_client()
+            || !self.metrics.brokers().serves(&leg.broker, protocol)
+        {
+            self.incident(Incident::Mismatch(leg, mismatch), Some(gate));
+        }
+        self.answer = BrokerAnswer::Missing;
+    }
+
     #[cold]
     fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Gate) {
         self.has_login_outcome = true;
@@ -161,6 +203,14 @@ impl ConnectionRecord {
         // a client with an open and a close.
         self.details.is_accepted |= !matches!(outcome, LoginOutcome::Refused(_))
             && gate.closed_by().is_none_or(|it| it.side == Side::Client);
+        if self.details.is_accepted
+            && let (BrokerAnswer::Awaited(leg), Some(protocol)) =
+                (&mut self.answer, self.details.protocol)
+        {
+            let broker = std::mem::take(&mut leg.broker);
+            let _counted = self.metrics.brokers().accepted(broker, protocol);
+            self.answer = BrokerAnswer::Accepted { _counted };
+        }
         let fields = self.details.fields(Some(gate));
         match outcome {
             LoginOutcome::Refused(why) => Incident::Login(why).report(&self.metrics, &fields),
@@ -222,6 +272,8 @@ impl ConnectionRecord {
         self.metrics.lost(lost);
         self.exceeded(gate.and_then(Gate::exceeded), gate);
         let closing = gate.and_then(Gate::closed_by);
+        // In the bytes of another protocol, the gate may have found something that looks like a close.
+        let closing = closing.filter(|_| !matches!(self.answer, BrokerAnswer::Missing));
         let closing = closing.filter(|_| matches!(ending.reason, Reason::Closed | Reason::Reset));
         // The order in which the sockets closed says little: the other side may have asked for the
         // close.

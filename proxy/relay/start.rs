@@ -25,7 +25,7 @@ use super::record::ConnectionRecord;
 use super::{BrokerConnection, Counted, DialFuture, RelayContext, broker_lost, dial};
 use crate::listen::{Negotiation, Rejection, answer_http_check, is_http_check, looks_like};
 use crate::transport::{Hop, Socket, SocketStream};
-use crate::upstream::{ConnectError, Route};
+use crate::upstream::{BrokerLeg, ConnectError, Route};
 
 /// A connection with a known protocol.
 pub(super) struct StartedRelay<'a, S: Socket> {
@@ -75,6 +75,7 @@ pub(super) async fn start_client(
         }
     };
     let origin = incoming.origin;
+    record.await_answer(BrokerLeg::of(route, &origin.hop));
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,

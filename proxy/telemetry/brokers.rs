@@ -1,10 +1,10 @@
-//! The result of the latest attempt to reach each broker.
+//! The result of the latest attempt to reach each broker, and the protocols that it serves.
 //!
 //! Configured brokers are known from the start. Original destinations are learned from clients, so
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use prometheus::IntGauge;
@@ -18,6 +18,14 @@ pub(crate) struct BrokerStates {
     states: Mutex<BTreeMap<String, BrokerState>>,
     /// 0 while any broker is unreachable.
     gauge: IntGauge,
+    /// The connected clients that a broker has accepted, by broker and protocol. Each client holds a strong reference.
+    accepted: Mutex<BTreeMap<(String, &'static str), Weak<()>>>,
+}
+
+/// Shows that a broker serves a protocol, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct AcceptedClient {
+    _reference: Arc<()>,
 }
 
 /// The state of one broker.
@@ -32,8 +40,34 @@ pub(crate) struct BrokerState {
 
 impl BrokerStates {
     pub(super) fn new(gauge: IntGauge) -> Self {
-        let states = Mutex::default();
-        Self { states, gauge }
+        Self {
+            states: Mutex::default(),
+            gauge,
+            accepted: Mutex::default(),
+        }
+    }
+
+    /// Records that a broker has accepted a client.
+    pub(crate) fn accepted(&self, broker: String, protocol: &'static str) -> AcceptedClient {
+        let (key, mut accepted) = ((broker, protocol), lock(&self.accepted));
+        let _reference = accepted
+            .get(&key)
+            .and_then(Weak::upgrade)
+            .unwrap_or_else(|| {
+                // So the table grows only with the connections, whatever original destinations they name.
+                accepted.retain(|_, clients| clients.strong_count() > 0);
+                let first = Arc::new(());
+                accepted.insert(key, Arc::downgrade(&first));
+                first
+            });
+        AcceptedClient { _reference }
+    }
+
+    /// Whether a client of this protocol is connected that the broker has accepted.
+    pub(crate) fn serves(&self, broker: &str, protocol: &'static str) -> bool {
+        let accepted = lock(&self.accepted);
+        let clients = accepted.get(&(broker.to_owned(), protocol));
+        clients.is_some_and(|it| it.strong_count() > 0)
     }
 
     /// Adds a broker that is never forgotten.

@@ -9,6 +9,7 @@ use gate::{Side, VerdictKind};
 use super::Metrics;
 use super::log::in_json;
 use super::report::{ConnectionFields, bounded, connection_line};
+use crate::upstream::{BrokerLeg, Mismatch};
 
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +26,8 @@ pub(crate) enum Incident<'a> {
     Unresponsive,
     /// The connection was stalled, and memory was short.
     Evicted,
+    /// The broker has not answered in the client's protocol.
+    Mismatch(&'a BrokerLeg, Mismatch),
 }
 
 impl Incident<'_> {
@@ -79,6 +82,13 @@ impl Incident<'_> {
                 let kind = "ceiling exceeded";
                 connection_line!(warn, fields, ceiling = name, limit, "{kind}");
                 (kind, name.to_owned())
+            }
+            Self::Mismatch(leg, mismatch) => {
+                let (kind, broker, hint) =
+                    ("broker handshake failed", &leg.broker, leg.hint(mismatch));
+                let (error, looks_like) = (mismatch.error(), mismatch.looks_like());
+                connection_line!(warn, fields, broker, looks_like, error, hint, "{kind}");
+                (kind, format!("{broker}: {hint}"))
             }
             Self::Login(why) => {
                 let (kind, error) = ("login refused", why.to_string());

@@ -3,6 +3,7 @@
 //! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
 //! complete TLS. Probes take the same steps without a client.
 
+mod mismatch;
 mod own;
 mod probe;
 mod proxy_header;
@@ -21,6 +22,7 @@ use rustix::io::Errno;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 
+pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES, Mismatch};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
 

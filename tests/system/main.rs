@@ -22,6 +22,7 @@ mod drain;
 mod faults;
 mod limits;
 mod local_user;
+mod mistakes;
 mod network;
 mod pressure;
 mod quick_start;

@@ -365,6 +365,11 @@ impl<S: Socket> Forwarder<S> {
         std::mem::take(&mut self.carried)
     }
 
+    /// See [`Source::first_bytes`].
+    pub(super) fn first_bytes(&self) -> &[u8] {
+        self.source.first_bytes()
+    }
+
     pub(super) fn discarded(&self) -> u64 {
         self.discarded
     }

@@ -24,6 +24,7 @@ use crate::memory::BufferSizes;
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Socket, SocketOption};
+use crate::upstream::FIRST_BYTES;
 
 /// The input of one direction.
 #[derive(Debug, Default)]
@@ -38,6 +39,8 @@ pub(in crate::relay) struct Source {
     habit: Habit,
     /// All bytes that were taken from the socket.
     received: u64,
+    /// The first of them.
+    first: [u8; FIRST_BYTES],
     /// Why the socket has no further bytes.
     end: Option<Reason>,
     /// The error of TLS or WebSocket, until it is reported.
@@ -130,6 +133,13 @@ impl Source {
 
     pub(in crate::relay) fn received(&self) -> u64 {
         self.received
+    }
+
+    /// The first bytes of the stream, at most [`FIRST_BYTES`].
+    pub(super) fn first_bytes(&self) -> &[u8] {
+        self.first
+            .get(..at_most(self.received))
+            .unwrap_or(&self.first)
     }
 
     #[inline]
@@ -238,12 +248,25 @@ impl Source {
             self.buffer
                 .poll_add(most, |room| Pin::new(socket).poll_read(cx, room))
         );
+        let before = self.received;
         let len = self.count(read)?;
+        if before < FIRST_BYTES as u64 {
+            self.keep_first(before as usize, len);
+        }
         // A shorter read may hold only the end of a frame, or a part of a head.
         self.habit.drops &= len < HEAD_LEN;
         self.habit.must_read = false;
         charge_time_slice(cx, len);
         Poll::Ready(Ok(()))
+    }
+
+    /// Copies from the `len` bytes that were just read, which begin at position `at` of the stream.
+    #[cold]
+    fn keep_first(&mut self, at: usize, len: usize) {
+        let read = self.buffer.bytes().iter().skip(self.buffer.len() - len);
+        for (kept, byte) in self.first.iter_mut().skip(at).zip(read) {
+            *kept = *byte;
+        }
     }
 
     /// Splices, peeks or discards; none if the bytes are to be read.

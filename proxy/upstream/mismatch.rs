@@ -1,0 +1,192 @@
+//! Explains why a broker has accepted a TCP connection, but has not answered in the client's protocol.
+//!
+//! The usual causes are mistakes in sizegate's flags, with which no client can connect: TLS, the PROXY header or the
+//! port do not fit the broker. The explanation is only for the operator. The client gets the broker's bytes as they are.
+
+use gate::{Ending, PerSide, Reason, Side};
+
+use super::Route;
+use crate::listen::looks_like;
+use crate::transport::Hop;
+
+/// How sizegate connects a client to its broker.
+#[derive(Debug)]
+pub(crate) struct BrokerLeg {
+    /// The broker's address, as in the log.
+    pub(crate) broker: String,
+    uses_tls: bool,
+    sends_proxy_header: bool,
+}
+
+/// What a broker did instead of answering.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mismatch {
+    /// It closed the connection without a byte.
+    Silence,
+    /// It sent only an AMQP header, its answer to first bytes that it does not accept (AMQP 1.0 §2.2).
+    HeaderOnly,
+    Tls,
+    /// It answered in this other protocol.
+    Foreign(&'static str),
+}
+
+impl BrokerLeg {
+    pub(crate) fn of(route: &Route, client: &Hop) -> Self {
+        Self {
+            broker: route.broker(client).to_string(),
+            uses_tls: route.tls.is_some(),
+            sends_proxy_header: route.proxy_header.is_some(),
+        }
+    }
+
+    /// Judges a connection that has ended before the broker accepted the client, by the first [`FIRST_BYTES`] of both
+    /// sides. None if the broker has answered, or if the client has not waited for that.
+    pub(crate) fn mismatch(&self, first: &PerSide<&[u8]>, ending: Ending) -> Option<Mismatch> {
+        let has_broker_left = ending.side == Some(Side::Broker)
+            && matches!(ending.reason, Reason::Closed | Reason::Reset);
+        let is_amqp = first.client.starts_with(b"AMQP");
+        match first.broker {
+            [] => has_broker_left.then_some(Mismatch::Silence),
+            // CONNACK, DISCONNECT and AUTH.
+            [0x20 | 0xE0 | 0xF0, ..] if !is_amqp => None,
+            // A method frame of AMQP 0-9-1.
+            [0x01, ..] if is_amqp => None,
+            [b'A', ..] if is_amqp => {
+                let is_refused = self.is_header_refused(first.client, first.broker);
+                let is_final = has_broker_left || !first.client.starts_with(first.broker);
+                (is_refused && is_final).then_some(Mismatch::HeaderOnly)
+            }
+            // An alert record (RFC 8446 §5.1).
+            [0x15, 0x03, ..] if !self.uses_tls => Some(Mismatch::Tls),
+            [b'H', b'T', b'T', b'P', ..] => Some(Mismatch::Foreign("HTTP")),
+            other => Some(Mismatch::Foreign(looks_like(other))),
+        }
+    }
+
+    /// Whether an AMQP broker has sent only a header, and the client's own header does not explain that.
+    fn is_header_refused(&self, client: &[u8], broker: &[u8]) -> bool {
+        let Some(version) = client.get(..HEADER_LEN).and_then(amqp_version) else {
+            // Health checks send an invalid header on purpose, to get the broker's.
+            return false;
+        };
+        // A client of the broker's version has only left out SASL, or has used it needlessly.
+        broker.len() == HEADER_LEN
+            && (self.sends_proxy_header || amqp_version(broker) != Some(version))
+    }
+
+    /// The likely cause, and the flag to change.
+    pub(crate) fn hint(&self, mismatch: Mismatch) -> String {
+        match mismatch {
+            Mismatch::Silence => {
+                let mut causes = Vec::new();
+                if self.sends_proxy_header {
+                    causes.push("no PROXY header (remove --send-proxy-protocol)");
+                }
+                if !self.uses_tls {
+                    causes.push("TLS (add --upstream-tls)");
+                }
+                if !self.sends_proxy_header {
+                    causes.push("a PROXY header (add --send-proxy-protocol)");
+                }
+                let causes = causes.join(", ");
+                format!("the broker may expect {causes} or another protocol (check --upstream)")
+            }
+            Mismatch::HeaderOnly if self.sends_proxy_header => {
+                "remove --send-proxy-protocol, or enable the PROXY protocol in the broker".into()
+            }
+            Mismatch::HeaderOnly => {
+                "check --upstream: this port does not serve the client's version of AMQP".into()
+            }
+            Mismatch::Tls => "add --upstream-tls: this port expects TLS".into(),
+            Mismatch::Foreign("HTTP") => {
+                "change --upstream to the broker's MQTT or AMQP port: this port serves WebSocket or HTTP".into()
+            }
+            Mismatch::Foreign(_) => {
+                "check --upstream: this port serves another protocol than the client's".into()
+            }
+        }
+    }
+}
+
+impl Mismatch {
+    /// Whether one client can also cause this. Some brokers close without a CONNACK after a wrong password.
+    pub(crate) fn may_concern_one_client(self) -> bool {
+        matches!(self, Self::Silence | Self::HeaderOnly)
+    }
+
+    /// What the broker did.
+    pub(crate) fn error(self) -> &'static str {
+        match self {
+            Self::Silence => "the broker closed the connection without an answer",
+            Self::HeaderOnly => "the broker refused the first bytes with an AMQP header",
+            Self::Tls | Self::Foreign(_) => "the broker answered in another protocol",
+        }
+    }
+
+    /// The protocol of the broker's answer, if it is not the client's.
+    pub(crate) fn looks_like(self) -> Option<&'static str> {
+        match self {
+            Self::Silence | Self::HeaderOnly => None,
+            Self::Tls => Some("TLS"),
+            Self::Foreign(protocol) => Some(protocol),
+        }
+    }
+}
+
+/// The version of a header that clients of today send.
+fn amqp_version(header: &[u8]) -> Option<&'static str> {
+    match header {
+        b"AMQP\x00\x00\x09\x01" | b"AMQP\x01\x01\x00\x09" => Some("0-9-1"),
+        b"AMQP\x00\x01\x00\x00" | b"AMQP\x03\x01\x00\x00" => Some("1.0"),
+        _ => None,
+    }
+}
+
+const HEADER_LEN: usize = 8;
+/// Enough bytes for an AMQP header, and to see whether anything follows it.
+pub(crate) const FIRST_BYTES: usize = HEADER_LEN + 1;
+
+#[cfg(test)]
+mod tests {
+    use super::Mismatch::{Foreign, HeaderOnly, Silence, Tls};
+    use super::*;
+
+    const CONNECT: &[u8] = b"\x10\x0C\0\x04MQTT\x04";
+    const V091: &[u8] = b"AMQP\x00\x00\x09\x01";
+    const V10: &[u8] = b"AMQP\x00\x01\x00\x00";
+    const SASL: &[u8] = b"AMQP\x03\x01\x00\x00";
+
+    #[test]
+    fn only_a_broker_that_has_not_answered_in_the_protocol_of_its_client_is_a_mismatch() {
+        use Side::{Broker, Client};
+        let (plain, proxied) = (false, true);
+        for (sends_proxy_header, client, broker, closed_by, expected) in [
+            (plain, CONNECT, &b""[..], Broker, Some(Silence)),
+            (plain, V091, b"\x15\x03\x01\0\x02", Client, Some(Tls)),
+            (plain, CONNECT, b"HTTP/1.0 ", Client, Some(Foreign("HTTP"))),
+            (plain, CONNECT, SASL, Broker, Some(Foreign("AMQP"))),
+            (plain, SASL, b"SSH-2.0-O", Broker, Some(Foreign("SSH"))),
+            (plain, SASL, V091, Client, Some(HeaderOnly)),
+            (proxied, V091, SASL, Broker, Some(HeaderOnly)),
+            (proxied, SASL, SASL, Broker, Some(HeaderOnly)),
+            // Refused logins.
+            (proxied, CONNECT, b"\x20\x02\0\x05", Broker, None),
+            (proxied, V091, b"\x01\0\0\0\0\x01\xFD\0\n", Broker, None),
+            (proxied, SASL, b"AMQP\x03\x01\0\0\0", Broker, None),
+            (plain, V10, SASL, Broker, None),
+            // Health checks.
+            (proxied, CONNECT, b"", Client, None),
+            (proxied, V10, V10, Client, None),
+            (proxied, b"AMQP\0\0\0\0", V091, Broker, None),
+        ] {
+            let leg = BrokerLeg {
+                broker: String::new(),
+                uses_tls: false,
+                sends_proxy_header,
+            };
+            let ending = Ending::by(closed_by, Reason::Closed);
+            let found = leg.mismatch(&PerSide { client, broker }, ending);
+            assert_eq!(found, expected, "{client:?} {broker:?}");
+        }
+    }
+}
