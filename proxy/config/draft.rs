@@ -3,6 +3,8 @@
 use std::fmt;
 
 use certs::text::clean;
+use gate::internal::RuleId;
+use gate::policy::{Group, Rule, Selector, group_spec, limit_spec};
 
 use crate::cli::{self, TypedFlag};
 
@@ -14,105 +16,161 @@ pub(crate) struct Draft {
     pub(super) tail: Vec<String>,
 }
 
+/// The rules and groups of one or more drafts, in their order.
+#[derive(Debug, Default)]
+pub(crate) struct SendRules {
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) groups: Vec<Group>,
+}
+
 /// A flag with the comments and empty lines above it.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Line {
+#[derive(Clone, Debug)]
+pub(crate) struct Line {
     pub(super) above: Vec<String>,
     pub(super) text: String,
     pub(super) flag: &'static str,
     pub(super) value: String,
+    /// The limit that it sets, if it has been read and limits sent messages.
+    pub(super) sets: Option<SendLimit>,
+}
+
+/// A limit for messages to the broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SendLimit {
+    Default,
+    Rule(RuleId),
 }
 
 impl Draft {
-    pub(crate) fn read(text: &str) -> Self {
-        let (line, _) = cli::with_limits_file(&cli::read(std::iter::empty()).0, text);
-        let (mut draft, mut flags) = (Self::default(), line.typed.into_iter().peekable());
-        for (number, text) in (1..).zip(clean(text).lines().map(str::to_owned)) {
-            match flags.next_if(|it| it.line == Some(number)) {
-                Some(TypedFlag { flag, value, .. }) => draft.lines.push(Line {
-                    above: std::mem::take(&mut draft.tail),
-                    text,
-                    flag,
-                    value: value.unwrap_or_default(),
+    /// Reads a text, and adds its rules and groups to `known`.
+    pub(crate) fn read(text: &str, known: &mut SendRules) -> Self {
+        let (mut draft, no_flags) = (Self::default(), cli::read(std::iter::empty()).0);
+        // Line by line, because a file may have 100,000 rules and the memory of a sidecar is small.
+        for text in clean(text).lines().map(str::to_owned) {
+            let Some(TypedFlag { flag, value, .. }) =
+                cli::with_limits_file(&no_flags, &text).0.typed.pop()
+            else {
+                draft.tail.push(text);
+                continue;
+            };
+            let value = value.unwrap_or_default();
+            let sets = match flag {
+                DEFAULT => Some(SendLimit::Default),
+                LIMIT => limit_spec(flag, &value).ok().map(|rule| {
+                    known.rules.push(rule);
+                    SendLimit::Rule(RuleId::at(known.rules.len() - 1))
                 }),
-                None => draft.tail.push(text),
-            }
+                "--group" => {
+                    known.groups.extend(group_spec(&value));
+                    None
+                }
+                _ => None,
+            };
+            let above = std::mem::take(&mut draft.tail);
+            draft.lines.push(Line {
+                above,
+                text,
+                flag,
+                value,
+                sets,
+            });
         }
         draft
     }
 
-    /// The values of a flag.
-    pub(crate) fn values(&self, flag: &str) -> impl Iterator<Item = &str> {
-        self.lines
-            .iter()
-            .filter(move |it| it.flag == flag)
-            .map(|it| &*it.value)
+    /// The line that sets a limit.
+    pub(crate) fn line(&mut self, limit: SendLimit) -> Option<&mut Line> {
+        self.lines.iter_mut().find(|it| it.sets == Some(limit))
     }
 
-    /// Sets the size of the rule with these selectors, or of the default if there are none.
-    pub(crate) fn set(&mut self, selectors: &str, size: u64, evidence: Option<u64>) {
-        let found = self
-            .lines
-            .iter()
-            .position(|it| it.selectors() == Some(selectors));
-        if found.is_none() {
-            let mut above = std::mem::take(&mut self.tail);
-            if above.last().is_none_or(|it| !it.is_empty()) {
-                above.push(String::new());
-            }
-            self.lines.push(Line {
-                above,
-                ..Line::default()
-            });
+    /// Adds a line at the end, after an empty one.
+    pub(crate) fn append(&mut self, mut line: Line) {
+        let mut above = std::mem::take(&mut self.tail);
+        if above.last().is_none_or(|it| !it.is_empty()) {
+            above.push(String::new());
         }
-        let at = found.unwrap_or(self.lines.len() - 1);
-        let line = self.lines.get_mut(at).expect("found or added");
-        line.resize(selectors, size);
-        line.above
-            .extend(evidence.map(|it| format!("{EVIDENCE}{it} bytes.")));
+        line.above.splice(..0, above);
+        self.lines.push(line);
     }
 
     /// Removes the comments that contain a text.
     pub(crate) fn remove_comments(&mut self, mark: &str) {
-        for comments in self
-            .lines
-            .iter_mut()
-            .map(|it| &mut it.above)
-            .chain([&mut self.tail])
-        {
+        let above = self.lines.iter_mut().map(|it| &mut it.above);
+        for comments in above.chain([&mut self.tail]) {
             comments.retain(|it| !it.contains(mark));
         }
     }
 }
 
 impl Line {
-    /// The selectors of a limit for sending; empty for the default.
-    pub(super) fn selectors(&self) -> Option<&str> {
-        match self.flag {
-            "--max-message-size" => Some(""),
-            "--limit" => Some(self.value.rsplit_once('=')?.0),
-            _ => None,
+    /// The line for a rule, or for the default if there are no selectors.
+    pub(crate) fn new(selectors: &[Selector], size: u64) -> Self {
+        let mut line = Self {
+            above: Vec::new(),
+            text: String::new(),
+            flag: if selectors.is_empty() { DEFAULT } else { LIMIT },
+            value: format!("{}=", selectors_text(selectors)),
+            sets: None,
+        };
+        line.text = line.with_size(size);
+        line
+    }
+
+    /// Its flag with another size, without a comment. The selectors stay as their author spelled them.
+    pub(crate) fn with_size(&self, size: u64) -> String {
+        let size = match size {
+            0 => "0".to_owned(),
+            size => size_text(size),
+        };
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@".contains(c);
+        match self.value.rsplit_once('=') {
+            Some((selectors, _)) if self.flag == LIMIT => match selectors.chars().all(is_plain) {
+                true => format!("{LIMIT} {selectors}={size}"),
+                false => format!("{LIMIT} '{}={size}'", selectors.replace('\'', r"'\''")),
+            },
+            _ => format!("{DEFAULT} {size}"),
         }
     }
 
-    /// Makes it a limit of this size, without the evidence for an earlier one.
-    pub(super) fn resize(&mut self, selectors: &str, size: u64) {
-        self.above
-            .retain(|it| !it.starts_with(EVIDENCE) && !it.starts_with(EARLIER_EVIDENCE));
-        let known = self.value.rsplit('=').next().and_then(|it| it.parse().ok());
-        if known == Some(gate::policy::ByteSize(size)) {
+    /// Changes its size, and names the old one in a remark.
+    pub(crate) fn resize(&mut self, old: u64, size: u64) {
+        if size == old {
             return;
         }
+        // Its own comment begins at the first `#` that is not part of its value.
         let hashes = self.value.matches('#').count();
         let comment = self.text.splitn(hashes + 2, '#').nth(hashes + 1);
-        let text =
-            rule_line(selectors, size) + &comment.map(|it| format!("  #{it}")).unwrap_or_default();
-        (self.text, self.value) = (text, format!("{selectors}={size}"));
-        self.flag = if selectors.is_empty() {
-            "--max-message-size"
-        } else {
-            "--limit"
-        };
+        let comment = comment.map(|it| format!("  #{it}"));
+        let comment = comment
+            .filter(|it| !it.contains(REMARK))
+            .unwrap_or_default();
+        self.text = self.with_size(size) + &comment;
+        self.comment(format!("{REMARK} Changed from {}.", limit_text(old)));
+    }
+
+    /// Adds a comment directly above it.
+    pub(crate) fn comment(&mut self, text: String) {
+        self.above.push(text);
+    }
+
+    /// The largest message that a comment above it names.
+    pub(super) fn largest(&self) -> Option<u64> {
+        let sizes = self.above.iter().filter_map(|comment| {
+            let size = EVIDENCE
+                .iter()
+                .find_map(|start| comment.strip_prefix(start))?;
+            size.split(' ').next()?.parse().ok()
+        });
+        sizes.max()
+    }
+
+    /// Replaces that comment.
+    pub(crate) fn set_largest(&mut self, size: Option<u64>) {
+        let [start, _] = EVIDENCE;
+        self.above
+            .retain(|it| !EVIDENCE.iter().any(|start| it.starts_with(start)));
+        self.above
+            .extend(size.map(|it| format!("{start}{it} bytes.")));
     }
 }
 
@@ -127,19 +185,9 @@ impl fmt::Display for Draft {
     }
 }
 
-/// The line for a rule, or for the default if there are no selectors.
-pub(crate) fn rule_line(selectors: &str, size: u64) -> String {
-    let size = if size == 0 {
-        "0".to_owned()
-    } else {
-        size_text(size)
-    };
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@".contains(c);
-    match selectors {
-        "" => format!("--max-message-size {size}"),
-        _ if selectors.chars().all(is_plain) => format!("--limit {selectors}={size}"),
-        _ => format!("--limit '{}={size}'", selectors.replace('\'', r"'\''")),
-    }
+/// Selectors as people write them, the lowest rank first: `user:a,address:b`.
+pub(crate) fn selectors_text(selectors: &[Selector]) -> String {
+    Vec::from_iter(selectors.iter().rev().map(ToString::to_string)).join(",")
 }
 
 /// A limit as it would be typed, without rounding.
@@ -152,9 +200,19 @@ pub(crate) fn size_text(size: u64) -> String {
     }
 }
 
+/// The same within a sentence.
+pub(crate) fn limit_text(size: u64) -> String {
+    match size {
+        0 => "no limit".to_owned(),
+        size => size_text(size),
+    }
+}
+
 /// Marks a comment that the next suggestion replaces.
 pub(crate) const REMARK: &str = "# suggest:";
 /// The remark of a sizegate without traffic.
 pub(crate) const IDLE: &str = "# suggest: No messages seen yet, so nothing is changed.";
-const EVIDENCE: &str = "# Largest: ";
-const EARLIER_EVIDENCE: &str = "# Largest message without an exception: ";
+/// The beginning of the comment that names the largest message, and its form in version 0.1.0.
+const EVIDENCE: [&str; 2] = ["# Largest: ", "# Largest message without an exception: "];
+const DEFAULT: &str = "--max-message-size";
+const LIMIT: &str = "--limit";

@@ -194,6 +194,11 @@ fn make(
     }
 }
 
+/// Whether a file has another text than the one in force. A file that cannot be read holds no edit.
+pub(crate) fn differs_on_disk(path: &Path, in_force: &str) -> bool {
+    contents(path).is_ok_and(|text| *text != *in_force)
+}
+
 fn contents(path: &Path) -> Result<Arc<str>, String> {
     // Reading a pipe could wait forever, and would return its contents only once.
     if metadata(path).is_ok_and(|it| !it.is_file()) {

@@ -5,14 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-use gate::policy::{PolicySpec, Selector};
+use gate::internal::{AnyRule, Origin, UnitedRule, united};
+use gate::policy::Selector;
 
-use super::draft::{Draft, IDLE, Line};
-use super::{Problem, actions, check_values, limits_file, quotas};
-use crate::cli::{self, CommandLine, EarlyExit};
+use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
+use super::limits::Rules;
+use super::{Problem, check_values, limits_file};
+use crate::cli::{self, EarlyExit};
 
-/// The merged text. It does not depend on the order of the files.
-pub(crate) fn merge(paths: &[PathBuf]) -> Result<String, EarlyExit> {
+/// The merged text; `None` if no file has a flag. It does not depend on the order of the files.
+pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
     let mut problems = Vec::new();
     let mut files = Vec::from_iter(paths.iter().map(|it| File::read(it, &mut problems)));
     // A node without a file and without traffic must not lift the limits of all others.
@@ -24,99 +26,257 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<String, EarlyExit> {
         return Err(EarlyExit::configuration(faults));
     }
     if files.is_empty() {
-        return Ok(IDLE.to_owned());
+        return Ok(None);
     }
-    let (mut draft, mut settings) = (Draft::default(), HashSet::new());
-    let (mut rules, mut place) = (HashMap::new(), None);
-    for file in &files {
-        let (mut parsed, mut added) = (file.spec.send_rules.iter(), Vec::new());
+    let (mut draft, place) = other_lines(&files);
+    let defaults = files.iter().filter_map(File::default);
+    if let Some(largest) = defaults.reduce(LimitLine::larger)
+        && let Some(first) = files.iter().find_map(File::default)
+        && let Some(line) = draft.line(SendLimit::Default)
+    {
+        // The first line stays, because the comments above it may be the head of the file.
+        line.set_largest(largest.largest);
+        line.resize(first.size, largest.size);
+    }
+    draft.lines.splice(place..place, rule_lines(&files));
+    draft.remove_comments(IDLE);
+    Ok(Some(draft.to_string()))
+}
+
+/// All lines but the rules for sending, each setting once, and the place of the first such rule among them.
+fn other_lines(files: &[File<'_>]) -> (Draft, usize) {
+    let (mut draft, mut settings, mut place) = (Draft::default(), HashSet::new(), None);
+    for file in files {
+        let mut added = Vec::new();
         for line in &file.draft.lines {
-            if line.flag == "--limit" {
+            if let Some(SendLimit::Rule(_)) = line.sets {
                 place.get_or_insert(draft.lines.len());
-                let rule = parsed.next().expect("a file without errors");
-                let known = rules
-                    .entry(rule.selectors())
-                    .or_insert((rule.limit(), line));
-                if known.0.size < rule.limit().size {
-                    *known = (rule.limit(), line);
-                }
-            } else {
-                let names = Vec::from_iter(meanings(line, &file.spec).into_iter().map(|it| it.0));
-                if !names.iter().all(|it| settings.contains(it)) {
-                    draft.lines.push(line.clone());
-                }
-                added.extend(names);
+                continue;
             }
+            let names = Vec::from_iter(file.settings(line).into_iter().map(|it| it.name));
+            if !names.iter().all(|it| settings.contains(it)) {
+                draft.lines.push(line.clone());
+            }
+            added.extend(names);
         }
         settings.extend(added);
         let known: HashSet<_> = draft.tail.iter().cloned().collect();
-        draft.tail.extend(
-            file.draft
-                .tail
-                .iter()
-                .filter(|&it| !known.contains(it))
-                .cloned(),
-        );
+        let tail = file.draft.tail.iter().filter(|&it| !known.contains(it));
+        draft.tail.extend(tail.cloned());
     }
-    let defaults = files.iter().filter_map(File::default_size);
-    let default = defaults.max_by_key(|it| it.wrapping_sub(1));
-    let specs = files
-        .iter()
-        .map(|it| (&it.spec.send_rules[..], it.default_size()));
-    let united = gate::policy::unite(&Vec::from_iter(specs))
-        .into_iter()
-        .map(|rule| {
-            let (known, size) = (rules.get(rule.selectors()), rule.limit().size);
-            let mut line = known.map_or_else(Line::default, |it| it.1.clone());
-            if known.is_none_or(|it| it.0.size != size) {
-                let selectors = line
-                    .selectors()
-                    .map_or_else(|| text(rule.selectors()), str::to_owned);
-                line.resize(&selectors, size.0);
-            }
-            if known.is_none() {
-                line.above = vec![
-                    String::new(),
-                    "# Where two merged rules overlap.".to_owned(),
-                ];
-            }
-            line
-        });
-    let place = place.unwrap_or(0);
-    draft.lines.splice(place..place, united);
-    if let Some(size) = default.filter(|_| draft.values(DEFAULT).next().is_some()) {
-        draft.set("", size, None);
-    }
-    draft.remove_comments(IDLE);
-    Ok(draft.to_string())
+    (draft, place.unwrap_or(0))
 }
 
+/// The lines of the united rules for sending.
+fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
+    let mut written = HashMap::<&[Selector], LimitLine>::new();
+    for (selectors, line) in files.iter().flat_map(File::rules) {
+        let larger = match written.remove(selectors) {
+            Some(known) => known.larger(line),
+            None => line,
+        };
+        written.insert(selectors, larger);
+    }
+    let lists = files
+        .iter()
+        .map(|it| (&it.send.rules[..], it.default().map(|it| it.size)));
+    let groups = Vec::from_iter(files.iter().flat_map(|it| it.send.groups.clone()));
+    let line = |UnitedRule {
+                    rule,
+                    origin,
+                    raised_for,
+                }: UnitedRule<'_>| {
+        let size = rule.limit().size.0;
+        let mut line = match written.remove(rule.selectors()) {
+            Some(known) => known.finish(size),
+            None => Line::new(rule.selectors(), size),
+        };
+        if origin == Origin::Overlap {
+            line.comment(String::new());
+            line.comment("# Where two merged rules overlap.".to_owned());
+        }
+        if let Some(other) = raised_for {
+            let other = other.text();
+            line.comment(format!(
+                "# Raised for {other}, because no rule can name what both match."
+            ));
+        }
+        line
+    };
+    united(&Vec::from_iter(lists), &groups)
+        .into_iter()
+        .map(line)
+        .collect()
+}
+
+/// The line of a limit, merged with the lines of the same limit in other files.
+struct LimitLine {
+    /// The one with the largest size.
+    line: Line,
+    /// 0 is no limit.
+    size: u64,
+    /// The largest message that any of the lines names.
+    largest: Option<u64>,
+    /// The rules in comments above the other lines of that size.
+    proposals: Vec<String>,
+}
+
+impl LimitLine {
+    fn new(line: &Line, size: u64) -> Self {
+        Self {
+            line: line.clone(),
+            size,
+            largest: line.largest(),
+            proposals: Vec::new(),
+        }
+    }
+
+    fn larger(self, other: Self) -> Self {
+        let is_larger = self.size != 0 && (other.size == 0 || other.size > self.size);
+        let (mut kept, dropped) = if is_larger {
+            (other, self)
+        } else {
+            (self, other)
+        };
+        kept.largest = kept.largest.into_iter().chain(dropped.largest).max();
+        if dropped.size == kept.size {
+            let above = dropped.line.above.into_iter();
+            kept.proposals
+                .extend(above.filter(|it| it.contains(REMARK)));
+            kept.proposals.extend(dropped.proposals);
+        }
+        kept
+    }
+
+    /// The line with its size in the merged file.
+    fn finish(mut self, size: u64) -> Line {
+        if self.largest != self.line.largest() {
+            self.line.set_largest(self.largest);
+        }
+        for proposal in self.proposals {
+            if !self.line.above.contains(&proposal) {
+                self.line.comment(proposal);
+            }
+        }
+        if size != self.size {
+            // A proposal to raise the old size could now lower it.
+            self.line.above.retain(|it| !it.contains(REMARK));
+            self.line.resize(self.size, size);
+        }
+        self.line
+    }
+}
+
+/// One of the files.
 struct File<'a> {
     path: &'a Path,
     draft: Draft,
-    spec: PolicySpec,
+    send: SendRules,
+    /// The size of `--max-message-size`.
+    default_size: u64,
+    /// What its other rules and its groups set, by their flag and value.
+    settings: HashMap<String, Vec<Setting>>,
+}
+
+/// What a line sets and to which value, however it is spelled.
+#[derive(Clone)]
+struct Setting {
+    name: String,
+    value: String,
 }
 
 impl<'a> File<'a> {
     fn read(path: &'a Path, problems: &mut Vec<Problem>) -> Self {
-        let (mut line, text) = (no_flags(), limits_file::read_text(path));
+        let (mut line, text) = (
+            cli::read(std::iter::empty()).0,
+            limits_file::read_text(path),
+        );
         line.args.limits_file = Some(path.to_owned());
         let (line, faults) = limits_file::merge(&line, &text);
         problems.extend(faults);
+        let rules = check_values(&line, problems);
+        let mut send = SendRules::default();
+        let mut draft = Draft::read(&text.unwrap_or_default(), &mut send);
+        // These remarks tell how one node's file has changed, which is not true of the merged file.
+        for line in &mut draft.lines {
+            line.above.retain(|it| !it.starts_with(REMARK));
+        }
         Self {
             path,
-            draft: Draft::read(&text.unwrap_or_default()),
-            spec: check_values(&line, problems).spec,
+            draft,
+            send,
+            default_size: rules.spec.send.size.0,
+            settings: settings_of(&rules, &line.args.group),
         }
     }
 
     /// None if it leaves the default to the command line or to the other files.
-    fn default_size(&self) -> Option<u64> {
-        self.draft
-            .values(DEFAULT)
-            .next()
-            .map(|_| self.spec.send.size.0)
+    fn default(&self) -> Option<LimitLine> {
+        let mut lines = self.draft.lines.iter();
+        let line = lines.find(|it| it.sets == Some(SendLimit::Default))?;
+        Some(LimitLine::new(line, self.default_size))
     }
+
+    /// Its rules for sending. Of two with the same selectors, only the first applies.
+    fn rules(&self) -> impl Iterator<Item = (&[Selector], LimitLine)> {
+        let mut seen = HashSet::new();
+        self.draft.lines.iter().filter_map(move |line| {
+            let Some(SendLimit::Rule(id)) = line.sets else {
+                return None;
+            };
+            let rule = self.send.rules.get(id.index())?;
+            let is_first = seen.insert(rule.selectors());
+            is_first.then(|| (rule.selectors(), LimitLine::new(line, rule.limit().size.0)))
+        })
+    }
+
+    fn settings(&self, line: &Line) -> Vec<Setting> {
+        let known = self.settings.get(&format!("{} {}", line.flag, line.value));
+        known.cloned().unwrap_or_else(|| {
+            // The command line spells each value of a plain flag in one way.
+            let (parsed, _) = cli::with_limits_file(&cli::read(std::iter::empty()).0, &line.text);
+            let value = cli::typed_flags(&parsed.typed).concat();
+            vec![Setting {
+                name: line.flag.to_owned(),
+                value,
+            }]
+        })
+    }
+}
+
+/// What each rule of another kind and each group sets. `groups` are the values of `--group`.
+fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>> {
+    let mut all = HashMap::<_, Vec<_>>::new();
+    let mut add = |rule: &dyn AnyRule, kind: &str, value: String| {
+        let name = format!("{kind} {}", selectors_text(rule.selectors()));
+        all.entry(rule.text().to_owned())
+            .or_default()
+            .push(Setting { name, value });
+    };
+    for quota in &rules.quotas {
+        add(
+            quota,
+            quota.kind.name(),
+            format!("{}/{:?}", quota.amount, quota.period),
+        );
+    }
+    for rule in &rules.actions {
+        add(rule, "action", format!("{:?}", rule.value));
+    }
+    for rule in &rules.unadvertised {
+        add(rule, "unadvertised", String::new());
+    }
+    for rule in &rules.spec.receive_rules {
+        add(rule, "receive limit", rule.limit().size.to_string());
+    }
+    for (group, text) in rules.spec.groups.iter().zip(groups) {
+        let users = group.users.iter().map(|user| Setting {
+            name: format!("group {}", group.name),
+            value: format!("{user:?}"),
+        });
+        all.insert(format!("--group {text}"), users.collect());
+    }
+    all
 }
 
 /// The settings for which two files have different values.
@@ -125,13 +285,8 @@ fn conflicts(files: &[File<'_>]) -> BTreeSet<String> {
     for file in files {
         // The absence of this flag counts too: one node's dry run must not end the enforcement on all.
         let mut own = BTreeMap::from([("--dry-run".to_owned(), (BTreeSet::new(), "no --dry-run"))]);
-        for line in file
-            .draft
-            .lines
-            .iter()
-            .filter(|it| it.selectors().is_none())
-        {
-            for (name, value) in meanings(line, &file.spec) {
+        for line in file.draft.lines.iter().filter(|it| it.sets.is_none()) {
+            for Setting { name, value } in file.settings(line) {
                 let (values, text) = own.entry(name).or_default();
                 values.insert(value);
                 *text = line.text.trim();
@@ -152,53 +307,3 @@ fn conflicts(files: &[File<'_>]) -> BTreeSet<String> {
     }
     faults
 }
-
-/// What a line sets and to which values, however it is spelled.
-fn meanings(line: &Line, spec: &PolicySpec) -> Vec<(String, String)> {
-    let (flag, value) = (line.flag, &*line.value);
-    let parsed = || cli::with_limits_file(&no_flags(), &line.text).0;
-    match flag {
-        "--rate" | "--connections" => {
-            let quotas = quotas::read(&parsed(), &spec.groups, &mut Vec::new(), &mut Vec::new());
-            Vec::from_iter(quotas.iter().map(|it| {
-                (
-                    format!("{:?} {}", it.kind, text(&it.selectors)),
-                    format!("{}/{:?}", it.amount, it.period),
-                )
-            }))
-        }
-        cli::ON_OVERSIZE_FOR => {
-            let rules = actions::read(&parsed(), &spec.groups, &mut Vec::new());
-            Vec::from_iter(rules.iter().map(|it| {
-                (
-                    format!("{flag} {}", text(&it.selectors)),
-                    format!("{:?}", it.value),
-                )
-            }))
-        }
-        "--receive-limit" => Vec::from_iter(cli::limit_spec(flag, value).map(|it| {
-            (
-                format!("{flag} {}", text(it.selectors())),
-                it.limit().size.to_string(),
-            )
-        })),
-        "--group" => Vec::from_iter(cli::group_spec(value).iter().flat_map(|group| {
-            group
-                .users
-                .iter()
-                .map(|user| (format!("{flag} {}", group.name), format!("{user:?}")))
-        })),
-        "--no-advertise-to" => vec![(format!("{flag} {value}"), String::new())],
-        _ => vec![(flag.to_owned(), cli::typed_flags(&parsed().typed).concat())],
-    }
-}
-
-fn text(selectors: &[Selector]) -> String {
-    Vec::from_iter(selectors.iter().rev().map(ToString::to_string)).join(",")
-}
-
-fn no_flags() -> CommandLine {
-    cli::read(std::iter::empty()).0
-}
-
-const DEFAULT: &str = "--max-message-size";

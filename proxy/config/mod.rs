@@ -28,8 +28,11 @@ use gate::protocols::{Advertise, Settings, amqp10, mqtt};
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
 use parsers::proxy_protocol::Version;
 
-pub(crate) use draft::{Draft, IDLE, REMARK, rule_line, size_text};
+pub(crate) use draft::{
+    Draft, IDLE, Line, REMARK, SendLimit, SendRules, limit_text, selectors_text, size_text,
+};
 pub(crate) use explain::{EXPLAIN_HELP, explain};
+pub(crate) use limits_file::differs_on_disk;
 pub use limits_file::{LimitsFile, LimitsReload};
 pub(crate) use merge::merge;
 pub use problem::{Problem, Problems};

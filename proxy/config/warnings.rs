@@ -2,10 +2,10 @@
 //!
 //! They are logged at the start and at each reload, and printed by `--check`. Each function finds one kind.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 
-use gate::internal::{AnyRule, mistake, shadowed_client_rules};
+use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules};
 use gate::policy::{
     AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
 };
@@ -104,8 +104,23 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
     let sizes = policy.shadowed(limits, &syntaxes).into_iter();
     let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
-    let shadowed = sizes.chain(shadowed_client_rules(policy, &syntaxes));
-    warnings.extend(shadowed.map(|(rule, hint)| Warning::rule(rule, hint)));
+    let shadowed = Vec::from_iter(sizes.chain(shadowed_client_rules(policy, &syntaxes)));
+    let is_shadowed: HashSet<_> = shadowed.iter().map(|&(rule, _)| rule).collect();
+    warnings.extend(
+        shadowed
+            .into_iter()
+            .map(|(rule, hint)| Warning::rule(rule, hint)),
+    );
+    for (lifted, winner) in lifted_quotas(policy) {
+        let hint = format!(
+            "does not count the clients that match {}, because only one rule of a kind applies to a client; \
+             keep one of the two rules, or allow for both amounts together",
+            winner.rule
+        );
+        warnings.extend(
+            (!is_shadowed.contains(lifted.text())).then(|| Warning::rule(&lifted.rule, hint)),
+        );
+    }
     for (group, text) in limits.groups.iter().zip(&args.group) {
         warnings.extend(
             group

@@ -126,3 +126,35 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
     let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
     assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);
 }
+
+#[test]
+fn a_quota_that_looks_like_a_further_limit_names_the_one_that_it_lifts() {
+    for (lifted, winner) in [
+        (
+            "--connections=vhost:shop=3",
+            "--connections=vhost:shop,user:*=2",
+        ),
+        ("--connections=vhost:*=3", "--connections=user:*=20"),
+        ("--connections=vhost:shop=3", "--connections=user:bob=1"),
+        ("--connections=user:*=3", "--connections=peer:10.0.0.0/8=50"),
+        ("--rate=group:*/g=1Mi/s", "--rate=user:a=1Mi/m"),
+        ("--rate=user:*=9msg/s", "--rate=client:cam*=1msg/s"),
+    ] {
+        let found = warnings(&format!("--group=*/g=a,b {lifted} {winner}"));
+        let [lifted, winner] = [lifted, winner].map(|it| it.replacen('=', " ", 1));
+        let start = format!("warning: {lifted}: does not count the clients that match {winner},");
+        assert!(
+            matches!(&found[..], [it] if it.starts_with(&start)),
+            "{found:?}"
+        );
+    }
+    for exceptions in [
+        "--connections=user:*=2 --connections=user:bob=1 --connections=vhost:a,user:*=1",
+        "--connections=vhost:shop=3 --connections=user:admin*=0 --connections=user:bob=9",
+        "--connections=vhost:shop=3 --connections=vhost:lab,user:*=2",
+        "--group=*/g=a --connections=group:*/g=3 --connections=user:x*=2",
+        "--rate=vhost:shop=1Mi/s --rate=user:*=1msg/s --connections=client:*=1",
+    ] {
+        assert_eq!(warnings(exceptions), [""; 0], "{exceptions}");
+    }
+}

@@ -15,7 +15,7 @@ use super::report::{
     GroupDirection, GroupReport, Latest, LiveReport, MessageReport, OtherLimit, OtherRefusal,
     OtherRefusals, OversizedReport, RuleReport, VolumeReport,
 };
-use super::suggest;
+use super::suggest::{Suggested, Watched, suggest};
 use crate::config::size_text;
 use crate::telemetry::traffic::{MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, SizeClass};
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
@@ -84,6 +84,15 @@ impl LiveFacts {
         let [sent, received] = Direction::ALL.map(|it| now.direction(it, pick(it, all)));
         let (clients, by_client) = now.clients.iter().filter_map(|it| now.client(it)).unzip();
         let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&flows));
+        let watched = Watched {
+            flows: &flows,
+            problems: &problems,
+            time: traffic.uptime(),
+        };
+        let suggested = match suggestion {
+            Suggestion::Included => suggest(&watched, policy),
+            Suggestion::Omitted => Suggested::default(),
+        };
         FullReport {
             report: LiveReport {
                 version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -106,10 +115,8 @@ impl LiveFacts {
             rules,
             unlisted_rules,
             exact_from: [sent.1, received.1],
-            suggestion: match suggestion {
-                Suggestion::Included => suggest::limits_file(&flows, policy, &problems),
-                Suggestion::Omitted => String::new(),
-            },
+            suggestion: suggested.file,
+            suggestion_warnings: suggested.warnings,
             problems,
             oversized,
         }

@@ -191,6 +191,9 @@ pub(super) struct FullReport {
     pub(super) exact_from: [u64; 2],
     /// A limits file; empty if the caller does not show it.
     pub(super) suggestion: String,
+    /// Those of its comments that the operator must see before the file is replaced.
+    #[serde(default)]
+    pub(super) suggestion_warnings: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -404,6 +404,22 @@ fn merged_files_permit_what_any_permits_and_a_conflict_names_both() {
             "--limit address:d/+/a=1Ki;--limit address:d/+/b=1Mi",
         ),
         (
+            "--limit address:s*.*/*/DDATA/*/Camera=64Mi",
+            "--limit address:s*.*/*/DBIRTH/*/Press=1Mi;--limit address:s*.*/A/NBIRTH/*=256Ki",
+            "--limit address:s*.*/*/DBIRTH/*/Press=1Mi;--limit address:s*.*/*/DDATA/*/Camera=64Mi;\
+             --limit address:s*.*/A/NBIRTH/*=256Ki",
+        ),
+        (
+            "--limit address:a/+/x=64Mi",
+            "--limit address:a/b/#=1Ki",
+            "--limit address:a/+/x=64Mi;--limit address:a/b/#=1Ki;--limit address:a/b/x=64Mi",
+        ),
+        (
+            "--limit user:a=1Ki;--max-message-size 1Mi",
+            "--max-message-size 1Ki;--limit address:b=2Ki",
+            "--limit user:a=1Ki;--limit address:b=1Mi;--limit user:a,address:b=2Ki;--max-message-size 1Mi",
+        ),
+        (
             "--rate user:a=1Ki/s",
             "--rate=user:a=1024B/1s;--rate user:a=9msg/s",
             "--rate user:a=1Ki/s;--rate user:a=9msg/s",

@@ -7,11 +7,14 @@ pub use super::client_rules::ClientRule;
 pub use super::explain::{Choice, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
+pub use super::overlap::{Guard, Origin, RulesInForce, UnitedRule, lifted_quotas, united};
 pub use super::quota::Share;
 pub use super::rule::AnyRule;
 pub use super::rule_set::RuleId;
 use super::rule_set::RuleSet;
-use super::{AddressSyntax, Direction, Group, Identity, Limits, OnOversize, Policy, shadows};
+use super::{
+    AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, Rule, shadows,
+};
 
 /// The same policy with the rules of `--on-oversize-for`.
 pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[Group]) -> Policy {
@@ -68,6 +71,22 @@ pub fn shadowed_client_rules<'a>(
     let actions = policy.actions.iter();
     let actions = actions.flat_map(|set| shadows::described(set, syntaxes));
     quotas.chain(actions).collect()
+}
+
+/// The rules for sent messages that never apply. `rules` are those from which the policy was compiled.
+pub fn shadowed_ids(policy: &Policy, rules: &[Rule], syntaxes: &[AddressSyntax]) -> Vec<RuleId> {
+    let found = shadows::find(&policy.sizes.to_broker.set, rules, syntaxes);
+    found.into_iter().map(|it| it.id).collect()
+}
+
+/// Whether the vhost of an MQTT client is the server name of TLS.
+pub fn has_server_names(policy: &Policy) -> bool {
+    policy.has_server_names
+}
+
+/// The limit of messages without a rule.
+pub fn default_limit(policy: &Policy, direction: Direction) -> &Limit {
+    policy.sizes.get(direction).limit(None)
 }
 
 /// The size rule with this text; `None` for a default.

@@ -21,6 +21,7 @@ mod limits;
 mod listing;
 mod management;
 mod mistakes;
+mod overlap;
 mod pattern;
 mod precedence;
 mod quota;
@@ -36,7 +37,6 @@ mod subject;
 mod table;
 #[cfg(test)]
 mod tests;
-mod union;
 mod usage;
 
 use std::net::IpAddr;
@@ -49,6 +49,8 @@ pub use explain::{Explanation, Question};
 pub use limit::{ByteSize, Limit, Verdict};
 pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
 pub use limits::Limits;
+#[doc(hidden)]
+pub use overlap::unite;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 #[doc(hidden)]
 pub use quota::{Quota, QuotaKind, Quotas};
@@ -56,8 +58,6 @@ pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
 pub use size::SizeError;
 pub use spec::{PolicySpec, UndeclaredGroup};
 pub use subject::{AddressSyntax, Direction, Identity};
-#[doc(hidden)]
-pub use union::unite;
 #[doc(hidden)]
 pub use usage::{RuleUsage, Volume};
 

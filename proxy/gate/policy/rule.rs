@@ -82,10 +82,7 @@ pub trait AnyRule {
 
     /// The group selector; without one, the rule applies to any client.
     fn group(&self) -> Option<&GroupName> {
-        self.selectors().iter().find_map(|selector| match selector {
-            Selector::Group(name) => Some(name),
-            _ => None,
-        })
+        group_of(self.selectors())
     }
 }
 
@@ -97,6 +94,14 @@ impl AnyRule for Rule {
     fn text(&self) -> &str {
         &self.limit.rule
     }
+}
+
+/// The group among some selectors.
+pub(super) fn group_of(selectors: &[Selector]) -> Option<&GroupName> {
+    selectors.iter().find_map(|selector| match selector {
+        Selector::Group(name) => Some(name),
+        _ => None,
+    })
 }
 
 /// The address among some selectors.

@@ -17,6 +17,14 @@ use super::{
     Selector,
 };
 
+/// A rule that never applies.
+#[derive(Debug)]
+pub(super) struct Shadowed<'a, R> {
+    pub(super) id: RuleId,
+    pub(super) rule: &'a R,
+    pub(super) why: Shadow<'a>,
+}
+
 /// Why a rule never applies.
 #[derive(Debug)]
 pub(super) enum Shadow<'a> {
@@ -77,7 +85,7 @@ impl Policy {
             )
         };
         let found = Direction::ALL.into_iter().flat_map(of);
-        found.map(|(rule, why)| (rule, why.to_string())).collect()
+        found.map(|it| (it.rule, it.why.to_string())).collect()
     }
 }
 
@@ -88,7 +96,7 @@ pub(super) fn described<'a>(
 ) -> Vec<(&'a str, String)> {
     let found = find(set, set.values(), syntaxes).into_iter();
     found
-        .map(|(rule, why)| (rule.text(), why.to_string()))
+        .map(|it| (it.rule.text(), it.why.to_string()))
         .collect()
 }
 
@@ -97,7 +105,7 @@ pub(super) fn find<'a, R: AnyRule, V>(
     set: &RuleSet<V>,
     rules: &'a [R],
     syntaxes: &[AddressSyntax],
-) -> Vec<(&'a R, Shadow<'a>)> {
+) -> Vec<Shadowed<'a, R>> {
     let mut members = HashMap::<_, Vec<_>>::new();
     for group in set.clients().declared() {
         members.entry(&group.name).or_default().extend(&group.users);
@@ -112,7 +120,10 @@ pub(super) fn find<'a, R: AnyRule, V>(
         lookups: needed.min(comparisons / (1 + cost)),
     };
     with_ids(rules)
-        .filter_map(|(id, rule)| Some((rule, search.shadow(id, rules)?)))
+        .filter_map(|(id, rule)| {
+            let why = search.shadow(id, rules)?;
+            Some(Shadowed { id, rule, why })
+        })
         .collect()
 }
 

@@ -1,26 +1,36 @@
 //! `sizegate suggest`: the limits file in force, fitted to the traffic seen so far.
 //!
-//! `fleets` finds the addresses that belong together and the senders that are outliers. `plan` chooses the rules.
+//! | module | job |
+//! | --- | --- |
+//! | `patterns` | finds the addresses that belong together |
+//! | `outliers` | finds the senders that are far above the others there |
+//! | `selectors` | chooses the selectors of a new rule |
+//! | `plan` | decides which limits change, with the help of a `trial` of the new rules |
+//! | `proposals` | finds rules for the messages that the plan refuses, for the operator to decide on |
+//! | `file` | writes all this into the limits file |
 
-mod fleets;
+mod file;
+#[cfg(test)]
+mod forecast;
+mod outliers;
+mod patterns;
 mod plan;
+mod proposals;
+mod selectors;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 use std::io::{Write, stderr};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use argh::FromArgs;
-use gate::policy::Policy;
 
-use self::plan::Plan;
+pub(super) use self::file::{Suggested, Watched, suggest};
 use super::ask::Instance;
 use super::collect::Suggestion;
 use crate::cli::EarlyExit;
-use crate::config::{Draft, IDLE, REMARK, merge, rule_line};
-use crate::telemetry::Incident;
-use crate::telemetry::traffic::{ProblemReport, SizeClass};
+use crate::config::{IDLE, merge};
 
 /// Print a replacement for the limits file of a running sizegate, fitted to the traffic that it has seen.
 #[derive(Debug, FromArgs)]
@@ -37,76 +47,29 @@ pub(crate) struct SuggestArgs {
 
 impl SuggestArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
-        let file = match (self.listen.as_deref(), &self.merge[..]) {
+        let (file, warnings) = match (self.listen.as_deref(), &self.merge[..]) {
             (listen, []) => {
-                Instance::find("suggest", listen)?
-                    .report(Suggestion::Included)?
-                    .suggestion
+                let report = Instance::find("suggest", listen)?.report(Suggestion::Included)?;
+                (report.suggestion, report.suggestion_warnings)
             }
-            (None, files) => merge(files)?,
+            (None, files) => match merge(files)? {
+                Some(file) => (file, Vec::new()),
+                None => (IDLE.to_owned(), vec![IDLE.to_owned()]),
+            },
             (Some(word), _) => {
                 return Err(EarlyExit::usage([format!(
                     "{word:?}: write --merge before each file"
                 )]));
             }
         };
-        if file.contains(IDLE) {
-            // The output is usually redirected.
-            _ = writeln!(stderr(), "{IDLE}");
+        // The output is usually redirected, so its reader would miss these.
+        for warning in warnings {
+            _ = writeln!(stderr(), "{}", printable(&warning));
         }
-        let is_control = |c: char| c.is_control() && !"\n\t".contains(c);
-        Err(EarlyExit::done(
-            file.trim_end().replace(is_control, "\u{FFFD}"),
-        ))
+        Err(EarlyExit::done(printable(file.trim_end())))
     }
 }
 
-/// The replacement for the limits file of a policy. Without a file, it replaces the limits on the command line.
-pub(super) fn limits_file(
-    flows: &[SizeClass],
-    policy: &Arc<Policy>,
-    problems: &[ProblemReport],
-) -> String {
-    let (typed, file) = policy.source();
-    let [mut draft, fixed] = file.map_or([typed, ""], |it| [it, typed]).map(Draft::read);
-    draft.remove_comments(if flows.is_empty() { IDLE } else { REMARK });
-    if flows.is_empty() {
-        return format!("{draft}\n{IDLE}\n").trim_start().to_owned();
-    }
-    let plan = Plan::new(flows, policy, &fixed, &draft);
-    let mut remarks = plan.undecided;
-    for (selectors, size, largest) in plan.limits {
-        let is_typed = match &*selectors {
-            "" => fixed.values("--max-message-size").next().is_some(),
-            own => fixed.values("--limit").any(|it| plan::selectors(it) == own),
-        };
-        match is_typed {
-            true => remarks.push(format!(
-                "# {}  {REMARK} set this on the command line.",
-                rule_line(&selectors, size)
-            )),
-            false => draft.set(&selectors, size, largest),
-        }
-    }
-    let has = |kind| problems.iter().any(|it| it.kind == kind);
-    for (applies, text) in [
-        (
-            file.is_none() && !typed.is_empty(),
-            "Remove --max-message-size, --limit and --group from the command line.",
-        ),
-        (
-            has(Incident::MALFORMED),
-            "sizegate could not keep track of connections with malformed data: see sizegate top.",
-        ),
-        (
-            has(Incident::CONTROL_OVERSIZE),
-            "Any limit also enforces --max-control-size, which clients exceed: see the log.",
-        ),
-    ] {
-        remarks.extend(applies.then(|| format!("{REMARK} {text}")));
-    }
-    format!("{draft}\n\n{}", remarks.join("\n"))
-        .trim()
-        .to_owned()
-        + "\n"
+fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && !"\n\t".contains(c), "\u{FFFD}")
 }

@@ -1,284 +1,350 @@
-//! Chooses the limits: a rule in force keeps its messages, a user gets one rule, and a fleet one pattern.
+//! Decides which limits change. [`Plan::new`] has the steps.
 //!
-//! The real parser and policy check the result. A message that it does not permit becomes a rule in a comment.
+//! A rule in force keeps its messages and is only resized. Other large messages get a new rule: one for a user, or
+//! one pattern for a fleet. Guards keep a new rule from outranking the rules in force.
+//!
+//! ```text
+//! in force   user:backup=64Mi
+//! seen       ten users send 200 kB to files/dN/upload, and backup sends 5 MB there
+//!
+//! resized    user:backup=8Mi
+//! guard      user:backup,address:files/+/upload=8Mi
+//! new        address:files/+/upload=512Ki
+//! ```
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gate::VerdictKind;
-use gate::policy::{
-    AddressSyntax, ByteSize, Limit, Mode, Policy, PolicySpec, group_spec, limit_spec,
-};
+use gate::internal::{Guard, RuleId, RulesInForce, deciding_rules};
+use gate::policy::{Direction, Mode, Policy, Selector};
 
-use super::fleets::{FAR, MIN_OUTLIER, is_large, is_lone, outliers, patterns, senders};
-use crate::config::{Draft, REMARK, rule_line};
-use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
-use crate::telemetry::traffic::{Note, SizeClass, with_room};
+use super::outliers::{is_large, is_lone, usual};
+use super::patterns::patterns;
+use super::selectors::{self, SYNTAXES, Selectors};
+use super::trial::Trial;
+use crate::config::{SendRules, selectors_text};
+use crate::telemetry::traffic::shape::stem;
+use crate::telemetry::traffic::{SizeClass, with_room};
 
-/// The changes to a limits file.
-pub(super) struct Plan {
-    /// Selectors, which are empty for the default, a size, and the largest message.
-    pub(super) limits: Vec<(String, u64, Option<u64>)>,
-    /// Comments with rules for the operator to decide on.
-    pub(super) undecided: Vec<String>,
+/// The changes to the limits in force.
+pub(super) struct Plan<'a> {
+    pub(super) policy: &'a Arc<Policy>,
+    /// The rules from which the policy was compiled.
+    pub(super) configured: &'a SendRules,
+    pub(super) in_force: RulesInForce<'a>,
+    /// The largest first.
+    pub(super) flows: Vec<Flow<'a>>,
+    /// In the order of the file.
+    pub(super) added: Vec<AddedRule>,
+    /// The largest message that each limit must permit; 0 if all are small. Other limits stay as they are.
+    pub(super) needs: BTreeMap<Target, u64>,
+    /// The new rules that would have outranked rules in force, and for which the default has risen instead.
+    pub(super) abandoned: BTreeSet<String>,
 }
 
-impl Plan {
+/// Messages of similar size from one user to one address, with what is known about them.
+pub(super) struct Flow<'a> {
+    pub(super) class: &'a SizeClass,
+    pub(super) pattern: String,
+    /// The rule in force for its client's own names.
+    rule: Option<RuleId>,
+    /// Those for other readings of the names.
+    other_rules: Vec<RuleId>,
+    /// Whether it needs more than the smallest default, and the plan permits it.
+    pub(super) is_wanted: bool,
+}
+
+/// A limit of the planned file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target {
+    Default,
+    InForce(RuleId),
+    /// The rule at this index of [`Plan::added`].
+    Added(usize),
+}
+
+/// A rule that the file does not have yet.
+pub(super) struct AddedRule {
+    pub(super) selectors: Selectors,
+    /// For a guard, the rule in force whose size it has.
+    pub(super) keeps: Option<RuleId>,
+}
+
+/// A flow that the plan is to permit.
+struct Wish {
+    /// Its index in [`Plan::flows`].
+    flow: usize,
+    /// The new rule for it; empty for the default, and `None` if it has a rule in force.
+    rule: Option<Selectors>,
+    /// Whether it is too large, for too few senders, to raise the default.
+    is_lone: bool,
+}
+
+impl<'a> Plan<'a> {
     pub(super) fn new(
-        flows: &[SizeClass],
-        policy: &Arc<Policy>,
-        typed: &Draft,
-        file: &Draft,
+        classes: &'a [SizeClass],
+        policy: &'a Arc<Policy>,
+        configured: &'a SendRules,
     ) -> Self {
-        let (patterns, mut in_force) = (patterns(flows), BTreeMap::new());
+        let mut plan = Self {
+            policy,
+            configured,
+            in_force: RulesInForce::new(&configured.rules, &configured.groups),
+            flows: observe(classes, policy),
+            added: Vec::new(),
+            needs: BTreeMap::new(),
+            abandoned: BTreeSet::new(),
+        };
+        let wishes = plan.choose_rules(classes);
+        plan.add_with_guards(wishes);
+        plan.fit_to_trial();
+        plan
+    }
+
+    /// Step 1: chooses a rule for each large flow that is no outlier in its group.
+    fn choose_rules(&mut self, classes: &[SizeClass]) -> Vec<Wish> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for (flow, pattern) in flows.iter().zip(&patterns) {
-            let limit = flow.largest.limit_under(policy);
-            let rule = selectors(&limit.rule).to_owned();
-            let was_refused = flow.largest.verdict == VerdictKind::Denied;
-            let counts = match limit.allows(flow.largest.size) {
-                true => !was_refused || !rule.is_empty(),
-                false => !was_refused && policy.mode() == Mode::DryRun,
-            };
-            let user = user(flow)
-                .filter(|_| pattern.is_empty())
-                .map(|it| stem(it).unwrap_or(it));
-            let group = groups.entry((rule.clone(), pattern, user)).or_default();
-            group.extend(counts.then_some(flow));
-            in_force.insert(rule, limit.size.0);
-        }
-        // The largest message for each rule.
-        let (mut needs, mut wanted) = (BTreeMap::<String, u64>::new(), Vec::new());
-        for ((rule, pattern, _), group) in &groups {
-            let (_, usual) = group.split_at(outliers(group));
-            let fleet = fleet(usual, pattern);
-            for &flow in usual.iter().filter(|it| is_large(it)) {
-                let own = || own(flow, pattern, flows);
-                let chosen = Some(rule.clone())
-                    .filter(|it| !it.is_empty())
-                    .or(fleet.clone());
-                if let Some(chosen) = chosen.or_else(own).or_else(|| address(pattern, flow))
-                    && (!chosen.is_empty() || !is_lone(flow, usual))
-                {
-                    raise(needs.entry(chosen).or_default(), flow);
-                    wanted.push(flow);
-                }
-            }
-            if !usual.is_empty() {
-                needs.entry(String::new()).or_default();
-            }
-        }
-        // Only the rules with traffic can take a message from a new rule.
-        let values = |flag| typed.values(flag).chain(file.values(flag));
-        let old = values("--limit")
-            .map(selectors)
-            .filter(|&it| in_force.contains_key(it));
-        let new = needs
-            .keys()
-            .filter(|&it| !in_force.contains_key(it))
-            .cloned();
-        let order = Vec::from_iter(old.map(str::to_owned).chain(new));
-        let none = Limit::new(ByteSize(0), "");
-        let spec = PolicySpec {
-            send_rules: order
-                .iter()
-                .flat_map(|it| limit_spec("--limit", &format!("{it}=0")))
-                .collect(),
-            groups: values("--group").flat_map(group_spec).collect(),
-            ..PolicySpec::new(none.clone(), none)
-        };
-        let trial = Arc::new(Policy::compile(&spec).with_server_names());
-        let winner =
-            |flow: &SizeClass| selectors(&flow.largest.limit_under(&trial).rule).to_owned();
-        for flow in &wanted {
-            let winner = winner(flow);
-            for (rule, need) in needs.iter_mut().filter(|it| !it.0.is_empty()) {
-                if *rule == winner || !in_force.contains_key(rule) && may_capture(rule, flow) {
-                    raise(need, flow);
-                }
-            }
-        }
-        let syntaxes = SYNTAXES
-            .into_iter()
-            .filter(|&it| wanted.iter().any(|flow| flow.largest.syntax == it));
-        for (rule, _) in trial.shadowed(&spec, &Vec::from_iter(syntaxes)) {
-            needs.remove(selectors(&rule.limit().rule));
-        }
-        // A shared flow hides which rules its messages had, so none is lowered.
-        let is_vague = wanted
+        for (at, flow) in self
+            .flows
             .iter()
-            .any(|it| it.prefix.is_some() || it.has_several_users);
-        let default = with_room(needs.get("").copied().unwrap_or(0));
-        let size = |rule: &str| match (needs.get(rule), in_force.get(rule).copied()) {
-            (Some(_), _) if rule.is_empty() => default,
-            (None, old) | (_, old @ Some(0)) => old.unwrap_or(default),
-            (Some(&need), Some(old)) => with_room(need).max(if is_vague { old } else { 0 }),
-            (Some(&need), None) => with_room(need).max(default),
-        };
-        let mut undecided = BTreeMap::new();
-        for (flow, pattern) in flows.iter().zip(&patterns) {
-            if (1..flow.largest.size).contains(&size(&winner(flow)))
-                && undecided.len() < MAX_UNDECIDED
-            {
-                let rule = exception(flow, pattern, &winner(flow));
-                undecided.entry(rule).or_insert(&*flow.largest);
+            .enumerate()
+            .filter(|(_, it)| self.is_evidence(it))
+        {
+            // Without a pattern, only the same user or its siblings send comparable messages.
+            let user = selectors::user(flow.class).filter(|_| flow.pattern.is_empty());
+            let family = user.map(|name| stem(name).unwrap_or(name));
+            groups
+                .entry((flow.rule, &flow.pattern, family))
+                .or_default()
+                .push((at, flow.class));
+        }
+        if !groups.is_empty() {
+            self.needs.insert(Target::Default, 0);
+        }
+        let mut wishes = Vec::new();
+        for (&(rule, pattern, _), group) in &groups {
+            let all = Vec::from_iter(group.iter().map(|&(_, class)| class));
+            let usual = usual(&all);
+            let for_fleet = selectors::for_fleet(usual, pattern);
+            let large = group
+                .iter()
+                .skip(all.len() - usual.len())
+                .filter(|(_, class)| is_large(class));
+            for &(flow, class) in large {
+                let new = for_fleet
+                    .clone()
+                    .or_else(|| selectors::for_user(class, pattern, classes))
+                    .or_else(|| selectors::for_pattern(class, pattern));
+                if rule.is_some() || new.is_some() {
+                    wishes.push(Wish {
+                        flow,
+                        rule: new.filter(|_| rule.is_none()),
+                        is_lone: is_lone(class, usual),
+                    });
+                }
             }
         }
-        let mut undecided = Vec::from_iter(undecided);
-        undecided.sort_by_key(|(_, it)| Reverse(it.size));
-        let limit =
-            |(it, need): (&String, &u64)| (it.clone(), size(it), Some(*need).filter(|&it| it > 0));
-        Self {
-            limits: Vec::from_iter(needs.iter().map(limit)),
-            undecided: Vec::from_iter(undecided.iter().map(|(rule, it)| comment(rule, it))),
+        wishes
+    }
+
+    /// Whether the size of a flow shows what is needed. A refused message does not, unless the operator has since
+    /// written a rule for it. Nor does a message that an enforced limit would refuse today.
+    fn is_evidence(&self, flow: &Flow<'_>) -> bool {
+        let note = &flow.class.largest;
+        let is_permitted = note.limit_under(self.policy).allows(note.size);
+        match note.verdict {
+            VerdictKind::Denied => is_permitted && flow.has_rule(),
+            _ => is_permitted || self.policy.mode() == Mode::DryRun,
         }
+    }
+
+    /// Step 2: adds each new rule after its guards. If a rule cannot be guarded, the default rises instead.
+    fn add_with_guards(&mut self, mut wishes: Vec<Wish>) {
+        wishes.sort_by_cached_key(|wish| wish.rule.as_deref().map(selectors_text));
+        for wish in wishes {
+            let flow = self.flows.get(wish.flow).expect("a wish for a flow");
+            let (class, rule) = (flow.class, flow.rule);
+            let target = match (rule, wish.rule.filter(|it| !it.is_empty())) {
+                (Some(id), _) => Target::InForce(id),
+                (None, None) => Target::Default,
+                (None, Some(new)) => self
+                    .add(&new)
+                    .or_else(|| self.add(&selectors::in_vhost(&new, class)?))
+                    .unwrap_or_else(|| {
+                        self.abandoned
+                            .extend((!wish.is_lone).then(|| selectors_text(&new)));
+                        Target::Default
+                    }),
+            };
+            if target != Target::Default || !wish.is_lone {
+                self.raise(target, class);
+                self.flows
+                    .get_mut(wish.flow)
+                    .expect("the same flow")
+                    .is_wanted = true;
+            }
+        }
+    }
+
+    /// Adds a rule and its guards, unless they are there. `None` if the rule cannot be guarded.
+    fn add(&mut self, new: &[Selector]) -> Option<Target> {
+        let place = |added: &[AddedRule], rule: &[Selector]| {
+            added.iter().position(|it| it.selectors == rule)
+        };
+        if place(&self.added, new).is_none() {
+            for Guard { selectors, keeps } in self.in_force.guards(new)? {
+                if place(&self.added, &selectors).is_none() {
+                    self.added.push(AddedRule {
+                        selectors,
+                        keeps: Some(keeps),
+                    });
+                }
+            }
+            self.added.push(AddedRule {
+                selectors: new.to_vec(),
+                keeps: None,
+            });
+        }
+        place(&self.added, new).map(Target::Added)
+    }
+
+    /// Step 3: a flow may match another rule than the one chosen for it, so raises each rule that really applies.
+    /// Then drops the new rules that never apply.
+    fn fit_to_trial(&mut self) {
+        let trial = Trial::new(self.rules(), &self.configured.groups, self.policy);
+        let wanted = Vec::from_iter(self.wanted().map(|flow| (flow.class, flow.rule)));
+        for &(class, rule) in &wanted {
+            let mut targets = Vec::from_iter(trial.deciding(class).into_iter().flatten());
+            let unknown = self
+                .added()
+                .filter(|(_, it)| rule.is_none() && it.may_capture(class));
+            targets.extend(unknown.map(|(target, _)| target));
+            for target in targets {
+                self.raise(target, class);
+            }
+        }
+        let is_used = |syntax: &_| {
+            wanted
+                .iter()
+                .any(|(class, _)| class.largest.syntax == *syntax)
+        };
+        for target in trial.shadowed(&Vec::from_iter(SYNTAXES.into_iter().filter(is_used))) {
+            self.needs.remove(&target);
+        }
+    }
+
+    fn raise(&mut self, target: Target, class: &SizeClass) {
+        let need = self.needs.entry(self.sized_by(target)).or_default();
+        *need = class.largest.size.max(*need);
+    }
+
+    /// The size of a limit in the planned file; 0 is no limit.
+    pub(super) fn size(&self, target: Target) -> u64 {
+        let target = self.sized_by(target);
+        let old = self.old_size(target);
+        let Some(&need) = self.needs.get(&target) else {
+            return old;
+        };
+        match target {
+            Target::Default => with_room(need),
+            // The operator has exempted these messages.
+            Target::InForce(_) if old == 0 => 0,
+            // A shared flow hides which rules its messages had, so none is lowered.
+            Target::InForce(_) if self.wanted().any(|it| it.class.is_shared()) => {
+                with_room(need).max(old)
+            }
+            Target::InForce(_) => with_room(need),
+            // A new rule is there to raise limits.
+            Target::Added(_) => with_room(need).max(self.size(Target::Default)),
+        }
+    }
+
+    /// The size that is in force for the messages of a limit.
+    pub(super) fn old_size(&self, target: Target) -> u64 {
+        let rule = match self.sized_by(target) {
+            Target::InForce(id) => self.configured.rules.get(id.index()),
+            Target::Default | Target::Added(_) => None,
+        };
+        let default = || gate::internal::default_limit(self.policy, Direction::ToBroker);
+        rule.map_or_else(default, |rule| rule.limit()).size.0
+    }
+
+    /// The limit whose size a limit has: for a guard, the rule that it keeps.
+    fn sized_by(&self, target: Target) -> Target {
+        let keeps = match target {
+            Target::Added(at) => self.added.get(at).and_then(|it| it.keeps),
+            Target::Default | Target::InForce(_) => None,
+        };
+        keeps.map_or(target, Target::InForce)
+    }
+
+    /// The added rules that the file gets.
+    pub(super) fn added(&self) -> impl Iterator<Item = (Target, &AddedRule)> {
+        let all = (0..).map(Target::Added).zip(&self.added);
+        all.filter(|(target, rule)| rule.keeps.is_some() || self.needs.contains_key(target))
+    }
+
+    /// The planned rules that matter to the flows, in their order. A file may have 100,000 others.
+    pub(super) fn rules(&self) -> impl Iterator<Item = (Target, &[Selector])> {
+        let used = self
+            .flows
+            .iter()
+            .flat_map(|it| it.rule.iter().chain(&it.other_rules));
+        let used = BTreeSet::from_iter(used);
+        let in_force = (0..).map(RuleId::at).zip(&self.configured.rules);
+        // Any rule for a vhost can decide whether an MQTT client is in the vhost `/`.
+        let in_force = in_force.filter(move |(id, rule)| {
+            used.contains(id) || matches!(rule.selectors().last(), Some(Selector::Vhost(_)))
+        });
+        let in_force = in_force.map(|(id, rule)| (Target::InForce(id), rule.selectors()));
+        in_force.chain(
+            self.added()
+                .map(|(target, rule)| (target, &rule.selectors[..])),
+        )
+    }
+
+    fn wanted(&self) -> impl Iterator<Item = &Flow<'a>> {
+        self.flows.iter().filter(|it| it.is_wanted)
     }
 }
 
-/// The selectors in the text of a rule; empty for the default.
-pub(super) fn selectors(rule: &str) -> &str {
-    rule.trim_start_matches("--limit ")
-        .rsplit_once('=')
-        .unwrap_or_default()
-        .0
+impl Flow<'_> {
+    fn has_rule(&self) -> bool {
+        self.rule.is_some() || !self.other_rules.is_empty()
+    }
 }
 
-fn raise(need: &mut u64, flow: &SizeClass) {
-    *need = flow.largest.size.max(*need);
+impl AddedRule {
+    /// Whether it is a new rule that may match one of the addresses that a shared flow has lost.
+    fn may_capture(&self, class: &SizeClass) -> bool {
+        let ([address @ Selector::Address(_)], None) = (&self.selectors[..], self.keeps) else {
+            return false;
+        };
+        let Some(prefix) = class.prefix.as_ref().filter(|_| class.has_several_shapes) else {
+            return false;
+        };
+        let (own, theirs) = (address.to_string(), format!("address:{prefix}"));
+        let start = own.split(['*', '+', '#']).next().unwrap_or_default();
+        start.starts_with(&theirs) || theirs.starts_with(start)
+    }
 }
 
-/// Two selectors as one rule.
-fn joined(first: Option<String>, second: Option<String>) -> Option<String> {
-    let both = first.into_iter().chain(second.filter(|it| !it.is_empty()));
-    both.reduce(|first, second| format!("{first},{second}"))
-}
-
-/// The selectors for a user. One device must not raise all limits of a user that its fleet shares.
-fn own(flow: &SizeClass, pattern: &str, all: &[SizeClass]) -> Option<String> {
-    let name = checked(format!("user:{}", user(flow)?))?;
-    let mine = Vec::from_iter(all.iter().filter(|it| user(it) == user(flow)));
-    let is_narrow = is_lone(flow, &mine) && senders(&mine).len() >= 5;
-    joined(Some(name), address(pattern, flow).filter(|_| is_narrow))
-}
-
-/// The selector for all senders of a pattern, if each device is a user of its own.
-fn fleet(flows: &[&SizeClass], pattern: &str) -> Option<String> {
-    let large = Vec::from_iter(flows.iter().copied().filter(|it| is_large(it)));
-    let (first, median) = (large.first()?, large.get(large.len() / 2)?);
-    let users = BTreeSet::from_iter(large.iter().map(|it| user(it)));
-    let Some(name) = user(first) else {
-        return address(pattern, first).filter(|it| !it.is_empty());
-    };
-    let is_sibling = |it: Option<&str>| stem(name).is_some() && it.and_then(stem) == stem(name);
-    let has_siblings = flows
+/// Finds the pattern and the rules in force for each flow.
+fn observe<'a>(classes: &'a [SizeClass], policy: &Arc<Policy>) -> Vec<Flow<'a>> {
+    let flows = classes
         .iter()
-        .map(|it| user(it))
-        .any(|it| it != Some(name) && is_sibling(it));
-    let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
-    let are_alike = first.largest.size / 4 <= median.largest.size;
-    let is_near =
-        |it: &&SizeClass| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
-    match stem(name) {
-        // A node of a cluster may see too few devices to recognize an outlier.
-        _ if first.largest.size > MIN_OUTLIER && !large.iter().any(is_near) => None,
-        Some(stem)
-            if has_siblings
-                && stem.len() > 2
-                && !pattern.contains('*')
-                && users.iter().all(|&it| is_sibling(it)) =>
-        {
-            checked(format!("user:{stem}*"))
-        }
-        Some(_) if !pattern.is_empty() && (has_siblings || is_in_address) => {
-            address(pattern, first)
-        }
-        _ if are_alike && users.len() >= if is_in_address { 3 } else { 5 } => {
-            address(pattern, first)
-        }
-        _ => None,
-    }
+        .zip(patterns(classes))
+        .map(|(class, pattern)| {
+            let note = &class.largest;
+            let (rule, other_rules) = deciding_rules(&note.limits(policy), note.address.as_bytes());
+            Flow {
+                class,
+                pattern,
+                rule,
+                other_rules,
+                is_wanted: false,
+            }
+        });
+    flows.collect()
 }
-
-/// The user of a flow, if a rule can name it. Of a certificate's subject, that is the common name.
-fn user(flow: &SizeClass) -> Option<&str> {
-    let name = flow.largest.user().filter(|_| !flow.has_several_users)?;
-    let is_subject = name
-        .split(',')
-        .all(|it| it.contains('=') && !it.contains(['\\', '+']));
-    let name = name
-        .split(',')
-        .find(|it| is_subject && it.starts_with("CN="))
-        .unwrap_or(name);
-    (!name.contains(is_unsafe)).then_some(name)
-}
-
-/// The selector for a pattern. Without a pattern, only the default is left.
-fn address(pattern: &str, flow: &SizeClass) -> Option<String> {
-    let mut forms = [pattern.replace('#', "*"), pattern.replace('*', "+")];
-    if flow.largest.syntax == AddressSyntax::Topic {
-        forms.reverse();
-    }
-    let mut forms = forms.iter().filter(|it| !it.contains(UNSAFE));
-    forms
-        .find_map(|it| checked(format!("address:{it}")))
-        .or(pattern.is_empty().then(String::new))
-}
-
-/// A selector, if the parser reads it unchanged and has no warning.
-fn checked(selector: String) -> Option<String> {
-    let rule = limit_spec("--limit", &format!("{selector}=0")).ok()?;
-    (rule.mistake(&SYNTAXES).is_none() && rule.selectors().first()?.to_string() == selector)
-        .then_some(selector)
-}
-
-/// Whether a rule may match one of the unknown addresses of a flow.
-fn may_capture(rule: &str, flow: &SizeClass) -> bool {
-    let start = rule
-        .strip_prefix("address:")
-        .and_then(|it| it.split(['*', '+', '#']).next());
-    let prefix = flow.prefix.as_ref().filter(|_| flow.has_several_shapes);
-    start
-        .zip(prefix)
-        .is_some_and(|(a, b)| a.starts_with(b) || b.starts_with(a))
-}
-
-/// The narrowest lasting selectors for a flow; empty if it has none. A repetition of `taken` would never apply.
-fn exception(flow: &SizeClass, pattern: &str, taken: &str) -> String {
-    let (exact, id) = (&flow.largest.address, flow.largest.client.client.as_deref());
-    let lasts = words(exact)
-        .all(|(it, _)| stem(it).is_none_or(|stem| it.len() - stem.len() < 7) || Some(it) == id);
-    let is_exact =
-        lasts && flow.prefix.is_none() && !exact.contains(|c| is_unsafe(c) || "+#>%".contains(c));
-    let address = address(if is_exact { exact } else { pattern }, flow);
-    let user = user(flow).and_then(|it| checked(format!("user:{it}")));
-    let rule = joined(user, address);
-    let id = id.filter(|it| rule.as_deref() == Some(taken) && !it.contains(is_unsafe));
-    joined(rule, id.and_then(|it| checked(format!("client:{it}")))).unwrap_or_default()
-}
-
-/// A rule in a comment, with its evidence.
-fn comment(selectors: &str, note: &Note) -> String {
-    let (size, address) = (note.size, &note.address);
-    let why = match note.verdict {
-        VerdictKind::Denied => "were refused",
-        VerdictKind::WouldDeny => "were over their limit",
-        VerdictKind::Allowed => "are far above similar messages",
-    };
-    match selectors {
-        "" => format!(
-            "{REMARK} WARNING: no rule can name the sender of {size} bytes to {address:?}. Use client: or peer:."
-        ),
-        _ => format!(
-            "# {}  {REMARK} {size} bytes {why}.",
-            rule_line(selectors, with_room(size))
-        ),
-    }
-}
-
-const SYNTAXES: [AddressSyntax; 3] = [
-    AddressSyntax::Topic,
-    AddressSyntax::Name,
-    AddressSyntax::Node,
-];
-const MAX_UNDECIDED: usize = 32;

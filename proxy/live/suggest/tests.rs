@@ -1,128 +1,138 @@
+use std::path::PathBuf;
+use std::time::Duration;
+
 use gate::policy::AddressSyntax::{self, Name, Node, Topic};
-use gate::policy::{Action, Direction::ToBroker, Mode};
+use gate::policy::{Action, ByteSize, Direction::ToBroker, Limit, Limits, Mode};
 use gate::{LargeMessage, Refusal, VerdictKind};
 
 use super::*;
 use crate::config::Config;
-use crate::telemetry::Traffic;
 use crate::telemetry::traffic::tests::{Message, fields_of, message};
+use crate::telemetry::{ConnectionFields, Traffic};
 
-/// Sends messages from `USER@CLIENT` under a file without warnings. Returns the suggestion and the oversized ones.
-fn run(file: &str, syntax: AddressSyntax, messages: &[Message]) -> (String, Vec<Message>) {
-    let path = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&path, file).unwrap();
-    let (line, _) = crate::cli::read(["--limits-file".into(), path.path().into()].into_iter());
-    let config = Config::new(&line).expect(file);
-    assert!(config.warnings().is_empty(), "{}", config.report());
-    let (traffic, policy) = (
-        Traffic::new(tokio::time::Instant::now()),
-        &config.settings.policy,
-    );
-    let oversized = messages.iter().filter(|(sender, address, size)| {
+/// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`.
+pub(super) struct Site {
+    file: tempfile::NamedTempFile,
+    config: Config,
+    syntax: AddressSyntax,
+}
+
+impl Site {
+    pub(super) fn new(text: &str, syntax: AddressSyntax) -> Self {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text).unwrap();
+        let (line, _) = crate::cli::read(["--limits-file".into(), file.path().into()].into_iter());
+        let config = Config::new(&line).expect(text);
+        Self {
+            file,
+            config,
+            syntax,
+        }
+    }
+
+    pub(super) fn path(&self) -> PathBuf {
+        self.file.path().to_owned()
+    }
+
+    fn client<'a>(&self, sender: &'a str) -> (ConnectionFields<'a>, Limits) {
         let (user, client) = sender.split_once('@').unwrap_or((sender, "c"));
-        let (mut fields, connection) = (fields_of(user), &mut Default::default());
+        let mut fields = fields_of(user);
         fields.identity.client = Some(client);
-        let limits = policy.identify(&fields.identity, syntax);
-        let (limit, direction, size) =
-            (limits.limit(ToBroker, address.as_bytes()), ToBroker, *size);
+        (
+            fields,
+            self.config
+                .settings
+                .policy
+                .identify(&fields.identity, self.syntax),
+        )
+    }
+
+    pub(super) fn limit(&self, sender: &str, address: &str) -> Limit {
+        self.client(sender)
+            .1
+            .limit(ToBroker, address.as_bytes())
+            .clone()
+    }
+
+    /// The size of the rule that begins with this flag and these selectors.
+    pub(super) fn size_of(&self, start: &str) -> ByteSize {
+        let mut limits = self.config.settings.policy.usage().map(|it| it.limit);
+        limits
+            .find(|it| it.rule.starts_with(&format!("{start}=")))
+            .unwrap()
+            .size
+    }
+
+    /// Sends messages. Returns the suggestion and the oversized ones.
+    pub(super) fn run(&self, messages: &[Message]) -> (String, Vec<Message>) {
+        let traffic = Traffic::new(tokio::time::Instant::now());
+        let oversized = messages.iter().filter(|it| !self.send(&traffic, it));
+        let oversized = oversized.cloned().collect();
+        let watched = Watched {
+            flows: &traffic.flows(),
+            problems: &[],
+            time: Duration::from_secs(11_530),
+        };
+        (
+            suggest(&watched, &self.config.settings.policy).file,
+            oversized,
+        )
+    }
+
+    /// Returns whether the message is within its limit.
+    fn send(&self, traffic: &Traffic, (sender, address, size): &Message) -> bool {
+        let ((fields, limits), connection) = (self.client(sender), &mut Default::default());
+        let (direction, size) = (ToBroker, *size);
+        let limit = limits.limit(direction, address.as_bytes());
+        let address = address.clone();
         if limit.allows(size) {
             let large = LargeMessage {
                 direction,
                 size,
-                address: address.clone(),
+                address,
             };
             traffic.note(connection, &fields, &large, Some(&limits));
-            return false;
+            return true;
         }
-        let verdict = if policy.mode() == Mode::DryRun {
-            VerdictKind::WouldDeny
-        } else {
-            VerdictKind::Denied
-        };
         let refusal = Refusal {
             direction,
-            verdict,
+            verdict: match limits.policy().mode() {
+                Mode::DryRun => VerdictKind::WouldDeny,
+                Mode::Enforce => VerdictKind::Denied,
+            },
             action: Action::Reject,
-            address: Some(address.clone()),
+            address: Some(address),
             size,
             limit: limit.size.0,
             rule: limit.rule.clone(),
         };
         traffic.note_oversized(connection, &fields, &refusal, Some(&limits));
-        true
-    });
-    let oversized = oversized.cloned().collect();
-    (limits_file(&traffic.flows(), policy, &[]), oversized)
+        false
+    }
 }
 
-fn rules(file: &str) -> Vec<&str> {
+/// [`Site::run`] under a file that must cause no warning.
+pub(super) fn run(
+    file: &str,
+    syntax: AddressSyntax,
+    messages: &[Message],
+) -> (String, Vec<Message>) {
+    let site = Site::new(file, syntax);
+    assert!(
+        site.config.warnings().is_empty(),
+        "{}",
+        site.config.report()
+    );
+    site.run(messages)
+}
+
+pub(super) fn rules(file: &str) -> Vec<&str> {
     Vec::from_iter(file.lines().filter_map(|it| it.strip_prefix("--limit ")))
 }
 
-fn random(seed: impl std::hash::Hash) -> u64 {
+pub(super) fn random(seed: impl std::hash::Hash) -> u64 {
     use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
     BuildHasherDefault::<DefaultHasher>::new().hash_one(seed)
-}
-
-/// A day of a site. The last message is from a device that sends far too much.
-fn day(site: u64, day: u64, syntax: AddressSyntax) -> Vec<Message> {
-    let pick = |what: &str, below: u64| (random((site, what)) % below) as usize;
-    let id = |at| match (pick("ids", 3), random((site, day, at))) {
-        (0, _) => format!("cam{}", day * 1000 + at),
-        (1, bits) => format!("{bits:016x}"),
-        (_, bits) => String::from_iter(bits.to_le_bytes().map(|it| char::from(b'g' + it % 20))),
-    };
-    let routed = |topic: &str| match syntax {
-        Topic => topic.to_owned(),
-        Name => format!("plant/{}", topic.replace('/', ".")),
-        Node => format!("/exchanges/plant/{}", topic.replace('/', ".")),
-    };
-    let device = |at, topic: &str, size: u64| {
-        let sender = ["ID@ID", "fleet@ID", "@ID"][pick("logins", 3)].replace("ID", &id(at));
-        let topic = topic
-            .replace("ID", &id(at))
-            .replace("DAY", &format!("2026-01-0{day}"));
-        message(
-            sender,
-            routed(&topic),
-            size + random((day, at)) % (size / 3),
-        )
-    };
-    let topic = ["site/ID/image", "images/ID", "site/ID/DAY/image"][pick("topics", 3)];
-    let mut all = vec![message(
-        "backup",
-        routed(&format!("backup/2026-01-0{day}")),
-        5_000_000,
-    )];
-    for at in 0..[5, 9, 40, 400][pick("devices", 4)] + day {
-        all.extend([
-            device(at, topic, 100_000 << pick("sizes", 4)),
-            device(at, "site/ID/state", 200),
-        ]);
-    }
-    for at in 0..=pick("callers", 9) {
-        let queue = ["/", "/reply_", "/amq.gen-", "/amq.rabbitmq.reply-to.g1."][pick("queues", 4)];
-        let queue = format!("{queue}{:016x}", random((day, at)));
-        all.push(message(format!("app@{day}"), queue, 2_000_000 >> at));
-    }
-    all.push(device(3, topic, 50_000_000));
-    all
-}
-
-#[test]
-fn the_file_of_one_day_refuses_only_the_abuser_on_the_next() {
-    for (site, syntax) in (0..60).zip([Topic, Name, Node].into_iter().cycle()) {
-        let [mut first, mut second] = [0, 1].map(|it| day(site, it, syntax));
-        let (file, _) = run("", syntax, &first);
-        assert_eq!(rules(&file).len(), 3, "{site}: {file}");
-        assert_eq!(file.matches("\n# --limit ").count(), 1, "{site}: {file}");
-        second.push(message("stranger", "other/x", 200_000));
-        let (next, refused) = run(&file, syntax, &second);
-        assert_eq!(refused, second[second.len() - 2..], "{site}: {file}");
-        assert_eq!(run(&next, syntax, &second), (next, refused), "{site}");
-        first.reverse();
-        assert_eq!(run("", syntax, &first).0, file, "{site}");
-    }
 }
 
 #[test]
@@ -151,15 +161,18 @@ fn a_second_round_changes_only_the_limits_with_permitted_traffic() {
         ("x", "x", 2_000_000),
     ];
     let messages = messages.map(|(user, address, size)| message(user, address, size));
-    let expected = file
-        .replace("size=1Mi", "size 128Ki")
+    let expected = format!("# suggest: sizegate has watched for 3h 12m.\n\n{file}")
+        .replace(
+            "--max-message-size=1Mi",
+            "# suggest: Changed from 1Mi.\n--max-message-size 128Ki",
+        )
         .replace(
             "--limit user:free",
             "# Largest: 900000 bytes.\n--limit user:free",
         )
         .replace(
             "--limit 'address:a/#=64Mi",
-            "# Largest: 600000 bytes.\n--limit 'address:a/#=1Mi",
+            "# Largest: 600000 bytes.\n# suggest: Changed from 64Mi.\n--limit 'address:a/#=1Mi",
         )
         + "\n# --limit user:x,address:x=4Mi  # suggest: 2000000 bytes were refused.\n";
     assert_eq!(run(file, Topic, &messages).0, expected);
@@ -179,7 +192,7 @@ fn names_add_no_flag_and_no_wildcard() {
             let is_covered = run(&file, Topic, &messages).1.is_empty();
             assert_eq!(
                 file.matches("\n--").count(),
-                usize::from(is_covered),
+                1 + usize::from(is_covered),
                 "{file}"
             );
             assert_eq!(file.contains("WARNING"), !is_covered, "{file}");
@@ -199,7 +212,6 @@ fn one_device_with_huge_messages_raises_no_fleet() {
     for (user, to, expected) in [
         ("u", "s/c1/dump", &narrow[..]),
         ("", "1 2 3", &["address:images=512Ki"]),
-        ("", "images", &["address:images=512Ki"]),
     ] {
         let from = |device, to: &str, size| message(format!("{user}@c{device}"), to, size);
         let fleet = (0..5).map(|device| from(device, "images", 300_000));
@@ -232,4 +244,110 @@ fn keys_without_a_common_name_do_not_widen_to_their_exchange() {
     let day = ["backup", "images", "logs"].map(|it| message("", format!("plant/{it}.17"), 400_000));
     let (file, _) = run("", Name, &day);
     assert_eq!(rules(&file).len(), 3, "{file}");
+}
+
+#[test]
+fn a_rule_for_a_fleet_comes_with_a_guard_for_each_rule_that_it_would_outrank() {
+    let file = "--limit user:backup=64Mi\n--limit user:trusted=0\n--limit address:other/#=1Ki";
+    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 200_000);
+    let mut day = Vec::from_iter((0..10).map(upload));
+    day.push(message("backup", "files/d1/upload", 5_000_000));
+    let (file, _) = run(file, Topic, &day);
+    let expected = [
+        "user:backup=8Mi",
+        "user:trusted=0",
+        "address:other/#=1Ki",
+        "'user:backup,address:files/+/upload=8Mi'",
+        "'user:trusted,address:files/+/upload=0'",
+        "'address:files/+/upload=512Ki'",
+    ];
+    assert_eq!(rules(&file), expected);
+    assert_eq!(rules(&run(&file, Topic, &day).0), expected);
+
+    let crowded = String::from_iter((0..100).map(|it| format!("--limit user:u{it}=1Ki\n")));
+    let (file, _) = run(&crowded, Topic, &day[..10]);
+    assert_eq!(rules(&file).len(), 100);
+    assert!(
+        file.contains("\n--max-message-size 512Ki\n") && file.contains("files/+/upload, which"),
+        "{file}"
+    );
+}
+
+#[test]
+fn a_refusal_by_a_rule_proposes_to_resize_that_rule() {
+    for (rule, size, proposed) in [
+        ("user:celery=2Mi", 5_000_000, "user:celery=8Mi"),
+        ("address:jobs=2Mi", 5_000_000, "address:jobs=8Mi"),
+        ("client:q7=100", 500, "client:q7=1Ki"),
+    ] {
+        let day = [message("celery@q7", "jobs", size)];
+        let (file, _) = run(&format!("--limit {rule}"), Topic, &day);
+        let proposals = Vec::from_iter(file.lines().filter_map(|it| it.strip_prefix("# --limit ")));
+        assert!(
+            matches!(proposals[..], [it] if it.starts_with(proposed)),
+            "{file}"
+        );
+        let accepted = Site::new(&file.replace("# --", "--"), Topic);
+        assert_eq!(accepted.run(&day).1, []);
+    }
+}
+
+#[test]
+fn patterns_keep_words_that_never_vary_and_use_the_wildcards_of_mqtt() {
+    for (topics, expected) in [
+        (
+            "spBv1.0/A/DBIRTH/e1/Oven spBv1.0/A/DBIRTH/e1/Press",
+            "spBv1.0/+/DBIRTH/#",
+        ),
+        ("spBv1.0/A/NBIRTH/gateway", "spBv1.0/+/NBIRTH/#"),
+        ("api/v1.2/17/image", "api/v1.2/+/image"),
+        (
+            "plant7/c1/image plant7/c2/image plant7/c3/image",
+            "plant7/+/image",
+        ),
+        (
+            "plant7/c1/image plant8/c2/image plant7/c3/image",
+            "+/+/image",
+        ),
+        (
+            "x/1/birth/Oven x/1/birth/Press x/2/birth/Mill",
+            "x/+/birth/+",
+        ),
+    ] {
+        let day = topics
+            .split(' ')
+            .zip(0..)
+            .map(|(it, at)| message(format!("@k{at}"), it, 200_000));
+        let (file, _) = run("", Topic, &Vec::from_iter(day));
+        assert_eq!(rules(&file), [format!("'address:{expected}=512Ki'")]);
+    }
+}
+
+#[test]
+fn an_edit_that_is_not_in_force_causes_a_warning() {
+    let site = Site::new("--limit user:a=1Ki\n", Topic);
+    let day = [message("a", "t", 100)];
+    assert!(!site.run(&day).0.contains("WARNING"));
+    std::fs::write(site.path(), "--limit user:a=2Ki\n").unwrap();
+    for day in [&day[..], &[]] {
+        assert!(site.run(day).0.contains("differs from the limits in force"));
+    }
+}
+
+#[test]
+fn a_merged_rule_names_the_largest_message_of_all_files() {
+    let files = [(900, "2Mi"), (1000, "1Mi")].map(|(largest, size)| {
+        let text = format!("# Largest: {largest} bytes.\n--max-message-size {size}\n");
+        Site::new(
+            &format!("{text}# Largest: {largest} bytes.\n--limit user:a={size}"),
+            Topic,
+        )
+    });
+    let merged = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+    assert_eq!(
+        merged.matches("# Largest: 1000 bytes.").count(),
+        2,
+        "{merged}"
+    );
+    assert_eq!(rules(&merged), ["user:a=2Mi"]);
 }

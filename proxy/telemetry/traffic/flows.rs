@@ -28,6 +28,11 @@ pub(crate) struct SizeClass {
 }
 
 impl SizeClass {
+    /// Whether it has lost the names of some of its users or addresses.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.prefix.is_some() || self.has_several_users
+    }
+
     /// Returns whether the message is the largest so far.
     fn add(&mut self, note: &Arc<Note>, sender: u64) -> bool {
         let (known, address) = (&self.largest.address, &note.address);
@@ -80,7 +85,12 @@ impl FlowTable {
             let hash = |name: &str| self.hasher.hash_one((name, &note.rule));
             let (name, most) = match detail {
                 Exact => (
-                    Some(self.hasher.hash_one((user, &note.address, &note.rule))),
+                    Some(self.hasher.hash_one((
+                        user,
+                        &note.client.vhost,
+                        &note.address,
+                        &note.rule,
+                    ))),
                     MAX_EXACT,
                 ),
                 Shape => (
@@ -137,7 +147,12 @@ fn order(note: &Note) -> impl Ord {
 
 /// The limit for a size: the power of two that lets a message grow by at least half.
 pub(crate) fn with_room(size: u64) -> u64 {
-    let grown = size.saturating_add(size / 2).max(MIN_SUGGESTED);
+    with_room_below_floor(size).max(MIN_SUGGESTED)
+}
+
+/// The same, also below [`MIN_SUGGESTED`].
+pub(crate) fn with_room_below_floor(size: u64) -> u64 {
+    let grown = size.saturating_add(size / 2);
     grown.checked_next_power_of_two().unwrap_or(size)
 }
 

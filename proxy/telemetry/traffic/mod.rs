@@ -29,7 +29,7 @@ use tokio::time::Instant;
 
 pub use clients::ClientSums;
 pub(crate) use clients::MOST_CLIENTS;
-pub(crate) use flows::{MIN_SUGGESTED, SizeClass, with_room};
+pub(crate) use flows::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
 pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;

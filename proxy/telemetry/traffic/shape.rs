@@ -8,6 +8,9 @@ pub(crate) fn shape(address: &str) -> String {
     {
         return format!("{}{name}*", shape(start));
     }
+    if let Some(shape) = sparkplug(address) {
+        return shape;
+    }
     let mut shape = String::new();
     for (word, separator) in words(address) {
         match stem(word) {
@@ -22,12 +25,45 @@ pub(crate) fn shape(address: &str) -> String {
 
 /// The words of an address, each with the separator after it.
 pub(crate) fn words(address: &str) -> impl Iterator<Item = (&str, &str)> {
-    let words = address.split_inclusive(['/', '.']);
+    let levels = address.split_inclusive('/');
+    let words = levels.flat_map(|level| {
+        // The dot in a level such as `v1.2/` separates nothing.
+        let is_whole = level.strip_suffix('/').is_some_and(is_version);
+        level.split_inclusive(move |c| c == '.' && !is_whole)
+    });
     words.map(|it| it.split_at(it.trim_end_matches(['/', '.']).len()))
+}
+
+/// Sparkplug's topics are `spBv1.0/GROUP/TYPE/NODE[/DEVICE]` (Sparkplug 3.0 §4.1), and only the type tells the size.
+fn sparkplug(address: &str) -> Option<String> {
+    let mut levels = address.split('/');
+    let (namespace, _group, kind) = (levels.next()?, levels.next()?, levels.next()?);
+    let is_type = matches!(
+        kind.strip_prefix(['N', 'D']),
+        Some("BIRTH" | "DATA" | "DEATH" | "CMD")
+    );
+    (is_type && matches!(namespace, "spAv1.0" | "spBv1.0"))
+        .then(|| format!("{namespace}/*/{kind}/#"))
+}
+
+/// Whether a word is a version with a dot, such as `v1.2`, `1.0` or `spBv1.0`.
+fn is_version(word: &str) -> bool {
+    let number = word.trim_start_matches(|c: char| c.is_ascii_alphabetic() || "-_".contains(c));
+    let name = word.strip_suffix(number).unwrap_or_default();
+    let is_digit = |text: &str| matches!(text.as_bytes(), [b'0'..=b'9']);
+    let has_dot = number
+        .split_once('.')
+        .is_some_and(|(major, minor)| is_digit(major) && is_digit(minor));
+    // `dev1.2` is a device.
+    let before = name.strip_suffix('v').unwrap_or(name);
+    has_dot && (name.is_empty() || before != name && !before.ends_with(char::is_lowercase))
 }
 
 /// The fixed beginning of a word that varies: `reply_` of `reply_9f3a`. None for `image`, `v2` and `zigbee2mqtt`.
 pub(crate) fn stem(word: &str) -> Option<&str> {
+    if is_version(word) {
+        return None;
+    }
     let (start, rest) = word.split_at(
         word.find(|c: char| c.is_ascii_digit())
             .unwrap_or(word.len()),

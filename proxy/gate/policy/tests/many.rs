@@ -104,7 +104,8 @@ proptest! {
         let specs = lists.iter().map(|(rules, size)| spec(*size, &Vec::from_iter(rules.iter().map(String::as_str)), &GROUPS));
         let specs = Vec::from_iter(specs);
         let mut union = spec(lists.iter().map(|it| it.1).max().unwrap(), &[], &GROUPS);
-        union.send_rules = unite(&Vec::from_iter(specs.iter().map(|it| (&it.send_rules[..], Some(it.send.size.0)))));
+        let lists = Vec::from_iter(specs.iter().map(|it| (&it.send_rules[..], Some(it.send.size.0))));
+        union.send_rules = internal::united(&lists, &specs[0].groups).into_iter().map(|it| it.rule).collect();
         let policies = Vec::from_iter([&union].into_iter().chain(&specs).map(|it| Arc::new(Policy::compile(it))));
         for at in 0..24 {
             let [vhost, user, client] = [["a", "a.b"][at % 2], ["a", "ab"][at / 2 % 2], ["a", "ab"][at / 4 % 2]].map(Some);

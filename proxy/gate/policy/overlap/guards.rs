@@ -1,0 +1,117 @@
+//! Rules that keep a new rule from outranking the rules in force.
+//!
+//! A guard repeats a rule in force for the messages that it shares with the new rule:
+//!
+//! ```text
+//! in force   user:backup=64Mi
+//! new        address:files/#=512Ki              an address outranks a user
+//! guard      user:backup,address:files/#=64Mi   more selectors outrank both
+//! ```
+//!
+//! With its guards, the new rule applies only to messages that had no rule before.
+
+use super::extent::{Extent, Members};
+use super::list::{Entry, cover, rivals};
+use crate::policy::rule_set::{RuleId, with_ids};
+use crate::policy::{Group, Rule, Selector};
+
+/// The rules that a new rule must not outrank.
+#[derive(Debug)]
+pub struct RulesInForce<'a> {
+    entries: Vec<Entry<'a>>,
+    members: Members<'a>,
+}
+
+/// A rule that must have the size of a rule in force.
+#[derive(Clone, Debug)]
+pub struct Guard {
+    /// From the highest rank to the lowest.
+    pub selectors: Vec<Selector>,
+    /// The rule in force.
+    pub keeps: RuleId,
+}
+
+impl<'a> RulesInForce<'a> {
+    /// The rules in their configured order.
+    pub fn new(rules: &'a [Rule], groups: &'a [Group]) -> Self {
+        Self {
+            entries: with_ids(rules)
+                .map(|(id, rule)| Entry::new(id, rule))
+                .collect(),
+            members: Members::new(groups),
+        }
+    }
+
+    /// The guards for a new rule. They must stand in this order, after the rules in force and before the new rule.
+    ///
+    /// `None` if it would need too many, or if no selectors can name one of its overlaps.
+    pub fn guards(&self, selectors: &[Selector]) -> Option<Vec<Guard>> {
+        let new = Extent::new(selectors);
+        let mut guards = Vec::new();
+        self.guard_against(&new, None, &mut guards)?;
+        // A guard can outrank other rules in force too, and so can the guards against it.
+        let mut checked = 0;
+        while let Some((extent, kept)) = guards.get(checked).cloned() {
+            self.guard_against(&extent, Some(kept), &mut guards)?;
+            checked += 1;
+        }
+        // Between guards of the same precedence, the order is that of the rules that they keep.
+        guards.sort_by_key(|(_, kept)| (&kept.extent.best, kept.id));
+        let guards = guards.into_iter().map(|(extent, kept)| Guard {
+            selectors: extent.selectors().to_vec(),
+            keeps: kept.id,
+        });
+        Some(guards.collect())
+    }
+
+    /// Adds the guards against one added rule. If that is itself a guard, it stands for the rule `kept`.
+    fn guard_against<'s>(
+        &'s self,
+        added: &Extent<'_>,
+        kept: Option<&Entry<'_>>,
+        guards: &mut Vec<(Extent<'a>, &'s Entry<'a>)>,
+    ) -> Option<()> {
+        // With the same precedence, a rule in force comes first.
+        let outranked = rivals(&self.entries, kept).filter(|it| added.best < it.extent.worst);
+        for rival in outranked {
+            if kept.is_some_and(|kept| keep_their_order(rival, kept, added)) {
+                continue;
+            }
+            for selectors in added.shared(&rival.extent, &self.members) {
+                let part = Extent::new(selectors);
+                if !rival.extent.covers(&part, &self.members) || part.worst > added.best {
+                    return None;
+                }
+                let first = cover(&self.entries, &part, &self.members)?;
+                let is_known = guards
+                    .iter()
+                    .any(|(it, _)| it.selectors() == part.selectors());
+                // A rule in force that is not outranked needs no guard.
+                if !is_known && added.best < first.extent.worst {
+                    guards.push((part, first));
+                }
+                if guards.len() > MAX_GUARDS {
+                    return None;
+                }
+            }
+        }
+        Some(())
+    }
+}
+
+/// Whether the guards of two rules are in the order of these rules by themselves. That is so if the rules have
+/// the same kinds of selectors, and `guard` has added only other kinds to those of `kept`.
+fn keep_their_order(rival: &Entry<'_>, kept: &Entry<'_>, guard: &Extent<'_>) -> bool {
+    let [rival, kept] = [rival, kept].map(|it| it.extent.selectors());
+    rival
+        .iter()
+        .map(Selector::rank)
+        .eq(kept.iter().map(Selector::rank))
+        && kept.len() < guard.selectors().len()
+        && kept
+            .iter()
+            .all(|it| guard.selectors().contains(it) && !matches!(it, Selector::Address(_)))
+}
+
+/// With more guards for one new rule, a limits file could no longer be read and maintained.
+const MAX_GUARDS: usize = 64;

@@ -1,0 +1,70 @@
+//! A list of size rules that is searched with the selectors of another rule instead of a message.
+
+use super::extent::{Extent, Members};
+use crate::policy::Rule;
+use crate::policy::rule_set::RuleId;
+
+/// A rule of the list.
+#[derive(Debug)]
+pub(super) struct Entry<'a> {
+    pub(super) id: RuleId,
+    pub(super) rule: &'a Rule,
+    pub(super) extent: Extent<'a>,
+}
+
+impl<'a> Entry<'a> {
+    pub(super) fn new(id: RuleId, rule: &'a Rule) -> Self {
+        let extent = Extent::new(rule.selectors());
+        Self { id, rule, extent }
+    }
+
+    /// The largest size that it permits.
+    pub(super) fn ceiling(&self) -> u64 {
+        self.rule.limit().ceiling()
+    }
+}
+
+/// The first rule that matches all messages of an extent. It decides on them, except where a rival does.
+pub(super) fn cover<'l, 'a>(
+    list: &'l [Entry<'a>],
+    extent: &Extent<'_>,
+    members: &Members<'_>,
+) -> Option<&'l Entry<'a>> {
+    let covering = list.iter().filter(|it| it.extent.covers(extent, members));
+    covering.min_by_key(|it| {
+        (
+            it.extent.range_within(extent, members).into_inner().1,
+            it.id,
+        )
+    })
+}
+
+/// The largest size of the rules that match all messages of an extent, and may each be the first for some of them.
+pub(super) fn most_permitted(
+    list: &[Entry<'_>],
+    extent: &Extent<'_>,
+    members: &Members<'_>,
+) -> Option<u64> {
+    let covering = list.iter().filter(|it| it.extent.covers(extent, members));
+    let covering = Vec::from_iter(covering.map(|it| (it, it.extent.range_within(extent, members))));
+    let last = covering
+        .iter()
+        .map(|(it, range)| (range.end(), it.id))
+        .min()?;
+    let first = covering
+        .iter()
+        .filter(|(it, range)| (range.start(), it.id) <= last);
+    first.map(|(it, _)| it.ceiling()).max()
+}
+
+/// The rules that may come before a cover.
+pub(super) fn rivals<'l, 'a>(
+    list: &'l [Entry<'a>],
+    cover: Option<&Entry<'_>>,
+) -> impl Iterator<Item = &'l Entry<'a>> {
+    list.iter().filter(move |it| {
+        cover.is_none_or(|cover| {
+            it.id != cover.id && (&it.extent.best, it.id) < (&cover.extent.worst, cover.id)
+        })
+    })
+}

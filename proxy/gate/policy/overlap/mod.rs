@@ -1,0 +1,21 @@
+//! Compares rules with each other instead of with messages.
+//!
+//! `patterns` finds the names that two patterns share, and `extent` the messages that two rules share. `list`
+//! finds the rules of a list that decide on the messages of another rule. Three users build on these:
+//!
+//! | module | question |
+//! | --- | --- |
+//! | `union` | Which rules permit what any of several files permits? |
+//! | `guards` | Which rules keep a new rule from outranking those in force? |
+//! | `lifted` | Which rates and connection limits take clients out of a shared allowance? |
+
+mod extent;
+mod guards;
+mod lifted;
+mod list;
+mod patterns;
+mod union;
+
+pub use guards::{Guard, RulesInForce};
+pub use lifted::lifted_quotas;
+pub use union::{Origin, UnitedRule, unite, united};

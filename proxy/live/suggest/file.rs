@@ -1,0 +1,258 @@
+//! Writes a plan into the limits file in force. Without a file, the result replaces the limits on the command line.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::VerdictKind;
+use gate::internal::{Guard, source_path};
+use gate::policy::Policy;
+
+use super::plan::{Plan, Target};
+use super::proposals::{Change, Exception, Proposal, proposals};
+use crate::config::{
+    Draft, IDLE, Line, REMARK, SendLimit, SendRules, differs_on_disk, limit_text, selectors_text,
+};
+use crate::telemetry::Incident;
+use crate::telemetry::traffic::{ProblemReport, SizeClass};
+
+/// What sizegate has seen.
+pub(in crate::live) struct Watched<'a> {
+    /// The largest first.
+    pub(in crate::live) flows: &'a [SizeClass],
+    pub(in crate::live) problems: &'a [ProblemReport],
+    pub(in crate::live) time: Duration,
+}
+
+/// A suggestion.
+#[derive(Debug, Default)]
+pub(in crate::live) struct Suggested {
+    /// The replacement for the limits file.
+    pub(in crate::live) file: String,
+    /// Those of its comments that the operator must see before the file is replaced.
+    pub(in crate::live) warnings: Vec<String>,
+}
+
+/// The limits file of a policy, fitted to the traffic.
+pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
+    let (typed, text) = policy.source();
+    // The rules of the command line come first, as they do in the policy.
+    let mut configured = SendRules::default();
+    let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
+    let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
+    let mut warnings = Vec::from_iter(edited_on_disk(policy));
+    if watched.flows.is_empty() {
+        file.remove_comments(IDLE);
+        warnings.push(IDLE.to_owned());
+        let file = format!("{file}\n{}\n", warnings.join("\n"));
+        return Suggested {
+            file: file.trim_start().to_owned(),
+            warnings,
+        };
+    }
+    file.remove_comments(REMARK);
+    let plan = Plan::new(watched.flows, policy, &configured);
+    let mut writer = Writer {
+        plan: &plan,
+        file,
+        command_line,
+        end: Vec::new(),
+    };
+    writer.write(proposals(&plan));
+    let Writer { file, mut end, .. } = writer;
+    if text.is_none() && !typed.is_empty() {
+        end.push(format!(
+            "{REMARK} Remove --max-message-size, --limit and --group from the command line."
+        ));
+    }
+    end.extend(problem_remarks(watched.problems));
+    end.extend(warnings.iter().cloned());
+    let head = format!(
+        "{REMARK} sizegate has watched for {}.",
+        time_text(watched.time)
+    );
+    let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));
+    Suggested {
+        file: file.trim().to_owned() + "\n",
+        warnings,
+    }
+}
+
+struct Writer<'a> {
+    plan: &'a Plan<'a>,
+    file: Draft,
+    /// The limits that no file can change.
+    command_line: Draft,
+    /// The comments at the end of the file.
+    end: Vec<String>,
+}
+
+impl Writer<'_> {
+    fn write(&mut self, proposals: Vec<Proposal<'_>>) {
+        let mut added = Vec::new();
+        for (&target, &need) in &self.plan.needs {
+            if let Some(limit) = send_limit(target) {
+                self.resize(target, limit, Some(need).filter(|&it| it > 0));
+            }
+        }
+        for (target, rule) in self.plan.added() {
+            let line = match rule.keeps {
+                Some(keeps) => self.guard_line(&Guard {
+                    selectors: rule.selectors.clone(),
+                    keeps,
+                }),
+                None => {
+                    let mut line = Line::new(&rule.selectors, self.plan.size(target));
+                    line.set_largest(self.plan.needs.get(&target).copied());
+                    let old = limit_text(self.plan.old_size(target));
+                    line.comment(format!("{REMARK} New rule. These messages had {old}."));
+                    line
+                }
+            };
+            added.push((target, line));
+        }
+        for proposal in proposals {
+            self.propose(&proposal, &mut added);
+        }
+        for (_, line) in added {
+            self.file.append(line);
+        }
+        for rule in &self.plan.abandoned {
+            self.end.push(format!(
+                "{REMARK} The default has risen instead of a rule for {rule}, which would outrank your rules."
+            ));
+        }
+    }
+
+    /// Gives the default or a rule in force its planned size.
+    fn resize(&mut self, target: Target, limit: SendLimit, largest: Option<u64>) {
+        let (old, size) = (self.plan.old_size(target), self.plan.size(target));
+        if let Some(line) = self.command_line.line(limit) {
+            let (line, old_text) = (line.with_size(size), limit_text(old));
+            let remark =
+                format!("# {line}  {REMARK} set this on the command line, instead of {old_text}.");
+            self.end.extend((size != old).then_some(remark));
+        } else if let Some(line) = self.file.line(limit) {
+            line.set_largest(largest);
+            line.resize(old, size);
+        } else if limit == SendLimit::Default {
+            let mut line = Line::new(&[], old);
+            line.set_largest(largest);
+            line.resize(old, size);
+            self.file.append(line);
+        }
+    }
+
+    fn guard_line(&mut self, guard: &Guard) -> Line {
+        let mut line = Line::new(&guard.selectors, self.guard_size(guard));
+        line.comment(format!(
+            "# Keeps the limit of {}, which a rule below would outrank.",
+            self.kept(guard)
+        ));
+        line
+    }
+
+    /// A rule on the command line keeps its size until the operator changes it, so its guard is not lowered.
+    fn guard_size(&mut self, guard: &Guard) -> u64 {
+        let kept = Target::InForce(guard.keeps);
+        match self.command_line.line(SendLimit::Rule(guard.keeps)) {
+            Some(_) => self.plan.size(kept).max(self.plan.old_size(kept)),
+            None => self.plan.size(kept),
+        }
+    }
+
+    fn kept(&self, guard: &Guard) -> String {
+        let rule = self.plan.configured.rules.get(guard.keeps.index());
+        rule.map(|it| selectors_text(it.selectors()))
+            .unwrap_or_default()
+    }
+
+    fn propose(&mut self, proposal: &Proposal<'_>, added: &mut [(Target, Line)]) {
+        let Proposal {
+            change,
+            size,
+            message,
+        } = proposal;
+        let why = match message.verdict {
+            VerdictKind::Denied => "were refused",
+            VerdictKind::WouldDeny => "were over their limit",
+            VerdictKind::Allowed => "are far above similar messages",
+        };
+        let remark = format!("{REMARK} {} bytes {why}.", message.size);
+        match change {
+            Change::Resize(target) => {
+                let limit = send_limit(*target);
+                let new = added.iter_mut().find(|(it, _)| it == target).map(|(_, line)| line);
+                if let Some(line) = limit.and_then(|it| self.command_line.line(it)) {
+                    let line = line.with_size(*size);
+                    self.end.push(format!("# {line}  {remark} Set this on the command line."));
+                } else if let Some(line) = new.or_else(|| self.file.line(limit?)) {
+                    // Of two rules with the same selectors the first applies, so the proposal stands above.
+                    line.comment(format!("# {}  {remark} Use this instead of the line below.", line.with_size(*size)));
+                }
+            }
+            Change::Exception(Exception { selectors, guards }) => {
+                for guard in guards.iter().flatten() {
+                    let size = self.guard_size(guard);
+                    let (line, kept) = (Line::new(&guard.selectors, size).with_size(size), self.kept(guard));
+                    self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
+                }
+                let line = Line::new(selectors, *size).with_size(*size);
+let caution = if guards.is_none() { " This outranks some of your rules." } else { "" };
+self.end.push(format!("# {line}  {remark}{caution}"));
+            }
+            Change::Impossible => self.end.push(format!(
+                "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",
+                message.size, message.address
+            )),
+        }
+    }
+}
+
+/// The line of a limit that is already configured.
+fn send_limit(target: Target) -> Option<SendLimit> {
+    match target {
+        Target::Default => Some(SendLimit::Default),
+        Target::InForce(id) => Some(SendLimit::Rule(id)),
+        Target::Added(_) => None,
+    }
+}
+
+/// The suggestion begins with the file in force, so it lacks an edit that has not been loaded.
+fn edited_on_disk(policy: &Policy) -> Option<String> {
+    let (path, in_force) = source_path(policy).zip(policy.source().1)?;
+    differs_on_disk(path, in_force).then(|| {
+        format!(
+            "{REMARK} WARNING: {path:?} differs from the limits in force, and this file would overwrite that edit. \
+             Reload it, and run suggest again."
+        )
+    })
+}
+
+/// The problems that make the suggestion incomplete.
+fn problem_remarks(problems: &[ProblemReport]) -> impl Iterator<Item = String> {
+    let remarks = [
+        (
+            Incident::MALFORMED,
+            "sizegate could not keep track of connections with malformed data: see sizegate top.",
+        ),
+        (
+            Incident::CONTROL_OVERSIZE,
+            "Any limit also enforces --max-control-size, which clients exceed: see the log.",
+        ),
+    ];
+    let applying = remarks
+        .into_iter()
+        .filter(|(kind, _)| problems.iter().any(|it| it.kind == *kind));
+    applying.map(|(_, text)| format!("{REMARK} {text}"))
+}
+
+/// A time such as `3h 12m`. Seconds matter only in the first minute.
+fn time_text(time: Duration) -> String {
+    let seconds = time.as_secs();
+    let rounded = if seconds < 60 {
+        seconds
+    } else {
+        seconds - seconds % 60
+    };
+    humantime::format_duration(Duration::from_secs(rounded)).to_string()
+}
