@@ -121,7 +121,7 @@ impl ConnectionRecord {
     #[inline]
     pub(super) fn meter(&mut self) -> Meter {
         let meter = self.metrics.traffic().meter(&mut self.traffic);
-        set_note_scope(self.traffic.scope);
+        set_note_scope(self.traffic.scope());
         meter
     }
 

@@ -94,23 +94,25 @@ impl Meter {
         self.noted_from[direction as usize].wrapping_sub(1)
     }
 
+    /// Reports an allowed message with its address, unless that repeats an earlier report.
     #[cold]
     pub(crate) fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
-        if direction == Direction::ToBroker
-            && size > Self::MAX_UNNOTED
-            && is_repeated(address, size)
-        {
-            return;
-        }
-        let address = String::from_utf8_lossy(address).into_owned();
-        let is_same = |it: &Report| matches!(it, Report::Large(it) if it.address == address);
-        let has_enough =
-            || self.reports.len() >= MAX_SMALL_NOTES || self.reports.iter().any(is_same);
-        if direction == Direction::ToClient || size <= Self::MAX_UNNOTED && has_enough() {
+        let is_repeated = is_repeated(direction, address, size);
+        let has_enough = match direction {
+            // Each address of large messages may need a rule.
+            Direction::ToBroker if size > Self::MAX_UNNOTED => false,
+            Direction::ToBroker => is_repeated || self.reports.len() >= MAX_SMALL_NOTES,
+            Direction::ToClient => true,
+        };
+        if has_enough {
             // Until the end of the turn, only larger messages are noted.
             self.noted_from[direction as usize] = size.saturating_add(1);
         }
+        if is_repeated {
+            return;
+        }
+        let address = String::from_utf8_lossy(address).into_owned();
         self.reports.push(Report::Large(LargeMessage {
             direction,
             size,

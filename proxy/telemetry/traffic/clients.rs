@@ -206,7 +206,7 @@ impl ListedClients {
         let found = self.find(fields, is_due);
         if let Some(counters) = self.own(found) {
             counters.add(meter);
-            connection.note_anew();
+            connection.chooser.begin_anew();
         }
         // The names of a client are not final before the broker has accepted it.
         if fields.is_accepted {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use gate::{Meter, VerdictKind};
 
 use super::Note;
+use super::chooser::Novelty;
 use super::shape::{has_name, shape, words};
 
 /// Messages of similar size.
@@ -31,6 +32,17 @@ impl SizeClass {
     /// Whether it has lost the names of some of its users or addresses.
     pub(crate) fn is_shared(&self) -> bool {
         self.prefix.is_some() || self.has_several_users
+    }
+
+    fn new(note: &Arc<Note>) -> Self {
+        Self {
+            largest: Arc::clone(note),
+            prefix: None,
+            has_several_shapes: false,
+            has_several_users: false,
+            senders: Vec::new(),
+            over_limit: 0,
+        }
     }
 
     /// Returns whether the message is the largest so far.
@@ -59,73 +71,113 @@ impl SizeClass {
 #[derive(Debug, Default)]
 pub(super) struct FlowTable {
     /// By size band and detail, so that a flood of one kind displaces no other, and then by a keyed hash.
-    flows: HashMap<(u8, Detail), HashMap<u64, SizeClass>>,
+    flows: HashMap<(Band, Detail), HashMap<u64, SizeClass>>,
     hasher: RandomState,
 }
 
-/// What the messages of a flow have in common.
+/// How much the size of a message matters to a suggestion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Band {
+    /// Only samples of these are noted.
+    Small,
+    /// Within the smallest default that is suggested.
+    Medium,
+    Large,
+}
+
+impl Band {
+    fn of(size: u64) -> Self {
+        if size <= Meter::MAX_UNNOTED {
+            Self::Small
+        } else if with_room(size) <= MIN_SUGGESTED {
+            Self::Medium
+        } else {
+            Self::Large
+        }
+    }
+}
+
+/// What the messages of a flow have in common, besides their size and their verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Detail {
+    /// The user and the address.
     Exact,
     Shape,
     User,
     FirstWord,
+    /// Only whether they have a rule.
     Size,
 }
 
+impl Detail {
+    /// A message gets the first detail that has room for it.
+    const ALL: [Self; 5] = [
+        Self::Exact,
+        Self::Shape,
+        Self::User,
+        Self::FirstWord,
+        Self::Size,
+    ];
+
+    /// The most flows of one band.
+    fn room(self) -> usize {
+        match self {
+            Self::Exact => MAX_EXACT,
+            Self::Shape | Self::User | Self::FirstWord => MAX_SHARED,
+            // There are only a few sizes.
+            Self::Size => usize::MAX,
+        }
+    }
+
+    /// A hash of this detail of a message; `None` if the message lacks it.
+    fn hash(self, note: &Note, hasher: &RandomState) -> Option<u64> {
+        let with_rule = |name: &str| hasher.hash_one((name, &note.rule));
+        match self {
+            Self::Exact => {
+                Some(hasher.hash_one((note.user(), &note.client.vhost, &note.address, &note.rule)))
+            }
+            Self::Shape => Some(&*shape(&note.address))
+                .filter(|it| has_name(it))
+                .map(with_rule),
+            Self::User => note.user().map(with_rule),
+            Self::FirstWord => words(&note.address)
+                .map(|(word, _)| word)
+                .find(|it| has_name(it))
+                .map(with_rule),
+            Self::Size => Some(hasher.hash_one(note.has_rule)),
+        }
+    }
+}
+
 impl FlowTable {
-    /// Adds a message. Returns whether it has a new address or size.
-    pub(super) fn add(&mut self, note: &Arc<Note>, connection: u64) -> bool {
-        use Detail::{Exact, FirstWord, Shape, Size, User};
-        let class = with_room(note.size).min(1 << 32);
-        let band = u8::from(note.size > Meter::MAX_UNNOTED) + u8::from(class > MIN_SUGGESTED);
-        let (id, user) = (&note.client.client, note.user());
-        let sender = self.hasher.hash_one((user, id.as_ref().ok_or(connection)));
-        for detail in [Exact, Shape, User, FirstWord, Size] {
-            let hash = |name: &str| self.hasher.hash_one((name, &note.rule));
-            let (name, most) = match detail {
-                Exact => (
-                    Some(self.hasher.hash_one((
-                        user,
-                        &note.client.vhost,
-                        &note.address,
-                        &note.rule,
-                    ))),
-                    MAX_EXACT,
-                ),
-                Shape => (
-                    Some(&*shape(&note.address))
-                        .filter(|it| has_name(it))
-                        .map(hash),
-                    MAX_SHARED,
-                ),
-                User => (user.map(hash), MAX_SHARED),
-                FirstWord => (
-                    words(&note.address)
-                        .find(|it| has_name(it.0))
-                        .map(|it| hash(it.0)),
-                    MAX_SHARED,
-                ),
-                Size => (Some(u64::from(note.has_rule())), usize::MAX),
+    /// Adds a message.
+    pub(super) fn add(&mut self, note: &Arc<Note>, connection: u64) -> Novelty {
+        let limit = with_room(note.size).min(LARGEST_CLASS);
+        // A client without an id is a sender of its own on each connection.
+        let sender = self
+            .hasher
+            .hash_one((note.user(), note.client.client.as_ref().ok_or(connection)));
+        for detail in Detail::ALL {
+            let Some(name) = detail.hash(note, &self.hasher) else {
+                continue;
             };
             let key = self
                 .hasher
-                .hash_one((name, class, note.verdict, note.syntax));
-            let flows = self.flows.entry((band, detail)).or_default();
+                .hash_one((name, limit, note.verdict, note.syntax));
+            let flows = self.flows.entry((Band::of(note.size), detail)).or_default();
             let is_new = !flows.contains_key(&key);
-            if name.is_some() && (!is_new || flows.len() < most) {
-                let flow = flows.entry(key).or_insert_with(|| SizeClass {
-                    largest: Arc::clone(note),
-                    prefix: None,
-                    has_several_shapes: false,
-                    has_several_users: false,
-                    senders: Vec::new(),
-                    over_limit: 0,
-                });
-                return flow.add(note, sender) || is_new;
+            if is_new && flows.len() >= detail.room() {
+                continue;
             }
+            let flow = flows.entry(key).or_insert_with(|| SizeClass::new(note));
+            let has_grown = flow.add(note, sender);
+            return if is_new || has_grown {
+                Novelty::New
+            } else {
+                Novelty::Known
+            };
         }
-        unreachable!("the last table has room for each size")
+        unreachable!("the last detail has room for each size")
     }
 
     /// The largest first.
@@ -161,4 +213,7 @@ pub(crate) const MIN_SUGGESTED: u64 = 128 << 10;
 /// The most flows of one band with a whole address, and with each lesser detail.
 pub(super) const MAX_EXACT: usize = 192;
 pub(super) const MAX_SHARED: usize = 32;
+/// Enough to tell a fleet from a few faulty devices.
 const MAX_SENDERS: usize = 8;
+/// No broker takes larger messages, so all of them share a flow.
+const LARGEST_CLASS: u64 = 1 << 32;

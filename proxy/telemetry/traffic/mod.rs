@@ -1,10 +1,18 @@
 //! Who sends what: facts for `sizegate top` and the live page, in a fixed amount of memory.
 //!
-//! [`clients`] counts the messages of the clients that send and receive the most, [`latest`] keeps the
-//! largest and the refused messages with their addresses, and [`history`] turns counters into the sums of
-//! the last hour and the last day. [`users`] counts by user, and [`flows`] keeps the sizes for
-//! `sizegate suggest`. [`notes`] decides which messages they learn about.
+//! The gate counts each message in a [`Meter`], and reports a few with their address ([`chooser`]). Each such report
+//! becomes a note ([`notes`]).
+//!
+//! | table | from counts | from notes |
+//! | --- | --- | --- |
+//! | [`clients`], [`users`] | the sums of each | its largest message |
+//! | [`history`] | the sums of the last hour and the last day | |
+//! | [`flows`] | | the largest sizes by user and address, for `sizegate suggest` |
+//! | [`latest`] | | the largest and the refused messages |
+//!
+//! [`problems`] and [`guests`] list events that are not messages.
 
+mod chooser;
 mod clients;
 mod flows;
 mod guests;
@@ -19,7 +27,6 @@ pub(crate) mod tests;
 mod users;
 
 use std::cell::LazyCell;
-use std::hash::RandomState;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -36,12 +43,12 @@ pub use latest::NotedMessage;
 pub(crate) use note::{Note, Peak, Peaks};
 pub(crate) use problems::ProblemReport;
 
+use chooser::{NoteChooser, SharedNeeds};
 use clients::{KnownCounters, ListedClients};
 use flows::FlowTable;
 use guests::RemoteGuests;
 use history::{History, Period};
 use latest::NotedMessages;
-use notes::{LatestNote, MAX_SAMPLES, SAMPLES_A_SECOND};
 use problems::ProblemList;
 use users::{ListedUsers, UserCounters, UserSums};
 
@@ -53,14 +60,10 @@ pub struct Traffic {
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     flows: Mutex<FlowTable>,
-    hasher: RandomState,
-    /// The small messages that may still be noted as samples.
-    samples: AtomicU64,
+    needs: SharedNeeds,
     remote_guests: RemoteGuests,
     problems: ProblemList,
     noted: Mutex<NotedMessages>,
-    /// The size that a message must exceed to be among the largest.
-    large: AtomicU64,
     started: Instant,
     /// The number of the current second, from 1.
     second: AtomicU64,
@@ -76,24 +79,19 @@ pub struct Traffic {
 pub struct ConnectionTraffic {
     counters: KnownCounters,
     user: UserCounters,
-    /// The size of its largest message, by direction.
-    largest: [u64; 2],
-    /// The same for allowed messages to the broker up to [`Meter::MAX_UNNOTED`].
-    largest_small: u64,
+    chooser: NoteChooser,
     /// Its messages until the broker accepts it.
     early: Vec<Arc<Note>>,
-    /// Its latest note in this second.
-    latest: Option<LatestNote>,
-    /// The latest second in which it had a turn; 0 before the first turn.
-    second: u32,
-    /// The reloads of the limits before that turn.
+    /// The reloads of the limits before its latest turn.
     reloads: u32,
-    /// A number for this connection and this second alone.
-    pub(crate) scope: u64,
-    /// The messages that it has noted in this second.
-    notes: u32,
-    /// See [`Meter::noted_from`].
-    noted_from: [u64; 2],
+}
+
+impl ConnectionTraffic {
+    /// The number within which the gate skips repeated notes in this turn.
+    #[inline]
+    pub(crate) fn scope(&self) -> u64 {
+        self.chooser.scope()
+    }
 }
 
 impl Traffic {
@@ -103,12 +101,10 @@ impl Traffic {
             clients: ListedClients::default(),
             users: Mutex::default(),
             flows: Mutex::default(),
-            hasher: RandomState::new(),
-            samples: AtomicU64::new(MAX_SAMPLES),
+            needs: SharedNeeds::default(),
             remote_guests: RemoteGuests::default(),
             problems: ProblemList::default(),
             noted: Mutex::default(),
-            large: AtomicU64::new(0),
             started: now,
             second: AtomicU64::new(1),
             history: Mutex::default(),
@@ -121,19 +117,12 @@ impl Traffic {
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
         if connection.reloads != self.reloads() {
-            (connection.reloads, connection.second) = (self.reloads(), 0);
-            connection.note_anew();
+            connection.reloads = self.reloads();
+            connection.chooser.begin_anew();
         }
-        let second = self.second.load(Relaxed) as u32;
-        if second != connection.second {
-            connection.second = second;
-            connection.scope = NEXT_SCOPE.fetch_add(1, Relaxed);
-            connection.notes = 0;
-            connection.latest = None;
-            self.choose_notes(connection);
-        }
+        let second = self.second.load(Relaxed);
         Meter {
-            noted_from: connection.noted_from,
+            noted_from: connection.chooser.thresholds(second, &self.needs),
             ..Meter::default()
         }
     }
@@ -147,6 +136,7 @@ impl Traffic {
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
         let fields = LazyCell::new(fields);
+        connection.chooser.end_turn(meter, &self.needs);
         if meter.messages != [[0; 3]; 2] {
             self.clients.add(connection, meter, || *fields);
             connection.user.add(meter);
@@ -165,7 +155,7 @@ impl Traffic {
 
     fn add_large(&self, large: NotedMessage) {
         let smallest = lock(&self.noted).add_large(large);
-        self.large.store(smallest, Relaxed);
+        self.needs.least_of_largest.store(smallest, Relaxed);
     }
 
     /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
@@ -173,8 +163,7 @@ impl Traffic {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
-        let samples = self.samples.load(Relaxed) + SAMPLES_A_SECOND;
-        self.samples.store(samples.min(MAX_SAMPLES), Relaxed);
+        self.needs.samples.refill();
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
@@ -188,7 +177,7 @@ impl Traffic {
                 history.begin(period, *sums);
             }
             let smallest = lock(&self.noted).forget(now);
-            self.large.store(smallest, Relaxed);
+            self.needs.least_of_largest.store(smallest, Relaxed);
         }
     }
 
@@ -276,8 +265,6 @@ impl Traffic {
         largest
     }
 }
-
-static NEXT_SCOPE: AtomicU64 = AtomicU64::new(1);
 
 pub(super) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)

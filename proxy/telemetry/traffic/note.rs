@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+use gate::internal::rule_id;
 use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
 use gate::{Direction, Limits, VerdictKind};
 
@@ -13,6 +14,8 @@ pub(crate) struct Note {
     pub(super) message: NotedMessage,
     pub(crate) verdict: VerdictKind,
     pub(crate) syntax: AddressSyntax,
+    /// Whether a rule set the limit, and not the default.
+    pub(super) has_rule: bool,
     /// Whether a rule for the user can raise the limit.
     pub(super) is_verified: bool,
     /// The reloads of the limits before the verdict.
@@ -20,14 +23,27 @@ pub(crate) struct Note {
 }
 
 impl Note {
+    /// `limits` are those of the client, if the gate has identified it.
+    pub(super) fn new(
+        message: NotedMessage,
+        verdict: VerdictKind,
+        limits: Option<&Limits>,
+        reloads: u32,
+    ) -> Arc<Self> {
+        let rule = limits.and_then(|it| rule_id(it.policy(), message.direction, &message.rule));
+        Arc::new(Self {
+            message,
+            verdict,
+            syntax: limits.map_or(AddressSyntax::Name, Limits::syntax),
+            has_rule: rule.is_some(),
+            is_verified: !limits.is_some_and(Limits::has_unverified_user),
+            reloads,
+        })
+    }
+
     /// The user, if a rule for it can raise the limit.
     pub(crate) fn user(&self) -> Option<&str> {
         self.client.user.as_deref().filter(|_| self.is_verified)
-    }
-
-    /// Whether a rule set the limit, and not the default.
-    pub(crate) fn has_rule(&self) -> bool {
-        self.rule.contains('=')
     }
 
     /// The limit that the gate applied.

@@ -6,9 +6,9 @@ use gate::policy::{AddressSyntax, Identity, Mode, OnOversize};
 use gate::policy::{ByteSize, Limit, Policy};
 use gate::{Direction, Histogram, Limits, Report, VerdictKind};
 
+use super::chooser::{MAX_SAMPLES, MOST_NOTES};
 use super::clients::MOST_CLIENTS;
 use super::latest::MOST_MESSAGES;
-use super::notes::MOST_NOTES;
 use super::*;
 
 const MINUTE: u64 = 60;
@@ -156,7 +156,7 @@ fn the_largest_messages_are_kept_one_for_each_client_and_address() {
 #[test]
 fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
     let mut scene = Scene::new();
-    scene.traffic.samples.store(0, Relaxed);
+    (0..MAX_SAMPLES).for_each(|_| scene.traffic.needs.samples.spend());
     for address in 0..100 {
         scene.send("bridge", &format!("topic {address}"), 1000);
     }
@@ -246,6 +246,7 @@ fn turn(
         Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic)
     });
     let mut meter = traffic.meter(connection);
+    gate::contract::set_note_scope(connection.scope());
     for (_, address, size) in messages {
         meter.allowed(Direction::ToBroker, *size, || address);
     }
@@ -263,10 +264,14 @@ fn a_stream_of_small_messages_is_hardly_noted_and_hides_no_larger_one() {
     let (traffic, mut connection) = (Scene::new().traffic, ConnectionTraffic::default());
     let mut send = |messages: &[Message]| turn(&traffic, &mut connection, fields_of("u"), messages);
     let notes: usize = (0..5000).map(|_| send(&[message("u", "a", 100)])).sum();
-    assert_eq!(notes as u64, MAX_SAMPLES + 1);
+    // The client gets its row with the first message, and the second is noted for that row.
+    assert_eq!(notes, 2);
     send(&[("b", 900_000), ("c", 9_000), ("c", 101)].map(|(to, size)| message("u", to, size)));
     let sizes = Vec::from_iter(traffic.flows().iter().map(|it| it.largest.size));
     assert_eq!(sizes, [900_000, 9_000, 101, 100]);
+    // The repetitions have spent the samples, so the gate's fast path takes all further ones.
+    let meter = traffic.meter(&mut connection);
+    assert!(meter.is_small(Direction::ToBroker, 100));
 }
 
 #[test]
