@@ -125,7 +125,7 @@ fn a_default_rabbitmq_accepts_its_guest_only_from_loopback() {
 fn token(subject: &str, key_file: &str) -> &'static str {
     let parts = [
         json!({"alg": "ES256", "kid": "k"}),
-        json!({"sub": subject, "aud": "rabbitmq", "scope": "rabbitmq.read:*/*"}),
+        json!({"sub": subject, "aud": "rabbitmq", "scope": "rabbitmq.read:*/*", "exp": YEAR_2100}),
     ];
     let signed = parts
         .map(|it| BASE64URL_NOPAD.encode(it.to_string().as_bytes()))
@@ -154,7 +154,8 @@ fn remote_clients_log_in_to_rabbitmq_with_a_token_or_a_certificate() {
          mqtt.listeners.tcp.1 = 127.0.0.1:{mqtt}\nmqtt.listeners.ssl.1 = 127.0.0.1:{mqtts}\n\
          mqtt.proxy_protocol = true\nmqtt.ssl_cert_login = true\nssl_cert_login_from = common_name\n\
          ssl_options.cacertfile = {at}stranger-ca.crt\nssl_options.verify = verify_peer\n\
-         ssl_options.certfile = {at}server.crt\nssl_options.keyfile = {at}server.key\n"
+         ssl_options.certfile = {at}server.crt\nssl_options.keyfile = {at}server.key\n\
+         loopback_users = none\n"
     );
     let plugins = ["rabbitmq_auth_backend_oauth2", "rabbitmq_mqtt"];
     let broker = RabbitMq::start_with(Release::V4, None, &plugins, &lines);
@@ -214,3 +215,6 @@ fn remote_clients_log_in_to_rabbitmq_with_a_token_or_a_certificate() {
         Login::Mqtt(Some(["guest"; 2]))
     ));
 }
+
+/// RabbitMQ 4.3 refuses a token that never expires.
+const YEAR_2100: u64 = 4_102_444_800;

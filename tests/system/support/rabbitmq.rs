@@ -74,6 +74,10 @@ impl RabbitMq {
             plugins.extend(["rabbitmq_amqp1_0", "rabbitmq_mqtt"]);
             lines +=
                 &format!("mqtt.listeners.tcp.1 = 127.0.0.1:{mqtt}\nmqtt.allow_anonymous = true\n");
+        } else {
+            // The same clients serve RabbitMQ 3, so they use what 4.3 no longer permits by default.
+            lines += "deprecated_features.permit.amqp_address_v1 = true\n\
+                      deprecated_features.permit.transient_nonexcl_queues = true\n";
         }
         if host.is_some() {
             lines = lines.replace("= 127.0.0.1:", "= ");
