@@ -4,7 +4,10 @@ use std::collections::HashMap;
 use std::iter::repeat;
 use std::sync::Arc;
 
-use gate::internal::{ClientRule, with_actions, with_source_path, with_unadvertised};
+use certs::internal::ClientAuth;
+use gate::internal::{
+    ClientRule, with_actions, with_optional_certificates, with_source_path, with_unadvertised,
+};
 use gate::policy::{
     Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
 };
@@ -99,6 +102,9 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
     policy = with_unadvertised(policy, &rules.unadvertised, groups);
     if args.mqtt_vhost == VhostSource::ServerName {
         policy = policy.with_server_names();
+    }
+    if line.tls_client_auth() == ClientAuth::Optional {
+        policy = with_optional_certificates(policy);
     }
     if line.has_auto_control_size() {
         policy = policy.with_auto_control_size();

@@ -178,7 +178,10 @@ impl Guard {
         let is_certified = login.kind == LoginKind::External && self.names.subject.is_some();
         if let Some(user) = login.user.as_deref().filter(|_| !is_certified) {
             self.names.user = Some(user.into());
-            self.names.is_unverified = login.is_unverified;
+            let policy = &self.settings.policy;
+            let lacks_certificate = self.names.subject.is_none()
+                && login.names().any(|name| policy.needs_certificate_for(name));
+            self.names.is_unverified = login.is_unverified || lacks_certificate;
         }
         self.names.token = login.token.clone().map(Box::new);
         let policy = &self.settings.policy;

@@ -33,6 +33,14 @@ pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Gro
     }
 }
 
+/// The same policy for `--tls-client-auth optional`.
+pub fn with_optional_certificates(policy: Policy) -> Policy {
+    Policy {
+        has_optional_certificates: true,
+        ..policy
+    }
+}
+
 /// The same policy with the name of the limits file from which it was made.
 pub fn with_source_path(policy: Policy, source_path: Option<PathBuf>) -> Policy {
     Policy {

@@ -87,6 +87,8 @@ pub struct Policy {
     local_users: Vec<String>,
     /// Whether the broker sees the names in the certificates of clients.
     has_issuer: bool,
+    /// Whether clients with and without a certificate share a listener.
+    has_optional_certificates: bool,
     /// The rules for the clients to which no limit is advertised.
     unadvertised: Option<RuleSet<ClientRule<()>>>,
     /// The rules that choose the action for certain clients.
@@ -130,6 +132,7 @@ impl Policy {
             mode: spec.mode,
             local_users: Vec::new(),
             has_issuer: false,
+            has_optional_certificates: false,
             unadvertised: None,
             actions: None,
             actions_as_sizes: OnceLock::new(),
@@ -191,6 +194,12 @@ impl Policy {
     #[doc(hidden)]
     pub fn has_issuer(&self) -> bool {
         self.has_issuer
+    }
+
+    /// Whether only a certificate proves this user name. Where certificates are optional, a client could otherwise
+    /// leave its certificate out, and claim the subject of another.
+    pub(crate) fn needs_certificate_for(&self, user: &str) -> bool {
+        self.has_optional_certificates && pattern::is_attribute(user)
     }
 
     /// The same policy with rules for rates and connections.

@@ -102,7 +102,8 @@ fn an_optional_certificate_must_be_valid_and_alone_gives_its_name() {
         (alice.clone(), None, true),
         (alice.tls_12(), None, true),
         (nobody.clone(), None, false),
-        (nobody.tls_12(), Some("alice"), false),
+        (nobody.clone(), Some("vhost:CN=alice"), false),
+        (nobody.tls_12(), Some("CN=alice"), false),
     ] {
         let mut client = connect(&conversation, &client, "localhost").unwrap();
         let mut hello = Connect::new(Version::V5, "c");

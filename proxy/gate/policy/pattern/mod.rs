@@ -20,7 +20,7 @@ pub use glob::Glob;
 pub(crate) use map::probes;
 pub(crate) use map::{Pattern, PatternMap, Shape};
 pub(crate) use spelling::{MQTT_EXCHANGE, destination};
-pub(crate) use user::{UserMap, matches_user};
+pub(crate) use user::{UserMap, is_attribute, matches_user};
 pub use vhost::VhostPattern;
 
 /// An invalid pattern.
