@@ -274,6 +274,21 @@ fn a_rule_for_a_fleet_comes_with_a_guard_for_each_rule_that_it_would_outrank() {
 }
 
 #[test]
+fn a_user_whose_name_has_a_vhost_is_guarded_in_both_readings() {
+    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 200_000);
+    let mut day = Vec::from_iter((0..10).map(upload));
+    day.push(message("shop:backup", "files/d1/upload", 5_000_000));
+    let (file, _) = run("--limit user:shop:backup=64Mi", Topic, &day);
+    let expected = [
+        "user:shop:backup=8Mi",
+        "'user:shop:backup,address:files/+/upload=8Mi'",
+        "'vhost:shop,user:backup,address:files/+/upload=8Mi'",
+        "'address:files/+/upload=512Ki'",
+    ];
+    assert_eq!(rules(&file), expected);
+}
+
+#[test]
 fn a_refusal_by_a_rule_proposes_to_resize_that_rule() {
     for (rule, size, proposed) in [
         ("user:celery=2Mi", 5_000_000, "user:celery=8Mi"),

@@ -12,8 +12,9 @@
 
 use super::extent::{Extent, Members};
 use super::list::{Entry, cover, rivals};
+use crate::policy::pattern::Pattern;
 use crate::policy::rule_set::{RuleId, with_ids};
-use crate::policy::{Group, Rule, Selector};
+use crate::policy::{Glob, Group, Rule, Selector, VhostPattern};
 
 /// The rules that a new rule must not outrank.
 #[derive(Debug)]
@@ -55,6 +56,11 @@ impl<'a> RulesInForce<'a> {
             self.guard_against(&extent, Some(kept), &mut guards)?;
             checked += 1;
         }
+        let split = guards
+            .iter()
+            .filter_map(|(extent, kept)| Some((self.for_split_user(extent, &new)?, *kept)));
+        let split = Vec::from_iter(split);
+        guards.extend(split);
         // Between guards of the same precedence, the order is that of the rules that they keep.
         guards.sort_by_key(|(_, kept)| (&kept.extent.best, kept.id));
         let guards = guards.into_iter().map(|(extent, kept)| Guard {
@@ -62,6 +68,28 @@ impl<'a> RulesInForce<'a> {
             keeps: kept.id,
         });
         Some(guards.collect())
+    }
+
+    /// The MQTT user `shop:backup` is also read as `backup` in the vhost `shop`, and the smaller limit applies. If the
+    /// new rule would be the only one for that reading, it needs a guard too.
+    fn for_split_user(&self, guard: &Extent<'_>, new: &Extent<'_>) -> Option<Extent<'a>> {
+        let mut selectors = Vec::new();
+        let mut vhost = None;
+        for selector in guard.selectors() {
+            selectors.push(match selector {
+                Selector::User(user) => {
+                    let (start, name) = user.text().rsplit_once(':')?;
+                    vhost = VhostPattern::new(start).ok();
+                    Selector::User(Glob::new(name).ok()?)
+                }
+                Selector::Group(_) | Selector::Vhost(_) => return None,
+                other => other.clone(),
+            });
+        }
+        selectors.push(Selector::Vhost(vhost?));
+        let split = Extent::new(selectors);
+        let has_rule = cover(&self.entries, &split, &self.members).is_some();
+        (new.covers(&split, &self.members) && !has_rule).then_some(split)
     }
 
     /// Adds the guards against one added rule. If that is itself a guard, it stands for the rule `kept`.
