@@ -59,6 +59,21 @@ proptest! {
 }
 
 #[test]
+fn a_size_rule_for_a_server_name_leaves_its_clients_under_the_other_rules_for_the_default_vhost() {
+    let config =
+        config("--check --no-advertise-to vhost:/ --limit vhost:tenant.example=1Mi").unwrap();
+    let who = Identity {
+        vhost: Some("tenant.example"),
+        ..Identity::default()
+    };
+    assert!(is_unadvertised(
+        &config.settings.policy,
+        &who,
+        AddressSyntax::Topic
+    ));
+}
+
+#[test]
 fn the_default_vhost_has_one_allowance_for_all_server_names_that_no_rule_names() {
     let config =
         config("--check --connections vhost:/=1 --limit vhost:tenant.example=1Mi").unwrap();

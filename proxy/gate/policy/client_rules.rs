@@ -77,7 +77,7 @@ impl Policy {
     }
 
     /// The first rule for each reading of a client's names.
-    pub(super) fn rules_for<V>(
+    fn rules_for<V>(
         &self,
         rules: &RuleSet<V>,
         names: &ClientNames<'_>,

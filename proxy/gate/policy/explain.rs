@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::client_rules::{ClientNames, ClientRule};
-use super::clients::KnownClient;
+use super::clients::{KnownClient, Reading};
 use super::pattern::AddressMap;
 use super::precedence::{Fit, Precedence};
 use super::rule::{AnyRule, address_of};
@@ -156,8 +156,12 @@ pub fn explain_quotas<'a>(
     let kinds = policy.quotas().into_iter().flat_map(|it| it.kinds());
     let choices = kinds.map(|(kind, set)| {
         // Each reading of the names is charged.
-        let ids = Vec::from_iter(policy.rules_for(set, &question.names()));
-        let mut choice = choice(policy, set, ids.first().copied(), question);
+        let own = policy.reading_for_quotas(&question.who, question.syntax);
+        let readings = [own]
+            .into_iter()
+            .chain(question.known_as.map(Reading::complete));
+        let ids = Vec::from_iter(readings.filter_map(|it| set.first_for(it)));
+        let mut choice = choice(set, ids.first().copied(), own, question);
         for (rule, why) in &mut choice.others {
             if ids.iter().any(|&id| std::ptr::eq(set.value(id), *rule)) {
                 ALSO_APPLIES.clone_into(why);
@@ -174,16 +178,16 @@ pub fn explain_action<'a>(
     question: &Question<'_>,
 ) -> Option<Choice<'a, ClientRule<OnOversize>>> {
     let chosen = policy.action_rule(&question.names());
-    Some(choice(policy, policy.actions.as_ref()?, chosen, question))
+    let own = policy.reading(&question.who, question.syntax);
+    Some(choice(policy.actions.as_ref()?, chosen, own, question))
 }
 
 fn choice<'a, R: AnyRule>(
-    policy: &Policy,
     set: &'a RuleSet<R>,
     chosen: Option<RuleId>,
+    reading: Reading<'_>,
     question: &Question<'_>,
 ) -> Choice<'a, R> {
-    let reading = policy.reading(&question.who, question.syntax);
     Choice {
         rule: chosen.map(|id| set.value(id)),
         others: question.reasons(set.values(), chosen, &set.clients().know(reading)),

@@ -57,7 +57,9 @@ pub fn source_path(policy: &Policy) -> Option<&Path> {
 /// The quota of each kind that applies to a client. Under [`AddressSyntax::Topic`], its vhost may be implied.
 pub fn shares<'a>(policy: &'a Policy, who: &Identity<'_>, syntax: AddressSyntax) -> Vec<Share<'a>> {
     let quotas = policy.quotas();
-    quotas.map_or_else(Vec::new, |it| it.shares(policy.reading(who, syntax)))
+    quotas.map_or_else(Vec::new, |it| {
+        it.shares(policy.reading_for_quotas(who, syntax))
+    })
 }
 
 /// Whether a rule keeps a client with only these names from being told its limit.

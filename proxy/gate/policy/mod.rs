@@ -272,9 +272,14 @@ impl Policy {
         labels(self.clients.group_texts())
     }
 
-    /// The names that a client has sent, as rules of all kinds read them. A server name that a size rule names is
-    /// a vhost for the other kinds too.
+    /// The names that a client has sent. A server name of TLS is a vhost only for the kinds of rules that name it.
     fn reading<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
+        Reading::sent(*who, syntax, |_| self.has_server_names)
+    }
+
+    /// The same for quotas. A tenant that a size rule names by its server name must not use up the allowance of
+    /// the vhost `/`.
+    fn reading_for_quotas<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
         let is_ignored = |vhost: &str| self.has_server_names && !self.clients.names_vhost(vhost);
         Reading::sent(*who, syntax, is_ignored)
     }
