@@ -293,9 +293,18 @@ impl<'a> Plan<'a> {
             .flat_map(|it| it.rule.iter().chain(&it.other_rules));
         let used = BTreeSet::from_iter(used);
         let in_force = (0..).map(RuleId::at).zip(&self.configured.rules);
-        // Any rule for a vhost can decide whether an MQTT client is in the vhost `/`.
+        // A rule that names the server name of an MQTT client takes it out of the vhost `/`, even if it does not apply.
+        let vhosts = self
+            .flows
+            .iter()
+            .filter_map(|it| it.class.largest.client.vhost.as_ref());
+        let vhosts = BTreeSet::from_iter(vhosts.map(|name| format!("vhost:{name}")));
+        let may_name_vhost = move |selector: &Selector| {
+            let text = matches!(selector, Selector::Vhost(_)).then(|| selector.to_string());
+            text.is_some_and(|it| it.contains(['*', '#']) || vhosts.contains(&it))
+        };
         let in_force = in_force.filter(move |(id, rule)| {
-            used.contains(id) || matches!(rule.selectors().last(), Some(Selector::Vhost(_)))
+            used.contains(id) || rule.selectors().iter().any(&may_name_vhost)
         });
         let in_force = in_force.map(|(id, rule)| (Target::InForce(id), rule.selectors()));
         in_force.chain(

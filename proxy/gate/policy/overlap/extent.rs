@@ -3,6 +3,7 @@
 //! Not every question has an exact answer. In doubt, two rules may overlap, and neither covers the other.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
@@ -20,7 +21,8 @@ use crate::policy::{
 pub(super) struct Extent<'a> {
     /// From the highest rank to the lowest.
     selectors: Cow<'a, [Selector]>,
-    address: Option<Box<Address>>,
+    /// Made when it is needed, because most rules of a long list are never compared by address.
+    address: OnceCell<Box<Address>>,
     /// The range of its precedence, which depends on the member of a group and on the reading of an address.
     /// `best <= worst`, and neither includes the order on the command line.
     pub(super) best: Precedence,
@@ -34,9 +36,8 @@ pub(super) struct Members<'a>(HashMap<&'a GroupName, Vec<&'a Glob>>);
 impl<'a> Extent<'a> {
     pub(super) fn new(selectors: impl Into<Cow<'a, [Selector]>>) -> Self {
         let selectors = selectors.into();
-        let pattern = address_of(&selectors);
         Self {
-            address: pattern.map(|it| Box::new(Address::new(it))),
+            address: OnceCell::new(),
             best: Precedence::of(&selectors, RuleId::at(0), Some(Fit::NAME), None),
             worst: Precedence::of(&selectors, RuleId::at(0), None, loosest_reading(&selectors)),
             selectors,
@@ -158,7 +159,12 @@ impl<'a> Extent<'a> {
     }
 
     fn addresses<'b>(&'b self, other: &'b Self) -> Option<(&'b Address, &'b Address)> {
-        self.address.as_deref().zip(other.address.as_deref())
+        self.address().zip(other.address())
+    }
+
+    fn address(&self) -> Option<&Address> {
+        let pattern = address_of(&self.selectors)?;
+        Some(self.address.get_or_init(|| Box::new(Address::new(pattern))))
     }
 }
 

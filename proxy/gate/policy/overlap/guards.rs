@@ -19,8 +19,15 @@ use crate::policy::{Glob, Group, Rule, Selector, VhostPattern};
 /// The rules that a new rule must not outrank.
 #[derive(Debug)]
 pub struct RulesInForce<'a> {
-    entries: Vec<Entry<'a>>,
+    rules: &'a [Rule],
     members: Members<'a>,
+}
+
+/// The search for the guards of one new rule.
+struct Search<'a> {
+    /// The rules in force that share messages with it.
+    entries: Vec<Entry<'a>>,
+    members: &'a Members<'a>,
 }
 
 /// A rule that must have the size of a rule in force.
@@ -36,9 +43,7 @@ impl<'a> RulesInForce<'a> {
     /// The rules in their configured order.
     pub fn new(rules: &'a [Rule], groups: &'a [Group]) -> Self {
         Self {
-            entries: with_ids(rules)
-                .map(|(id, rule)| Entry::new(id, rule))
-                .collect(),
+            rules,
             members: Members::new(groups),
         }
     }
@@ -48,8 +53,36 @@ impl<'a> RulesInForce<'a> {
     /// `None` if it would need too many, or if no selectors can name one of its overlaps.
     pub fn guards(&self, selectors: &[Selector]) -> Option<Vec<Guard>> {
         let new = Extent::new(selectors);
+        // A file may have 100,000 rules, so only those that matter are kept.
+        let entries = || with_ids(self.rules).map(|(id, rule)| Entry::new(id, rule));
+        let overlaps = |it: &Entry<'_>| new.may_overlap(&it.extent, &self.members);
+        let outranked = entries()
+            .filter(|it| new.best < it.extent.worst)
+            .filter(overlaps);
+        match outranked.take(MAX_GUARDS + 1).count() {
+            0 => return Some(Vec::new()),
+            ..=MAX_GUARDS => {}
+            _ => return None,
+        }
+        // No guard has a higher rank than the new rule, so none can outrank a rule with a higher one.
+        let rank = |selectors: &[Selector]| selectors.first().map_or(0, Selector::rank);
+        let related = entries()
+            .filter(|it| rank(it.rule.selectors()) <= rank(selectors))
+            .filter(overlaps);
+        let search = Search {
+            entries: related.take(MAX_RELATED + 1).collect(),
+            members: &self.members,
+        };
+        search
+            .guards(&new)
+            .filter(|_| search.entries.len() <= MAX_RELATED)
+    }
+}
+
+impl<'a> Search<'a> {
+    fn guards(&self, new: &Extent<'_>) -> Option<Vec<Guard>> {
         let mut guards = Vec::new();
-        self.guard_against(&new, None, &mut guards)?;
+        self.guard_against(new, None, &mut guards)?;
         // A guard can outrank other rules in force too, and so can the guards against it.
         let mut checked = 0;
         while let Some((extent, kept)) = guards.get(checked).cloned() {
@@ -58,7 +91,7 @@ impl<'a> RulesInForce<'a> {
         }
         let split = guards
             .iter()
-            .filter_map(|(extent, kept)| Some((self.for_split_user(extent, &new)?, *kept)));
+            .filter_map(|(extent, kept)| Some((self.for_split_user(extent, new)?, *kept)));
         let split = Vec::from_iter(split);
         guards.extend(split);
         // Between guards of the same precedence, the order is that of the rules that they keep.
@@ -88,8 +121,8 @@ impl<'a> RulesInForce<'a> {
         }
         selectors.push(Selector::Vhost(vhost?));
         let split = Extent::new(selectors);
-        let has_rule = cover(&self.entries, &split, &self.members).is_some();
-        (new.covers(&split, &self.members) && !has_rule).then_some(split)
+        let has_rule = cover(&self.entries, &split, self.members).is_some();
+        (new.covers(&split, self.members) && !has_rule).then_some(split)
     }
 
     /// Adds the guards against one added rule. If that is itself a guard, it stands for the rule `kept`.
@@ -105,12 +138,12 @@ impl<'a> RulesInForce<'a> {
             if kept.is_some_and(|kept| keep_their_order(rival, kept, added)) {
                 continue;
             }
-            for selectors in added.shared(&rival.extent, &self.members) {
+            for selectors in added.shared(&rival.extent, self.members) {
                 let part = Extent::new(selectors);
-                if !rival.extent.covers(&part, &self.members) || part.worst > added.best {
+                if !rival.extent.covers(&part, self.members) || part.worst > added.best {
                     return None;
                 }
-                let first = cover(&self.entries, &part, &self.members)?;
+                let first = cover(&self.entries, &part, self.members)?;
                 let is_known = guards
                     .iter()
                     .any(|(it, _)| it.selectors() == part.selectors());
@@ -143,3 +176,5 @@ fn keep_their_order(rival: &Entry<'_>, kept: &Entry<'_>, guard: &Extent<'_>) -> 
 
 /// With more guards for one new rule, a limits file could no longer be read and maintained.
 const MAX_GUARDS: usize = 64;
+/// The most rules in force that are compared with the guards of one new rule, which bounds time and memory.
+const MAX_RELATED: usize = 5_000;
