@@ -3,7 +3,7 @@
 //! It has an abstract name with the address of the first listener, so it needs no file system, and each
 //! sizegate in a network namespace has another one. Only root and the user of the program get an answer.
 //!
-//! A caller may send [`WITHOUT_SUGGESTION`], and then ends its side. The answer is the facts as JSON.
+//! A caller may send one byte to omit the suggestion, and then ends its side. The answer is the facts as JSON.
 
 use std::fs::read_to_string;
 use std::io::{self, ErrorKind, Read, Write};

@@ -61,7 +61,7 @@ impl<'a> RulesInForce<'a> {
             .filter(overlaps);
         match outranked.take(MAX_GUARDS + 1).count() {
             0 => return Some(Vec::new()),
-            ..=MAX_GUARDS => {}
+            1..=MAX_GUARDS => {}
             _ => return None,
         }
         // No guard has a higher rank than the new rule, so none can outrank a rule with a higher one.
