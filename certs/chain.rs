@@ -9,12 +9,10 @@ use std::sync::Arc;
 
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use rustls::{CertificateError, OtherError};
-use webpki::{
-    EndEntityCert, KeyUsage, RevocationOptions, RevocationOptionsBuilder, VerifiedPath,
-    anchor_from_trusted_cert,
-};
+use webpki::{EndEntityCert, KeyUsage, RevocationOptions, RevocationOptionsBuilder, VerifiedPath};
 
 use crate::ca_file::{Below, CaFile, Entry};
+use crate::name_constraints;
 use crate::provider::ALGORITHMS;
 use crate::purpose::{CaFault, Purpose, allows_common_names, check_dates};
 use crate::x509::ParsedCertificate;
@@ -59,7 +57,7 @@ impl CertifiedPeer<'_> {
         let (anchors, entries): (Vec<_>, Vec<_>) = names
             .iter()
             .flat_map(|name| self.file.named(name).take(MAX_NAMESAKES))
-            .filter_map(|it| Some((anchor_from_trusted_cert(&it.der).ok()?, it)))
+            .filter_map(|it| Some((name_constraints::anchor(&it.der)?, it)))
             .unzip();
         let refusal = Cell::new(None);
         let check = |path: &VerifiedPath<'_>| {
@@ -82,6 +80,8 @@ impl CertifiedPeer<'_> {
     fn check_path(&self, path: &VerifiedPath<'_>, entry: &Entry) -> Result<(), CertificateError> {
         let sent = Vec::from_iter(path.intermediate_certificates().map(|it| it.der()));
         let (mut issuer, mut cas) = (entry.parsed(), 0);
+        // Name constraints do not apply to a CA that only renews its own key (RFC 5280 §6.1.3).
+        let mut constrained = vec![self.parsed];
         for ca in sent.iter().rev() {
             let ca = parse(ca)?;
             self.file.purpose().check_ca(&ca)?;
@@ -91,11 +91,16 @@ impl CertifiedPeer<'_> {
                 return Err(CaFault::NameConstraints.into());
             }
             cas += usize::from(!ca.is_self_issued());
+            constrained.extend((!ca.is_self_issued()).then_some(ca));
             issuer = ca;
         }
         let obeys = &|above: &Entry| {
-            allows_common_names(&above.parsed(), &self.parsed)
-                && anchor_from_trusted_cert(&above.der).is_ok_and(|above| {
+            let ca = above.parsed();
+            allows_common_names(&ca, &self.parsed)
+                && constrained
+                    .iter()
+                    .all(|it| name_constraints::allow(&ca, it))
+                && name_constraints::anchor(&above.der).is_some_and(|above| {
                     let anchor = TrustAnchor {
                         name_constraints: above.name_constraints,
                         ..path.anchor().clone()

@@ -15,6 +15,7 @@ mod explain;
 mod identity;
 mod issuer;
 mod lifetime;
+mod name_constraints;
 mod pem_file;
 mod provider;
 mod purpose;

@@ -95,7 +95,7 @@ fn descriptor(oid: ObjectIdentifier) -> Option<&'static str> {
 }
 
 /// The value as text, if its encoding is known.
-fn text(value: &[u8]) -> Option<String> {
+pub(crate) fn text(value: &[u8]) -> Option<String> {
     let value = AnyRef::from_der(value).ok()?;
     let bytes = value.value();
     match value.tag() {

@@ -124,19 +124,28 @@ impl<'a> ParsedCertificate<'a> {
         Some(len.decode_as::<u32>().unwrap_or(0) as usize)
     }
 
+    /// Its alternative names.
+    pub(crate) fn alternative_names(&self) -> impl Iterator<Item = AnyRef<'a>> {
+        items(self.extension(ALTERNATIVE_NAMES).map_or(&[], |it| it.value))
+    }
+
     /// Whether a DNS name is among its alternative names.
     pub(crate) fn has_dns_name(&self) -> bool {
-        self.extension(ALTERNATIVE_NAMES)
-            .is_some_and(|all| items(all.value).any(|it| is_dns_name(&it)))
+        self.alternative_names().any(|it| is_dns_name(&it))
+    }
+
+    /// The lists of permitted and of excluded subtrees in its name constraints.
+    pub(crate) fn name_constraints(&self) -> &'a [u8] {
+        let extension = self.extension(NAME_CONSTRAINTS);
+        let lists = extension.and_then(|it| elements(it.value).next());
+        lists.map_or(&[], AnyRef::value)
     }
 
     /// The domains that its name constraints permit, and those that they exclude.
     pub(crate) fn domains(&self) -> [Vec<&'a [u8]>; 2] {
-        let constraints = self
-            .extension(NAME_CONSTRAINTS)
-            .map_or(&[][..], |it| it.value);
         [0, 1].map(|number| {
-            let subtrees = items(constraints).filter(|it| it.tag() == explicit(number));
+            let subtrees =
+                elements(self.name_constraints()).filter(|it| it.tag() == explicit(number));
             subtrees
                 .flat_map(|it| items(it.value()))
                 .filter(is_dns_name)

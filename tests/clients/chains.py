@@ -30,9 +30,11 @@ def openssl(line):
 
 @functools.cache
 def request(key):
-    """Creates a key. A second key for the name `root` is `root-2`."""
+    """Creates a key. A second key for the name `root` is `root-2`, and `Acme,root` has an organization."""
     kind = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-    openssl(f"req -new {kind} -subj /CN={key.split('-')[0]} -keyout {key}.key -out {key}.csr")
+    organization, _, name = key.split("-")[0].rpartition(",")
+    subject = f"/O={organization}" * bool(organization) + f"/CN={name}"
+    openssl(f"req -new {kind} -subj {subject} -keyout {key}.key -out {key}.csr")
     return f"{key}.csr"
 
 
@@ -41,7 +43,7 @@ def sign(issuer, line, extensions="", index=""):
     Path("number").write_text(f"{next(numbers):X}\n")
     Path("conf").write_text(
         "[own]\ndatabase=index\nserial=number\ncrlnumber=number\nnew_certs_dir=.\npolicy=names\ndefault_md=sha256\n"
-        f"[names]\ncommonName=supplied\n[more]\n{extensions}\n"
+        f"[names]\norganizationName=optional\ncommonName=supplied\n[more]\n{extensions}\n"
     )
     return openssl(f"ca -batch -notext -config conf -name own -cert {issuer.file} -keyfile {issuer.key}.key {line}")
 
@@ -133,6 +135,26 @@ for rule, entries in ("permitted;DNS:a.example", 2), ("excluded;DNS:.a.example",
     narrow = Certificate("middle", root, f"{CA}nameConstraints={rule}")
     for host in hosts:
         compare(f"CN={host.key} under {rule}", [root, narrow][:entries], [host, low, narrow])
+# Constraints on the names that webpki does not compare: at a root, and at an entry above the device's issuer.
+acme = Certificate("Acme,middle", root)
+OTHER_NAMES = {
+    "dirName:name\n[name]\nO=acme": [("Acme,device", NAME), ("Acme2,device", NAME), ("device", NAME)],
+    "dirName:name\n[name]\nO=Acme": [("Acme,device", "subjectAltName=dirName:name\n[name]\nO=Other")],
+    "URI:a.example": [("device", f"subjectAltName=URI:{it}") for it in ["s://A.example:1/d", "s://b.a.example", "u:a"]],
+    "URI:.example": [("device", f"subjectAltName=URI:s://{it}/d") for it in ["a.example", "example", "aexample"]],
+    "email:a.example": [("device", f"subjectAltName=email:d@{it}") for it in ["a.example", "b.a.example"]],
+    "email:d@a.example": [("device", f"subjectAltName=email:{it}@a.example") for it in "de"],
+    "URI:.example,permitted;DNS:test": [("device", f"{NAME[:-1]},URI:s://a.example"), ("device", NO_CA)],
+}
+for (rule, devices), way in itertools.product(OTHER_NAMES.items(), ["permitted", "excluded"]):
+    narrow = Certificate("root", None, f"{CA}nameConstraints=critical,{way};{rule}")
+    for key, names in devices:
+        compare(f"{key} {names} under {way} {rule}", [narrow], [Certificate(key, root, names)])
+        if way == "permitted":
+            compare(f"{key} {names} under an entry, {rule}", [narrow, acme], [Certificate(key, acme, names)])
+narrow = Certificate("root", None, CA + "nameConstraints=permitted;dirName:name\n[name]\nO=Acme")
+for ca in acme, middle:
+    compare(f"the directory name of a sent {ca.key}", [narrow], [Certificate("Acme,device", ca, NAME), ca])
 compare("listed, but not self-signed", [device], [device])
 compare("a root of the client's own", [Certificate("other")], [device, middle, root])
 compare("two CAs that sign each other", [middle, Certificate("root", middle)], [device])
@@ -182,8 +204,9 @@ compare("no list for a listed device", [root, listed], [listed], [root.revokes()
 narrow = Certificate("root", None, CA + "nameConstraints=permitted;DNS:example")
 named = Certificate("middle", root, CA + "subjectAltName=DNS:a.test")
 compare("the name of an entry", [narrow, named], [device], only="sizegate")
-narrow = Certificate("root", None, CA + "nameConstraints=permitted;dirName:name\n[name]\nCN=device")
-compare("constraints on other names", [narrow], [near], only="openssl")
+narrow = Certificate("middle", root, CA + "nameConstraints=permitted;dirName:name\n[name]\nCN=device")
+compare("constraints on other names in a CA that is only sent", [root], [device, narrow], only="openssl")
+compare("the same CA in the file too", [root, narrow], [device, narrow])
 compare("version 1", [root], [Certificate("device", root, "")], only="openssl")
 compare("a CA as a device", [root], [middle], only="openssl")
 compare("SHA-1", [root], [device, weak], only="openssl")
