@@ -30,8 +30,8 @@ pub use flags::{Flag, flags, in_effect, typed_flags};
 pub(crate) use flags::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
+pub(crate) use values::{LONGEST_DURATION, ambiguous_month, duration, on_oversize};
 pub use values::{Shell, server_name};
-pub(crate) use values::{ambiguous_month, duration, on_oversize};
 
 use self::addresses::without_password;
 

@@ -273,7 +273,7 @@ pub(crate) fn ambiguous_month(value: &str) -> Option<String> {
 
 pub(crate) fn duration(value: &str) -> Result<Duration, String> {
     match humantime::parse_duration(value) {
-        Ok(duration) if duration <= LONGEST => Ok(duration),
+        Ok(duration) if duration <= LONGEST_DURATION => Ok(duration),
         Ok(_) => Err(match ambiguous_month(value) {
             Some(hint) => format!("expected at most 365days; {hint}"),
             None => "expected at most 365days, such as 10s".to_owned(),
@@ -300,4 +300,4 @@ pub(super) fn count(value: &str) -> Result<usize, String> {
 }
 
 /// Practically forever, and still small enough to be added to any clock.
-const LONGEST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+pub(crate) const LONGEST_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);

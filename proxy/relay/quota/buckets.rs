@@ -3,6 +3,8 @@
 //! A bucket is one number: the time at which it is full again. With 10 messages a second, each message moves
 //! that time by 100 ms, and the next one waits while it is more than 900 ms ahead. A message is charged after it
 //! has passed, so one that is larger than the burst passes too.
+//!
+//! A slow rate and a large message can move that time by centuries, so all sums of times saturate.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -29,7 +31,7 @@ pub(super) struct Bucket {
 
 impl Bucket {
     fn new(quota: &Quota) -> Self {
-        let period = quota.period.as_nanos() as Nanos;
+        let period = Nanos::try_from(quota.period.as_nanos()).unwrap_or(Nanos::MAX);
         Self {
             full_at: AtomicU64::new(0),
             paid_at: AtomicU64::new(0),
@@ -64,7 +66,12 @@ impl Bucket {
     pub(super) fn charge_backlog(&self, now: Nanos, amount: u64) {
         let paid = amount.min(self.credit(now));
         let debt = self.owe(now, amount - paid);
-        postpone(&self.full_at, now, self.time(paid) + debt, Nanos::MAX);
+        postpone(
+            &self.full_at,
+            now,
+            self.time(paid).saturating_add(debt),
+            Nanos::MAX,
+        );
     }
 
     /// Lets other messages pass as if this amount had not been charged.
@@ -80,27 +87,35 @@ impl Bucket {
 
     /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.
     pub(super) fn is_indebted(&self, now: Nanos) -> bool {
-        self.paid_at.load(Relaxed) > now + MAX_DEBT / 2
+        self.paid_at.load(Relaxed) > now.saturating_add(MAX_DEBT / 2)
     }
 
     /// Charges in a dry run. Nothing was really delayed, so the allowance owes at most one further period.
     pub(super) fn charge_dry(&self, now: Nanos, amount: u64) {
-        postpone(&self.full_at, now, self.time(amount), 2 * self.period);
+        postpone(
+            &self.full_at,
+            now,
+            self.time(amount),
+            self.period.saturating_mul(2),
+        );
         postpone(&self.paid_at, now, self.time(amount), Nanos::MAX);
     }
 
     /// The bytes or messages that would wait if this were no dry run.
     pub(super) fn dry_backlog(&self, now: Nanos) -> u64 {
-        (self.paid_at.load(Relaxed).saturating_sub(now + self.period) as f64 / self.cost) as u64
+        let owed = self.paid_at.load(Relaxed).saturating_sub(now);
+        (owed.saturating_sub(self.period) as f64 / self.cost) as u64
     }
 
-    /// The amount and the whole seconds of the same rate with a burst that holds this backlog.
-    pub(super) fn burst_for(&self, backlog: u64) -> (u64, u64) {
-        let seconds = (self.period + self.time(backlog)).div_ceil(SECOND);
-        (
-            (seconds as f64 * SECOND as f64 / self.cost).round() as u64,
-            seconds,
-        )
+    /// The amount and the whole seconds of the same rate with a burst that holds this backlog. `None` if no rule
+    /// can have so long a period.
+    pub(super) fn burst_for(&self, backlog: u64) -> Option<(u64, u64)> {
+        let seconds = self
+            .period
+            .saturating_add(self.time(backlog))
+            .div_ceil(SECOND);
+        let amount = (seconds as f64 * SECOND as f64 / self.cost).round() as u64;
+        (seconds <= crate::cli::LONGEST_DURATION.as_secs()).then_some((amount, seconds))
     }
 
     #[inline]
@@ -187,6 +202,38 @@ impl Buckets {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_rate_and_no_amount_overflows() {
+        let year = 365 * 24 * 3_600;
+        for (amount, seconds) in [
+            (1, year),
+            (1_024, 86_400),
+            (u64::MAX, 1),
+            (u64::MAX, year),
+            (1, u64::MAX),
+        ] {
+            let bucket = Bucket::new(&Quota {
+                kind: gate::policy::QuotaKind::Bytes,
+                selectors: Vec::new(),
+                amount,
+                period: std::time::Duration::from_secs(seconds),
+                rule: "".into(),
+            });
+            for (now, bytes) in [(0, 1 << 20), (SECOND, u64::MAX), (year * SECOND, u64::MAX)] {
+                bucket.charge_dry(now, bytes);
+                let burst = bucket.burst_for(bucket.dry_backlog(now).saturating_mul(2));
+                assert!(burst.is_none_or(|(_, seconds)| seconds <= year));
+                bucket.waive(bytes);
+                bucket.charge_backlog(now, bytes);
+                bucket.charge(now, bytes);
+                assert!(
+                    bytes < amount || bucket.credit(now) == 0,
+                    "{amount}/{seconds}s"
+                );
+            }
+        }
+    }
 
     #[test]
     fn a_full_table_shares_one_bucket_until_debts_are_paid() {

@@ -274,7 +274,7 @@ impl Tenant {
             .overflowing(now, self.predicted.max(max_ahead as u64))
         {
             (self.predicted, self.next_log[1]) = (bytes, 0);
-            self.report(Restraint::Overflow(Some(burst)), rule);
+            self.report(Restraint::Overflow(burst), rule);
         }
         None
     }
@@ -311,7 +311,7 @@ impl Tenant {
     /// Charges messages and bytes that have passed.
     #[inline]
     pub(super) fn charge(&mut self, messages: u64, bytes: u64) {
-        if messages + bytes > 0 && !self.rates.is_empty() {
+        if (messages > 0 || bytes > 0) && !self.rates.is_empty() {
             let charge = match (self.is_dry_run(), self.is_hurried()) {
                 (true, _) => Bucket::charge_dry,
                 (false, true) => Bucket::charge_backlog,

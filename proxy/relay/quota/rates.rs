@@ -147,7 +147,8 @@ impl Rates {
     /// Charges messages and bytes that have passed, with one of the methods of a bucket.
     #[inline]
     pub(super) fn charge(&mut self, [messages, bytes]: [u64; 2], charge: impl Fn(&Bucket, u64)) {
-        self.charged = [self.charged[0] + messages, self.charged[1] + bytes];
+        self.charged[0] = self.charged[0].saturating_add(messages);
+        self.charged[1] = self.charged[1].saturating_add(bytes);
         for rate in &self.rates {
             let is_bytes = rate.kind == QuotaKind::Bytes;
             if let amount @ 1.. = if is_bytes { bytes } else { messages } {
@@ -167,8 +168,12 @@ impl Rates {
     }
 
     /// A rule under which more than `most` bytes would wait, in a dry run. Also returns the same rate with a burst
-    /// that holds twice as much, and the bytes of that.
-    pub(super) fn overflowing(&self, now: Nanos, most: u64) -> Option<(Arc<str>, String, u64)> {
+    /// that holds twice as much, if there can be one, and the bytes of that.
+    pub(super) fn overflowing(
+        &self,
+        now: Nanos,
+        most: u64,
+    ) -> Option<(Arc<str>, Option<String>, u64)> {
         let [messages, bytes] = self.charged;
         self.rates.iter().find_map(|rate| {
             let (size, unit) = match rate.kind {
@@ -177,10 +182,10 @@ impl Rates {
             };
             let backlog = rate.bucket.dry_backlog(now);
             let bytes = Some(backlog.saturating_mul(size)).filter(|bytes| *bytes > most)?;
-            let (amount, seconds) = rate.bucket.burst_for(backlog.saturating_mul(2));
+            let burst = rate.bucket.burst_for(backlog.saturating_mul(2));
             Some((
                 Arc::clone(&rate.rule),
-                format!("{amount}{unit}/{seconds}s"),
+                burst.map(|(amount, seconds)| format!("{amount}{unit}/{seconds}s")),
                 bytes.saturating_mul(2),
             ))
         })
