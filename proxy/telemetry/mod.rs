@@ -25,6 +25,8 @@ pub use client::ClientKey;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};
 pub use metrics::{Metrics, UPSTREAM_REASONS};
+#[cfg(all(target_os = "linux", not(portable)))]
+pub(crate) use panics::catch_expected_panic;
 pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};

@@ -43,6 +43,16 @@ pub(crate) fn contain_turn<T>(turn: impl FnOnce() -> T) -> T {
     turn()
 }
 
+/// Makes a call of a library that panics where it should return an error. `None` stands for that panic, which is
+/// not logged.
+#[cfg(all(target_os = "linux", not(portable)))]
+pub(crate) fn catch_expected_panic<T>(call: impl FnOnce() -> T) -> Option<T> {
+    let was_contained = CONTAINED.replace(true);
+    let result = panic::catch_unwind(panic::AssertUnwindSafe(call));
+    CONTAINED.set(was_contained);
+    result.inspect_err(|_| drop(LAST_PANIC.take())).ok()
+}
+
 /// The panic that is ending the contained future. It is returned once.
 pub fn current_panic() -> Option<Panic> {
     let is_ending = CONTAINED.get() && thread::panicking();

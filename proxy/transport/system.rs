@@ -8,6 +8,7 @@ mod calls {
     use std::io;
     use std::mem::MaybeUninit;
     use std::sync::LazyLock;
+    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
     use std::time::Duration;
 
     use nix::sys::socket::{getsockopt, setsockopt};
@@ -16,6 +17,7 @@ mod calls {
     use tokio::net::TcpStream;
 
     use self::names::{BufferLock, ReceiveLowMark, TcpInfo, WindowClamp};
+    use crate::telemetry::catch_expected_panic;
     use crate::transport::TcpStatus;
 
     pub(crate) const IS_LINUX: bool = true;
@@ -43,7 +45,9 @@ mod calls {
         socket: &TcpStream,
         is_distant: impl FnOnce() -> bool,
     ) -> Option<usize> {
-        let size = SockRef::from(socket).recv_buffer_size().ok()?;
+        let size = SockRef::from(socket).recv_buffer_size().ok();
+        // A system that emulates the option may answer with 0 or a negative number.
+        let size = size.filter(|size| (1..=i32::MAX as usize).contains(size))?;
         match *CAN_UNLOCK {
             true => setsockopt(socket, BufferLock, &RECEIVE_LOCK).ok()?,
             // A fixed buffer could not grow beyond `rmem_max`.
@@ -91,20 +95,42 @@ mod calls {
 
     /// The last fields of `struct tcp_info` in linux/tcp.h are the unsent bytes and the shortest round trip.
     pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
-        let Ok([.., acknowledged, _, _, last]) = getsockopt(socket, TcpInfo) else {
+        let Some([.., acknowledged, _, _, last]) = tcp_info(socket) else {
             return TcpStatus::default();
         };
         let [a, b, c, d, e, f, g, h] = last.to_ne_bytes();
+        let round_trip = match u32::from_ne_bytes([e, f, g, h]) {
+            // The kernel has not measured one yet.
+            u32::MAX => Duration::ZERO,
+            microseconds => Duration::from_micros(microseconds.into()),
+        };
         TcpStatus {
-            round_trip: Duration::from_micros(u32::from_ne_bytes([e, f, g, h]).into()),
+            round_trip,
             acknowledged,
             unsent: u32::from_ne_bytes([a, b, c, d]).into(),
         }
     }
 
+    /// Kernels before Linux 4.6, qemu-user and some sandboxes answer with a shorter structure. nix panics at that,
+    /// and the call cannot be made otherwise without `unsafe`. Such a system is asked only once.
+    fn tcp_info(socket: &TcpStream) -> Option<[u64; 19]> {
+        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
+        if IS_SHORTER.load(Relaxed) {
+            return None;
+        }
+        let answer = catch_expected_panic(|| getsockopt(socket, TcpInfo));
+        if answer.is_none() {
+            IS_SHORTER.store(true, Relaxed);
+        }
+        answer?.ok()
+    }
+
     static CAN_UNLOCK: LazyLock<bool> = LazyLock::new(|| {
         let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None);
-        socket.is_ok_and(|socket| getsockopt(&socket, BufferLock).is_ok())
+        socket.is_ok_and(|socket| {
+            let answer = catch_expected_panic(|| getsockopt(&socket, BufferLock));
+            matches!(answer, Some(Ok(_)))
+        })
     });
 
     static RMEM_MAX: LazyLock<usize> = LazyLock::new(|| {

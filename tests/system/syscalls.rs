@@ -105,6 +105,35 @@ fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
 }
 
 #[test]
+fn a_shorter_tcp_info_ends_no_connection() {
+    let folder = tempfile::tempdir().unwrap();
+    let library = folder.path().join("short_tcp_info.so");
+    let source = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/clients/short_tcp_info.c"
+    );
+    let mut compiler = Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "-Wall", "-Werror", source, "-o"]);
+    assert!(compiler.arg(&library).status().unwrap().success());
+    let (broker, mut command) = (FakeBroker::start(), program());
+    command.env("LD_PRELOAD", library);
+    let flags = ["--upstream", &broker.address.to_string()];
+    let sidecar = Sidecar::start_by(command, &flags);
+    let conversation = Conversation { sidecar, broker };
+    let (mut client, mut broker) = conversation.client(Version::V5, "c");
+    let message = sized_publish(Version::V5, 0, "t", 1 << 20);
+    pass(&mut client, &mut broker, &message, "a message");
+    pass(&mut broker, &mut client, &message, "a delivery");
+    drop((client, broker));
+    conversation.sidecar.nth_line("connection closed", 1);
+    let lines = conversation.sidecar.log_lines();
+    assert!(
+        lines.iter().all(|line| line["level"] == "INFO"),
+        "{lines:?}"
+    );
+}
+
+#[test]
 fn payloads_are_copied_where_splice_is_forbidden_or_missing() {
     for error in ["EPERM", "ENOSYS"] {
         let inject = format!("--inject=splice:error={error}");
