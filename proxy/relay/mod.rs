@@ -49,7 +49,7 @@ use self::task::run_relay;
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::telemetry::Metrics;
-use crate::transport::{self, ClientOrigin, ClientTls, Socket, SocketStream};
+use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, Socket, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
 
 /// State and settings that all connections share.
@@ -200,11 +200,14 @@ async fn dial(
     route: &Route,
     origin: &ClientOrigin,
     tls: &ClientTls,
+    sizes: BrokerSizes,
     _without_broker: Counted,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let broker = route.broker(&origin.hop).to_string();
-    let connected =
-        dial_again(shared, &broker, || upstream::connect_as(route, origin, tls)).await?;
+    let connected = dial_again(shared, &broker, || {
+        upstream::connect_as(route, origin, tls, sizes)
+    })
+    .await?;
     Ok(BrokerConnection {
         broker: connected.stream,
         entry: connected.entry.map(Box::new),

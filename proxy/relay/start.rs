@@ -24,7 +24,7 @@ use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, Counted, DialFuture, RelayContext, broker_lost, dial};
 use crate::listen::{Negotiation, Rejection, answer_http_check, is_http_check, looks_like};
-use crate::transport::{Hop, Socket, SocketStream};
+use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
 use crate::upstream::{BrokerLeg, ConnectError, Route};
 
 /// A connection with a known protocol.
@@ -83,8 +83,10 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
+    let sizes = BrokerSizes::like(incoming.stream.socket());
     let (context, route, tls) = (Arc::clone(shared), Arc::clone(route), negotiation.tls);
-    let dial = Box::pin(async move { dial(&context, &route, &origin, &tls, without_broker).await });
+    let dial =
+        Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, without_broker).await });
     let started = start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
     Some((started, origin.hop))
 }

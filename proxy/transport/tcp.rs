@@ -130,17 +130,50 @@ pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
     socket.set_tcp_nodelay(true)
 }
 
-/// Connects to a broker, with small buffers at both ends.
-///
-/// A broker sizes its buffers by the segments. With loopback's 64 KiB, it takes 2.5 MiB for each client.
-pub(crate) async fn connect_small(socket: TcpSocket, broker: SocketAddr) -> io::Result<TcpStream> {
-    let _ = SockRef::from(&socket).set_tcp_mss(1_460);
-    system::begin_with_receive_size(&(&socket).into(), 8 << 10);
-    socket
-        .connect(broker)
-        .await
-        .inspect(system::keep_receive_size)
+/// How the connection to a broker begins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct BrokerSizes {
+    /// The largest segment that the broker is offered; none for that of the route to the broker.
+    segment: Option<u32>,
 }
+
+impl BrokerSizes {
+    /// Offers the broker the segment size that this client would have offered it.
+    ///
+    /// A broker's kernel sizes its send buffer by that: 2.5 MiB on loopback, and under 100 KiB on Ethernet. With
+    /// larger segments, each slow client would cost the broker more memory than it does directly. With smaller ones, a
+    /// slow client on the broker's host would be dropped sooner.
+    pub(crate) fn like(client: &TcpStream) -> Self {
+        // Linux reports the size without the timestamps in each segment, and at most half of the client's window.
+        let offered = segment_len(client).filter(|len| *len > 0);
+        let offered = offered.map_or(ETHERNET_SEGMENT, |len| len.saturating_add(TIMESTAMPS));
+        Self {
+            segment: (offered <= MAX_NETWORK_SEGMENT).then(|| offered.max(MIN_SEGMENT) as u32),
+        }
+    }
+
+    /// Connects with these sizes, and with a small receive buffer that grows only as the client reads.
+    pub(crate) async fn connect(
+        self,
+        socket: TcpSocket,
+        broker: SocketAddr,
+    ) -> io::Result<TcpStream> {
+        if let Some(segment) = self.segment {
+            let _ = SockRef::from(&socket).set_tcp_mss(segment);
+        }
+        system::begin_with_receive_size(&(&socket).into(), 8 << 10);
+        let connected = socket.connect(broker).await;
+        connected.inspect(system::keep_receive_size)
+    }
+}
+
+const ETHERNET_SEGMENT: usize = 1_460;
+/// Jumbo frames are smaller. Only loopback and its like have larger segments.
+const MAX_NETWORK_SEGMENT: usize = 16 << 10;
+/// TCP's default (RFC 9293 §3.7.1). A client must not make the broker's connection costlier than that.
+const MIN_SEGMENT: usize = 536;
+/// The length of TCP's timestamp option with its padding (RFC 7323).
+const TIMESTAMPS: usize = 12;
 
 /// The receive buffer that a listener passes on to its clients.
 #[derive(Debug)]

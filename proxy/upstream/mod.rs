@@ -31,7 +31,9 @@ use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
-use crate::transport::{ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical};
+use crate::transport::{
+    BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
+};
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]
@@ -69,21 +71,23 @@ pub struct Connected {
 
 /// Connects a client to its broker, including the PROXY header and TLS.
 pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, ConnectError> {
-    connect_as(route, origin, &ClientTls::default()).await
+    connect_as(route, origin, &ClientTls::default(), BrokerSizes::default()).await
 }
 
-/// The same, and passes on what is known about the TLS of the client.
+/// The same, and passes on what is known about the TLS and the socket of the client.
 pub(crate) async fn connect_as(
     route: &Route,
     origin: &ClientOrigin,
     client: &ClientTls,
+    sizes: BrokerSizes,
 ) -> Result<Connected, ConnectError> {
     let (broker, entry) = match &route.destination {
-        Destination::Upstream(upstream) => {
-            (connect_to_any(upstream, DialPurpose::Traffic).await?, None)
-        }
+        Destination::Upstream(upstream) => (
+            connect_to_any(upstream, DialPurpose::Traffic(sizes)).await?,
+            None,
+        ),
         Destination::Original => {
-            let (broker, entry) = connect_to_original(origin.hop, &route.own).await?;
+            let (broker, entry) = connect_to_original(origin.hop, &route.own, sizes).await?;
             (broker, Some(entry))
         }
     };
@@ -123,11 +127,12 @@ async fn negotiate(
 async fn connect_to_original(
     hop: Hop,
     own: &Arc<OwnConnections>,
+    sizes: BrokerSizes,
 ) -> Result<(TcpStream, OwnConnectionEntry), ConnectError> {
     if own.contains(hop) {
         return Err(ConnectError::Loop);
     }
-    let broker = open(hop.to, DialPurpose::Traffic).await?;
+    let broker = open(hop.to, DialPurpose::Traffic(sizes)).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let entry = own.register(Hop {
         from: canonical(from),

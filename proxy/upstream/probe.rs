@@ -197,7 +197,7 @@ async fn handshake(
     upstream: &Upstream,
     request: &Arc<CertificateRequest>,
 ) -> Result<(), ConnectError> {
-    let broker = connect_to_any(upstream, DialPurpose::Traffic).await?;
+    let broker = connect_to_any(upstream, DialPurpose::Traffic(Default::default())).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
     let origin = ClientOrigin {

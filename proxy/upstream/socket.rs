@@ -15,13 +15,13 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::ConnectError;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{canonical, connect_small, tune};
+use crate::transport::{BrokerSizes, canonical, tune};
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DialPurpose {
     /// It carries data.
-    Traffic,
+    Traffic(BrokerSizes),
     /// It shows that the port is open, and is dropped at once. On Linux a reset replaces the last ACK
     /// of the TCP handshake, so the broker never accepts the connection and has nothing to log.
     PortCheck,
@@ -41,7 +41,7 @@ pub(super) async fn open(
 
 async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStream> {
     let dial = async |socket: TcpSocket| match purpose {
-        DialPurpose::Traffic => connect_small(socket, address).await,
+        DialPurpose::Traffic(sizes) => sizes.connect(socket, address).await,
         DialPurpose::PortCheck => socket.connect(address).await,
     };
     if !SpareSources::lock().are_needed_for(address) {
@@ -67,12 +67,12 @@ fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
     match purpose {
-        DialPurpose::Traffic
+        DialPurpose::Traffic(_)
             if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
         {
             return Err(Errno::MFILE.into());
         }
-        DialPurpose::Traffic => tune(&socket)?,
+        DialPurpose::Traffic(_) => tune(&socket)?,
         DialPurpose::PortCheck => {
             SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
             #[cfg(all(target_os = "linux", not(portable)))]

@@ -110,10 +110,28 @@ fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
 }
 
 #[test]
-fn a_broker_is_offered_small_segments() {
+#[cfg(target_os = "linux")]
+fn a_broker_is_offered_the_segment_size_of_its_client() {
     let conversation = Conversation::start(&[]);
-    let (_client, broker) = conversation.greeted("mqtt");
-    assert!(socket2::SockRef::from(broker.socket()).tcp_mss().unwrap() <= 1_460);
+    // The kernel also keeps segments below half of the receiver's window, which begins small.
+    for (offered, expected) in [
+        (Some(1_400), 1_388..=1_400),
+        (Some(100), 500..=536),
+        (None, 1_500..=65_535),
+    ] {
+        let client =
+            socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
+        offered.inspect(|size| client.set_tcp_mss(*size).unwrap());
+        client
+            .connect(&conversation.sidecar.listen().into())
+            .unwrap();
+        client
+            .send(&Connect::new(Version::V5, "c").encode())
+            .unwrap();
+        let broker = conversation.broker.accept();
+        let segment = socket2::SockRef::from(broker.socket()).tcp_mss().unwrap();
+        assert!(expected.contains(&segment), "{offered:?}: {segment}");
+    }
 }
 
 #[test]
