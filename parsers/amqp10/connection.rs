@@ -61,7 +61,13 @@ impl<'a> Performative<'a> {
 
     /// Returns the product name in the properties of an open, if there is one.
     pub fn product(&self) -> Option<&'a str> {
-        self.read(Descriptor::Open, product).ok().flatten()
+        self.text_property("product")
+    }
+
+    /// Returns any text in the properties of an open.
+    #[doc(hidden)]
+    pub fn text_property(&self, key: &str) -> Option<&'a str> {
+        text_in(self.read(Descriptor::Open, properties).ok()??, key)
     }
 
     /// Reads the fields of a begin.
@@ -102,14 +108,13 @@ fn open(fields: &[u8]) -> Field<'_, Open<'_>> {
     Ok((rest, open))
 }
 
-/// Reads the product from the properties, which follow nine other fields.
-fn product(fields: &[u8]) -> Field<'_, Option<&str>> {
+/// Finds the properties of an open, which follow nine other fields.
+fn properties(fields: &[u8]) -> Field<'_, Option<&[u8]>> {
     let mut rest = fields;
     for _ in 0..9 {
         (rest, _) = optional(any)(rest)?;
     }
-    let (rest, properties) = optional(any)(rest)?;
-    Ok((rest, properties.and_then(|it| text_in(it, "product"))))
+    optional(any)(rest)
 }
 
 fn begin(fields: &[u8]) -> Field<'_, Begin> {

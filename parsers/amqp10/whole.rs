@@ -33,6 +33,15 @@ impl WholeDelivery {
             (Some(5), [.., 0x41]) | (Some(6), [.., 0x41, _])
         )
     }
+
+    /// The delivery-id. `input` is that from which the delivery was read.
+    #[doc(hidden)]
+    #[inline]
+    pub fn id(&self, input: &[u8]) -> Option<u32> {
+        let fields_at = if input.get(11) == Some(&0xC0) { 14 } else { 20 };
+        let (_handle, rest) = uint(input.get(fields_at..)?)?;
+        Some(uint(rest)?.0)
+    }
 }
 
 /// Reads the frame at the front of `input` if it contains a complete delivery in the usual form.

@@ -16,6 +16,7 @@ mod walk;
 /// For the program only; these items may change.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::contract::missed_answer::MissedAnswer;
     pub use crate::policy::internal::*;
 }
 

@@ -405,7 +405,7 @@ impl<S: Socket> Pump<S> {
             return;
         };
         let samples = self.directions.samples(|it| it.status().acknowledged);
-        let findings = watch.look(&samples, self.gate.heartbeat(Side::Client), now);
+        let findings = watch.look(&samples, self.gate.broker_patience(), now);
         for side in SIDES {
             if let Some(reason) = self.directions.look_after(side) {
                 self.handle(ClosingEvent::HungUp(side, reason));

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome, set_note_scope};
+use gate::internal::MissedAnswer;
 use gate::policy::Mode;
 use gate::{
     Direction, Ending, Gate, Limits, Meter, OwnChanges, PerSide, Reason, Report, Side, VerdictKind,
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::telemetry::{
     self, AcceptedClient, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic,
-    Incident, Metrics, ProtocolMetrics, QuotaEvent,
+    Incident, Metrics, ProtocolMetrics, QuotaEvent, RefusalRemarks,
 };
 use crate::transport;
 use crate::upstream::BrokerLeg;
@@ -322,11 +323,19 @@ impl ConnectionRecord {
                     policy.count_excess(refusal.direction, &refusal.rule, mode, refusal.size);
                 }
                 traffic.note_oversized(&mut self.traffic, &fields, &refusal, limits);
-                if gate.is_lower_bound(position) {
-                    log.unfinished(Instant::now(), &fields, refusal);
-                } else {
-                    log.refused(Instant::now(), &fields, refusal);
+                let remarks = RefusalRemarks {
+                    is_lower_bound: gate.is_lower_bound(position),
+                    library: gate.library(),
+                    hint: gate
+                        .missed_answer(position, &refusal)
+                        .map(MissedAnswer::hint),
+                };
+                if let Some(hint) = remarks.hint {
+                    traffic
+                        .problems()
+                        .add("sender may miss refusals", &fields, hint);
                 }
+                log.refused_with(Instant::now(), &fields, refusal, remarks);
             }
             Report::Large(large) => traffic.note(&mut self.traffic, &fields, &large, limits),
             Report::ControlOversize {

@@ -50,7 +50,8 @@ pub(super) enum ClientState {
     Active,
     /// It has read none since the last look.
     Stalled,
-    /// It has neither read nor sent for three heartbeat periods. A FIN of the broker would wait behind the bytes.
+    /// It has neither read nor sent for so long that its broker must have given it up. sizegate cannot see that
+    /// itself, because the broker's FIN waits behind the bytes.
     Hung,
 }
 
@@ -78,7 +79,7 @@ impl Watch {
     pub(super) fn look(
         &mut self,
         samples: &PerSide<Sample>,
-        heartbeat: Option<Duration>,
+        broker_patience: Option<Duration>,
         now: Instant,
     ) -> Findings {
         let last = std::mem::replace(&mut self.last, samples.clone());
@@ -88,10 +89,10 @@ impl Watch {
             received(side) > 0 || samples.of(side).acknowledged != last.of(side).acknowledged
         };
         let is_blocked = |side| samples.of(side).awaits == Awaited::Sink;
-        // The client's bytes may be waiting for a broker that does not read.
+        // The client's bytes may be waiting for a broker that does not read. Under a rate, the broker still gets them.
         let is_unheard = matches!(
             samples.client.awaits,
-            Awaited::Sink | Awaited::RateAndMemory
+            Awaited::Sink | Awaited::Rate | Awaited::RateAndMemory
         );
         if is_unheard
             || received(Side::Client) > 0
@@ -113,9 +114,9 @@ impl Watch {
                 client: has_moved(Side::Client),
                 broker: has_moved(Side::Broker),
             },
-            client: match heartbeat {
+            client: match broker_patience {
                 _ if !is_blocked(Side::Broker) || has_moved(Side::Broker) => ClientState::Active,
-                Some(period) if now - self.client_seen >= 3 * period => ClientState::Hung,
+                Some(patience) if now - self.client_seen >= patience => ClientState::Hung,
                 _ => ClientState::Stalled,
             },
         }

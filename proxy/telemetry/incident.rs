@@ -22,7 +22,7 @@ pub(crate) enum Incident<'a> {
     Tls(Side, &'a io::Error),
     /// A login that `--local-user` forbids.
     Login(LoginRefusal),
-    /// The client has neither read nor sent for three of its keep-alive periods.
+    /// The client has neither read nor sent for longer than its broker waits.
     Unresponsive,
     /// The connection was stalled, and memory was short.
     Evicted,
@@ -62,7 +62,7 @@ impl Incident<'_> {
         match self {
             Self::Unresponsive => closed(
                 "client unresponsive",
-                "nothing read or sent for three keep-alive periods",
+                "nothing read or sent for longer than a broker waits for a heartbeat",
             ),
             Self::Evicted => closed(
                 "stalled connection closed",

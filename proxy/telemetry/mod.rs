@@ -32,6 +32,7 @@ pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
+pub(crate) use refusals::RefusalRemarks;
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};

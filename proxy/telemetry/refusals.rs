@@ -70,21 +70,41 @@ struct RefusalLine {
 /// What happened to the messages. For several refusals, this is the one with the largest size.
 #[derive(Debug)]
 enum RefusalEvent {
-    Refused(Refusal),
-    /// The same, with a size that is only a lower bound.
-    Unfinished(Refusal),
+    Refused(Refusal, RefusalRemarks<String>),
     NotAccepted(NotAccepted),
+}
+
+/// What a gate knows about a refusal, beyond its [`Refusal`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RefusalRemarks<Text> {
+    /// Whether the message may be larger than its reported size.
+    pub(crate) is_lower_bound: bool,
+    /// The product and the version that the client has announced.
+    pub(crate) library: Option<Text>,
+    /// The advice for a sender that is likely to miss the refusal.
+    pub(crate) hint: Option<&'static str>,
 }
 
 impl RefusalLog {
     /// Logs a refused message, or counts it for a later line.
     pub fn refused(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
-        self.count_or_log(now, fields, RefusalEvent::Refused(refusal));
+        self.refused_with(now, fields, refusal, RefusalRemarks::default());
     }
 
-    /// The same for a message whose size is only a lower bound.
-    pub(crate) fn unfinished(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
-        self.count_or_log(now, fields, RefusalEvent::Unfinished(refusal));
+    /// The same with further fields.
+    pub(crate) fn refused_with(
+        &self,
+        now: Instant,
+        fields: &ConnectionFields<'_>,
+        refusal: Refusal,
+        remarks: RefusalRemarks<&str>,
+    ) {
+        let remarks = RefusalRemarks {
+            is_lower_bound: remarks.is_lower_bound,
+            library: remarks.library.map(|name| bounded(name).into_owned()),
+            hint: remarks.hint,
+        };
+        self.count_or_log(now, fields, RefusalEvent::Refused(refusal, remarks));
     }
 
     /// Logs pre-settled messages that the broker did not accept, or counts them for a later line.
@@ -192,9 +212,7 @@ impl RepeatedRefusals {
 impl RefusalLine {
     fn new(fields: &ConnectionFields<'_>, mut event: RefusalEvent) -> Self {
         let (address, messages) = match &mut event {
-            RefusalEvent::Refused(refusal) | RefusalEvent::Unfinished(refusal) => {
-                (refusal.address.take(), 1)
-            }
+            RefusalEvent::Refused(refusal, _) => (refusal.address.take(), 1),
             RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
         };
         Self {
@@ -224,7 +242,7 @@ impl RefusalLine {
     /// The refusal, or else the broker's outcome.
     fn parts(&self) -> (Option<&Refusal>, Option<&'static str>) {
         match &self.event {
-            RefusalEvent::Refused(it) | RefusalEvent::Unfinished(it) => (Some(it), None),
+            RefusalEvent::Refused(it, _) => (Some(it), None),
             RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
         }
     }
@@ -233,6 +251,10 @@ impl RefusalLine {
         let [vhost, user, group, client, claimed_name] =
             self.names.each_ref().map(Option::as_deref);
         let (refusal, outcome) = self.parts();
+        let remarks = match &self.event {
+            RefusalEvent::Refused(_, remarks) => remarks,
+            RefusalEvent::NotAccepted(_) => &RefusalRemarks::default(),
+        };
         let message = match refusal.map(|it| it.verdict) {
             Some(VerdictKind::WouldDeny) => "message would be refused",
             Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",
@@ -247,16 +269,18 @@ impl RefusalLine {
             group,
             client,
             claimed_name,
+            library = remarks.library.as_deref(),
             address = self.address.as_deref(),
             direction = refusal.map_or(Direction::ToBroker, |it| it.direction).as_str(),
             messages = self.messages,
             size = refusal.map(|it| it.size),
-            size_is_lower_bound = matches!(self.event, RefusalEvent::Unfinished(_)).then_some(true),
+            size_is_lower_bound = remarks.is_lower_bound.then_some(true),
             limit = refusal.map(|it| it.limit),
             rule = refusal.map(|it| &*it.rule),
             action = refusal.map(|it| it.action.as_str()),
             verdict = refusal.map(|it| it.verdict.as_str()),
             outcome,
+            hint = remarks.hint,
             "{message}"
         );
     }

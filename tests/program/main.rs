@@ -24,6 +24,7 @@ mod docs;
 mod drain;
 #[cfg(target_os = "linux")]
 mod faults;
+mod hints;
 mod limits;
 mod limits_file;
 mod live;

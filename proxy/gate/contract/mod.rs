@@ -10,6 +10,7 @@ mod ceiling;
 pub(crate) mod harness;
 mod login;
 mod meter;
+pub(crate) mod missed_answer;
 mod paced;
 mod repeats;
 mod step;
@@ -30,6 +31,7 @@ pub use repeats::set_note_scope;
 pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
+use self::missed_answer::MissedAnswer;
 pub use crate::policy::{Direction, Identity, Limits};
 
 /// Decides on each byte between the two sides of one connection.
@@ -75,6 +77,12 @@ pub trait Gate: Send {
     /// The longest pause that a side may make by its protocol; none if the peers have agreed on none.
     #[doc(hidden)]
     fn heartbeat(&self, _from: Side) -> Option<Duration> {
+        None
+    }
+
+    /// The silence of the client after which every broker has given it up; none if the broker waits for ever.
+    #[doc(hidden)]
+    fn broker_patience(&self) -> Option<Duration> {
         None
     }
 
@@ -138,6 +146,18 @@ pub trait Gate: Send {
     #[doc(hidden)]
     fn is_lower_bound(&self, _position: usize) -> bool {
         false
+    }
+
+    /// Why the sender may miss a [`Report::Refused`], with its index in the reports of the latest meter.
+    #[doc(hidden)]
+    fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
+        None
+    }
+
+    /// The product and the version that the client has announced.
+    #[doc(hidden)]
+    fn library(&self) -> Option<&str> {
+        None
     }
 
     /// The phase of the connection.

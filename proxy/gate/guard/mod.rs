@@ -12,8 +12,11 @@
 //! | a message is judged | [`Meter::judged`] |
 
 mod admission;
+mod escalation;
 mod excess;
+mod jobs;
 mod keep_alive;
+mod library;
 mod login;
 mod names;
 mod token;
@@ -22,8 +25,12 @@ use std::sync::Arc;
 
 use self::admission::Admission;
 pub(crate) use self::admission::observe_control;
+pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
+pub(crate) use self::jobs::Jobs;
 pub(crate) use self::keep_alive::KeepAlive;
+use self::library::Library;
+pub(crate) use self::library::NackHandling;
 pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
@@ -48,6 +55,10 @@ pub(crate) struct Guard {
     refuses: PerSide<bool>,
     /// The action that a rule chooses for the client.
     chosen_action: Option<OnOversize>,
+    /// The library that the client has announced.
+    library: Option<Box<Library>>,
+    /// Whether the broker has shown that it is not RabbitMQ, for which `$cbs` and the like are ordinary queues.
+    has_management_nodes: bool,
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -99,6 +110,8 @@ impl Guard {
             limits: None,
             refuses: PerSide::default(),
             chosen_action: None,
+            library: None,
+            has_management_nodes: false,
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,
@@ -157,13 +170,41 @@ impl Guard {
     /// Finds the limits of the client by its names. Called again if the names or the rules change.
     pub(crate) fn identify(&mut self) {
         let policy = &self.settings.policy;
-        self.limits = Some(self.names.limits(policy, self.grammar.addresses));
+        let mut limits = self.names.limits(policy, self.grammar.addresses);
+        if !self.has_management_nodes {
+            limits = limits.for_rabbitmq();
+        }
+        self.limits = Some(limits);
         self.refuses = PerSide {
             client: self.enforces() && self.has_limit(Side::Client),
             broker: self.enforces() && self.has_limit(Side::Broker),
         };
         self.chosen_action = policy.action_for(&self.names.all(self.grammar.addresses));
         self.admission.claim();
+    }
+
+    /// Records that the AMQP 1.0 broker is not RabbitMQ. Until then sizegate assumes that it is, so that no message
+    /// can pass as a management request before the broker's open. An honest client has no credit by then.
+    pub(crate) fn broker_has_management_nodes(&mut self) {
+        self.has_management_nodes = true;
+        if self.limits.is_some() {
+            self.identify();
+        }
+    }
+
+    /// Records the product and the version that the client announces.
+    pub(crate) fn set_library(&mut self, product: Option<&[u8]>, version: Option<&[u8]>) {
+        self.library = product.map(|product| Box::new(Library::new(product, version)));
+    }
+
+    /// Both for the log.
+    pub(crate) fn library(&self) -> Option<&str> {
+        self.library.as_deref().map(Library::name)
+    }
+
+    pub(crate) fn nack_handling(&self) -> NackHandling {
+        let library = self.library.as_deref();
+        library.map_or(NackHandling::Reports, Library::nack_handling)
     }
 
     /// The configured action on a message over its limit, for this client.

@@ -243,4 +243,4 @@ pub(super) fn address_fit(
 
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";
 const ALSO_APPLIES: &str = "applies too, to the user name read as VHOST:USER";
-const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0";
+const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0 (RabbitMQ has only /management)";

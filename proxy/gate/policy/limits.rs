@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::clients::{KnownClient, Labels, Reading};
-use super::management::is_management;
+use super::management::ManagementNodes;
 use super::rule_set::RuleId;
 use super::size_rules::{Reach, SizeRules};
 use super::subject::Both;
@@ -29,6 +29,7 @@ pub struct Limits {
     /// The lookups that only find out which rules apply.
     samples: Samples,
     has_unverified_user: bool,
+    management_nodes: ManagementNodes,
 }
 
 impl Limits {
@@ -47,6 +48,7 @@ impl Limits {
             labels: client.labels(),
             samples: Samples::default(),
             has_unverified_user: false,
+            management_nodes: ManagementNodes::OfAnyBroker,
         };
         limits.with_samples()
     }
@@ -66,6 +68,14 @@ impl Limits {
     pub(crate) fn with_unverified_user(self) -> Self {
         Self {
             has_unverified_user: true,
+            ..self
+        }
+    }
+
+    /// The same limits in front of RabbitMQ, which has only one management address.
+    pub(crate) fn for_rabbitmq(self) -> Self {
+        Self {
+            management_nodes: ManagementNodes::OfRabbitMq,
             ..self
         }
     }
@@ -174,7 +184,7 @@ impl Limits {
         rule: Option<RuleId>,
         address: &[u8],
     ) -> Option<&Limit> {
-        if self.syntax != AddressSyntax::Node || !is_management(address) {
+        if self.syntax != AddressSyntax::Node || !self.management_nodes.contain(address) {
             return None;
         }
         let (sizes, least) = (self.sizes(direction), self.policy.management.as_ref()?);

@@ -14,8 +14,25 @@ impl Policy {
     }
 }
 
+/// The addresses that count as management addresses.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ManagementNodes {
+    /// RabbitMQ takes the names of the other brokers for ordinary queues.
+    OfRabbitMq,
+    OfAnyBroker,
+}
+
+impl ManagementNodes {
+    pub(super) fn contain(self, address: &[u8]) -> bool {
+        match self {
+            Self::OfRabbitMq => address == b"/management",
+            Self::OfAnyBroker => is_management(address),
+        }
+    }
+}
+
 /// Whether an address is that of RabbitMQ's, Artemis's, Qpid's or Azure's management or token node.
-pub(super) fn is_management(address: &[u8]) -> bool {
+fn is_management(address: &[u8]) -> bool {
     let Some(owner) = address.strip_suffix(b"/$management") else {
         return matches!(
             address,

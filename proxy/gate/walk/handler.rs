@@ -4,7 +4,8 @@ use std::time::Instant;
 
 use parsers::Parsed;
 
-use crate::contract::{Ceiling, Ending, Meter, Reason, Report, Side, Step};
+use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::{Ceiling, Ending, Meter, Reason, Refusal, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
 /// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
@@ -13,6 +14,8 @@ pub(crate) trait FrameHandler {
     type FollowUp;
     /// Why a frame is not allowed.
     type Fault;
+    /// The heartbeat periods of silence after which every known broker has given a client up.
+    const PATIENCE: u32;
 
     /// The walker's state for one side.
     fn stream(&self, side: Side) -> &Stream<Self::FollowUp>;
@@ -140,6 +143,10 @@ pub(crate) trait FrameHandler {
 
     fn is_lower_bound(&self, _position: usize) -> bool {
         false
+    }
+
+    fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
+        None
     }
 }
 

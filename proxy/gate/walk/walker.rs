@@ -3,9 +3,10 @@
 use std::time::{Duration, Instant};
 
 use super::{PacedHandler, count_dropped, is_pending, refresh, step};
+use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, SIDES,
-    Side, Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Refusal,
+    SIDES, Side, Step,
 };
 use crate::timer::earliest;
 
@@ -43,6 +44,10 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
 
     fn heartbeat(&self, from: Side) -> Option<Duration> {
         self.0.stream(from.other()).keep_alive.period()
+    }
+
+    fn broker_patience(&self) -> Option<Duration> {
+        Some(self.heartbeat(Side::Client)? * P::PATIENCE)
     }
 
     fn client_stalled(&mut self) {
@@ -83,6 +88,16 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
 
     fn is_lower_bound(&self, position: usize) -> bool {
         self.0.is_lower_bound(position)
+    }
+
+    fn missed_answer(&self, position: usize, refusal: &Refusal) -> Option<MissedAnswer> {
+        // An operator who has chosen a mode for this client needs no advice.
+        let missed = self.0.missed_answer(position, refusal);
+        missed.filter(|_| !self.0.guard().is_action_chosen())
+    }
+
+    fn library(&self) -> Option<&str> {
+        self.0.guard().library()
     }
 
     fn ending(&self) -> Option<Ending> {

@@ -343,7 +343,12 @@ async fn the_readme_lists_every_field() {
         ..fields("c")
     };
     let log = written(LogFormat::Text, Level::INFO, || {
-        RefusalLog::default().unfinished(Instant::now(), &fields, refusal("t"));
+        let remarks = crate::telemetry::RefusalRemarks {
+            is_lower_bound: true,
+            library: Some("l"),
+            hint: Some("h"),
+        };
+        RefusalLog::default().refused_with(Instant::now(), &fields, refusal("t"), remarks);
         RefusalLog::default().not_accepted(Instant::now(), &fields, not_accepted(2));
         malformed(&fields, Side::Client, "w");
         tls_failed(&fields, Side::Broker, &io::Error::other("w"));

@@ -173,7 +173,11 @@ fn no_refusal_is_lost_when_the_table_is_full() {
 fn only_a_lower_bound_is_marked_as_one() {
     let (log, now) = (RefusalLog::default(), Instant::now());
     let written = lines(|| {
-        log.unfinished(now, &fields("a"), of_size(7));
+        let remarks = crate::telemetry::RefusalRemarks {
+            is_lower_bound: true,
+            ..Default::default()
+        };
+        log.refused_with(now, &fields("a"), of_size(7), remarks);
         log.refused(now, &fields("b"), of_size(7));
     });
     assert!(written[0].contains("size=7 size_is_lower_bound=true"));

@@ -1,8 +1,12 @@
 //! One channel: its contents, its closing, and everything that waits on it.
 
+use parsers::amqp091::{Method, MethodId};
+
 use super::confirms::Confirms;
 use super::consumers::{Consumers, DroppedGet};
+use super::incoming::ContentMethod;
 use crate::contract::{PerSide, Side};
+use crate::guard::Jobs;
 
 /// The state of a channel.
 #[derive(Debug, Default)]
@@ -20,8 +24,8 @@ pub(super) struct ChannelState {
     pub(super) awaited: u32,
     /// The client's number of the last publish that was nacked.
     pub(super) last_nacked: u64,
-    /// Whether the client has ever asked for deliveries that it acknowledges.
-    pub(super) acknowledges: bool,
+    /// The deliveries that the client has not acknowledged, by their tags.
+    pub(super) jobs: Jobs,
     /// Which deliveries are acknowledged.
     pub(super) consumers: Consumers,
     /// The last result of [`ChannelState::weight`].
@@ -143,6 +147,37 @@ impl ChannelState {
         }
     }
 
+    /// Records a message that is forwarded to the client. It is a job if the broker expects an acknowledgement.
+    #[inline]
+    pub(super) fn record_delivery(&mut self, method: &ContentMethod<'_>) {
+        let tag = match method {
+            ContentMethod::Deliver(deliver) => deliver.delivery_tag,
+            ContentMethod::GetOk(get_ok) => get_ok.delivery_tag,
+            ContentMethod::Publish(_) | ContentMethod::Return => return,
+        };
+        if self.consumers.is_answered(method) {
+            self.jobs.add(tag, ());
+        }
+    }
+
+    /// Records a method of the client, which may end jobs.
+    pub(super) fn finish_jobs(&mut self, method: &Method<'_>) {
+        let tags = match *method {
+            Method::BasicAck(ack) | Method::BasicNack(ack) => {
+                match (ack.multiple, ack.delivery_tag) {
+                    (false, tag) => tag..=tag,
+                    // With `multiple`, the tag 0 stands for all deliveries (AMQP 0-9-1, basic.ack).
+                    (true, 0) => 0..=u64::MAX,
+                    (true, tag) => 0..=tag,
+                }
+            }
+            Method::BasicReject(reject) => reject.delivery_tag..=reject.delivery_tag,
+            Method::Other(id) if BASIC_RECOVER.contains(&id) => 0..=u64::MAX,
+            _ => return,
+        };
+        self.jobs.finish(tags);
+    }
+
     /// The bytes that are missing from a refused body. On a closing channel, they may never arrive.
     pub(super) fn refused_left(&self, from: Side) -> u64 {
         match self.contents.of(from) {
@@ -187,3 +222,15 @@ impl Content {
         }
     }
 }
+
+/// basic.recover-async and basic.recover. Both return all unacknowledged deliveries to the broker.
+const BASIC_RECOVER: [MethodId; 2] = [
+    MethodId {
+        class: 60,
+        method: 100,
+    },
+    MethodId {
+        class: 60,
+        method: 110,
+    },
+];

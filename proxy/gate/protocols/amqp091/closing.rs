@@ -8,10 +8,12 @@
 use parsers::amqp091::{Channel, Method, encode};
 
 use super::Halt;
-use super::channel::{CloseState, Refused};
+use super::channel::{ChannelMode, CloseState, Refused};
+use super::confirms::Confirms;
 use super::connection::Connection;
 use super::refuse::{PRECONDITION_FAILED, close};
 use crate::contract::{Ceiling, PerSide, Side};
+use crate::guard::NackHandling;
 
 impl Connection {
     /// The client opens a channel. If its number is in use, the broker refuses it.
@@ -25,7 +27,16 @@ impl Connection {
             }
             None => {}
         }
-        self.channels.entry(channel).or_default().awaited = 1;
+        let state = self.channels.entry(channel).or_default();
+        state.awaited = 1;
+        // The client believes that this channel still has confirms, and would wait for the next one for ever.
+        if self.lost_confirms.remove(&channel) {
+            state.mode = ChannelMode::Confirm(Confirms::default());
+            let mut frame = Vec::new();
+            let no_wait = true;
+            encode::confirm_select(&mut frame, channel, no_wait);
+            self.send(Side::Broker, channel, &frame);
+        }
         Ok(())
     }
 
@@ -102,6 +113,11 @@ impl Connection {
         self.send(Side::Broker, channel, &frame);
         if let Some(state) = self.channels.get_mut(&channel) {
             state.close_state = CloseState::Refused(refused);
+            let forgets_confirms =
+                self.guard.nack_handling() == NackHandling::RetriesAndForgetsConfirms;
+            if forgets_confirms && matches!(state.mode, ChannelMode::Confirm(_)) {
+                self.lost_confirms.insert(channel);
+            }
         }
     }
 

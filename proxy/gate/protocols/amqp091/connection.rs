@@ -2,7 +2,7 @@
 //!
 //! `walk` reads the streams frame by frame, and `frames` decides on each frame.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Instant;
 
@@ -12,7 +12,8 @@ use super::Halt;
 use super::channel::ChannelState;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
-use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Side, Step};
+use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
@@ -37,8 +38,13 @@ pub(super) struct Connection {
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker in the client's place.
     pub(super) answers_broker: bool,
-    /// Whether the client's library takes a nack for a broken connection, and tries again.
-    pub(super) retries_nacks: bool,
+    /// Whether a message from the client can be over its limit, so that its jobs matter.
+    pub(super) watches_jobs: bool,
+    /// The channels that sizegate has closed, and that the client will reopen without selecting confirms again. At
+    /// most one entry for each channel number.
+    pub(super) lost_confirms: BTreeSet<Channel>,
+    /// The refusals that the client may miss, with their positions in the current meter, in ascending order.
+    pub(super) missed_answers: Vec<(usize, MissedAnswer)>,
     /// The nacks since the last forwarded publish.
     pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
@@ -121,7 +127,9 @@ impl Connection {
             channels: BTreeMap::new(),
             kept: 0,
             answers_broker: false,
-            retries_nacks: false,
+            watches_jobs: false,
+            lost_confirms: BTreeSet::new(),
+            missed_answers: Vec::new(),
             streak: Streak::default(),
             address: Vec::new(),
             pending_close: None,
@@ -191,6 +199,8 @@ impl Connection {
 impl FrameHandler for Connection {
     type FollowUp = Infallible;
     type Fault = Malformed;
+    /// RabbitMQ waits for two to three periods. The fourth allows for a timer that is late.
+    const PATIENCE: u32 = 4;
 
     fn stream(&self, side: Side) -> &Stream<Infallible> {
         &self.sides.of(side).stream
@@ -216,6 +226,14 @@ impl FrameHandler for Connection {
     fn apply_limits(&mut self) {
         let closes = self.guard.on_oversize() == OnOversize::Close;
         self.answers_broker = self.needs_queues() || !closes && self.guard.has_limit(Side::Broker);
+        self.watches_jobs = self.guard.has_limit(Side::Client);
+    }
+
+    fn missed_answer(&self, position: usize, _: &Refusal) -> Option<MissedAnswer> {
+        let at = self
+            .missed_answers
+            .binary_search_by_key(&position, |it| it.0);
+        Some(self.missed_answers.get(at.ok()?)?.1)
     }
 
     fn stop_writing(&mut self) {

@@ -33,6 +33,7 @@ impl Connection {
             }
             _ => return false,
         };
+        let follows_jobs = from == Side::Broker && self.follows_consumers();
         let (Some(limits), Some(state)) =
             (self.guard.limits(), self.channels.get_mut(&common.channel))
         else {
@@ -54,6 +55,9 @@ impl Connection {
         if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
             confirms.forward();
             self.streak.forwarded(&self.guard);
+        }
+        if follows_jobs {
+            state.record_delivery(&method);
         }
         meter.judged(direction, size, None, || method.address(&mut self.address));
         true
@@ -289,17 +293,22 @@ impl Connection {
         );
         let refusal = match Excess::of(verdict, size) {
             Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, meter),
-            excess => excess.map(|it| it.report(from, self.action(incoming), Some(&self.address))),
+            Some(excess) => Some(self.report(incoming, &excess, meter)),
+            None => None,
         };
         meter.judged(direction, size, refusal, || {
             method.address(&mut self.address)
         });
+        let follows_consumers = self.follows_consumers();
         if let Some(state) = self.channels.get_mut(&incoming.channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
                 confirms.forward();
                 self.streak.forwarded(&self.guard);
             }
-            if self.answers_broker && matches!(method, ContentMethod::GetOk(_)) {
+            if follows_consumers {
+                state.record_delivery(&method);
+            }
+            if matches!(method, ContentMethod::GetOk(_)) {
                 state.consumers.get_answered();
             }
         }

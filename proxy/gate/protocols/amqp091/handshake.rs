@@ -112,8 +112,10 @@ impl Connection {
         if let Some(name) = name.filter(|name| !name.is_empty()) {
             self.guard.names_mut().set_client(name);
         }
-        // The library of kombu, Celery and oslo.messaging.
-        self.retries_nacks = start_ok.client_properties.longstr(b"product") == Some(b"py-amqp");
+        let property = |name: &[u8]| start_ok.client_properties.longstr(name);
+        // The second name is py-amqp's.
+        let version = property(b"version").or_else(|| property(b"product_version"));
+        self.guard.set_library(property(b"product"), version);
         let mechanism = String::from_utf8_lossy(start_ok.mechanism);
         self.guard
             .log_in(&Login::sasl(&mechanism, start_ok.response))?;

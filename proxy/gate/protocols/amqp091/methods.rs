@@ -1,6 +1,6 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Get, Method, encode};
+use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method, encode};
 
 use super::Halt;
 use super::channel::{ChannelMode, CloseState, Content};
@@ -55,10 +55,9 @@ impl Connection {
         if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {
             state.consumers.request();
         }
-        state.acknowledges |= matches!(
-            method,
-            M::BasicConsume(Consume { no_ack: false, .. }) | M::BasicGet(Get { no_ack: false, .. })
-        );
+        if from == Side::Client {
+            state.finish_jobs(method);
+        }
         match (from, method, &mut state.mode) {
             (Side::Client, M::ChannelOpen, _) => self.channel_open(channel)?,
             (_, M::ChannelClose(_), _) => return self.channel_close(from, channel, len),
@@ -88,8 +87,7 @@ impl Connection {
                 let again = settled.clone();
                 self.send(Side::Broker, channel, &again);
             }
-            _ if self.answers_broker => self.consumes(from, channel, method)?,
-            _ => {}
+            _ => self.consumes(from, channel, method)?,
         }
         Ok(len)
     }
@@ -137,8 +135,21 @@ impl Connection {
         self.guard.settings().may_change || self.guard.heeds_addresses(Side::Broker)
     }
 
+    /// Whether sizegate knows which deliveries are acknowledged. It must know that to answer the broker. The jobs
+    /// of workers need it too, but for them alone no connection is taken to its ceiling.
+    #[inline]
+    pub(super) fn follows_consumers(&self) -> bool {
+        self.answers_broker || self.watches_jobs
+    }
+
     /// Records which deliveries are acknowledged.
     fn consumes(&mut self, from: Side, channel: Channel, method: &Method<'_>) -> Result<(), Halt> {
+        if self.watches_jobs && self.kept >= Self::MOST_KEPT / 2 {
+            self.watches_jobs = false;
+        }
+        if !self.follows_consumers() {
+            return Ok(());
+        }
         // The names of queues alone never take a connection to its ceiling.
         let keeps_queue = self.needs_queues() && self.kept < Self::MOST_KEPT / 2;
         let Some(state) = self.channels.get_mut(&channel) else {

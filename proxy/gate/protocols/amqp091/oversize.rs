@@ -7,8 +7,9 @@ use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Repli
 use super::connection::Connection;
 use super::incoming::{ContentMethod, IncomingContent};
 use super::refuse::{CONTENT_TOO_LARGE, CloseReason, NOT_ALLOWED, text};
-use crate::contract::{Meter, Reason, Side};
-use crate::guard::Excess;
+use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::{Meter, Reason, Refusal, Side};
+use crate::guard::{Circumstances, Excess, NackHandling};
 use crate::policy::{Action, OnOversize};
 use crate::settings::repeats::{Attempt, PublisherKey};
 use crate::walk::MAX_TO_SEND;
@@ -27,7 +28,7 @@ impl Connection {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        let refusal = excess.report(incoming.from, action, Some(&self.address));
+        let refusal = self.report(incoming, excess, meter);
         meter.judged(
             refusal.direction,
             incoming.size,
@@ -93,6 +94,35 @@ impl Connection {
         Ok(Fate::Dropped(Box::new(replies)))
     }
 
+    /// The next report for the meter. Also notes whether the client may miss this refusal.
+    #[cold]
+    pub(super) fn report(
+        &mut self,
+        incoming: &IncomingContent<'_>,
+        excess: &Excess,
+        meter: &Meter,
+    ) -> Refusal {
+        let (action, position) = (self.action(incoming), meter.reports.len());
+        let mode = self
+            .channels
+            .get(&incoming.channel)
+            .map(|state| &state.mode);
+        let ignores_nacks = self.guard.nack_handling() == NackHandling::Ignores;
+        let missed = match (incoming.from, action, mode) {
+            (Side::Client, Action::Reject, Some(ChannelMode::Plain)) => {
+                Some(MissedAnswer::Returned)
+            }
+            (Side::Client, Action::Reject, _) if ignores_nacks => Some(MissedAnswer::Nacked),
+            _ => None,
+        };
+        // Later positions are from an earlier meter.
+        let earlier = self.missed_answers.partition_point(|it| it.0 < position);
+        self.missed_answers.truncate(earlier);
+        self.missed_answers
+            .extend(missed.map(|missed| (position, missed)));
+        excess.report(incoming.from, action, Some(&self.address))
+    }
+
     /// Nacks a refused publish. Returns `false` if its channel has no confirms.
     ///
     /// There is no basic.return, because aio-pika takes a returned message for a delivered one.
@@ -155,15 +185,17 @@ impl Connection {
 
     /// Whether the refusal of a publish would do harm on a channel that stays open.
     fn needs_close(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
-        match state.mode {
-            // A worker would acknowledge its job before it learns that the result is lost.
-            ChannelMode::Plain => state.acknowledges,
-            ChannelMode::Confirm(_) => {
-                self.retries_nacks && !self.guard.is_action_chosen() || self.loops(incoming)
-            }
-            // No message may be missing from a transaction.
-            ChannelMode::Tx(_) => true,
-        }
+        let is_plain = matches!(state.mode, ChannelMode::Plain);
+        let publish = Circumstances {
+            is_in_transaction: matches!(state.mode, ChannelMode::Tx(_)),
+            is_in_loop: self.loops(incoming),
+            has_job_at_stake: is_plain && !state.jobs.is_empty(),
+            would_be_nacked: matches!(state.mode, ChannelMode::Confirm(_)),
+            // The size is known before the first byte of the body.
+            is_forwarded_in_part: false,
+        };
+        // Closing the channel is this protocol's way to do each of them.
+        self.guard.escalation(publish).is_some()
     }
 
     /// The action on a message over its limit.

@@ -7,7 +7,7 @@ use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, close_for};
 use super::reports::Precision;
 use crate::contract::{Meter, Side};
-use crate::guard::{Excess, Guard};
+use crate::guard::{Circumstances, Escalation, Excess, Guard};
 use crate::policy::{Action, Limit, OnOversize};
 
 /// A delivery whose last frame has not arrived.
@@ -42,6 +42,13 @@ pub(super) struct Delivery {
     shortening: u64,
     /// Whether its frames are dropped.
     is_refused: bool,
+}
+
+/// Whether the sender of a delivery has deliveries of the same session to settle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HeldJobs {
+    None,
+    Some,
 }
 
 impl Delivery {
@@ -106,16 +113,22 @@ impl Delivery {
         }
     }
 
-    /// Chooses the action when the delivery first exceeds its limit. Its sender has `jobs` deliveries to settle.
-    pub(super) fn judge(&mut self, guard: &Guard, jobs: u64) -> Option<(Excess, Action)> {
+    /// Chooses the action when the delivery first exceeds its limit.
+    pub(super) fn judge(
+        &mut self,
+        guard: &Guard,
+        sender: Side,
+        jobs: HeldJobs,
+    ) -> Option<(Excess, Action)> {
         let limit = self.exceeded().filter(|_| self.action.is_none())?.clone();
-        let action = match (guard.on_oversize(), self.received_id) {
+        let action = match (guard.on_oversize(), self.escalation(guard, sender, jobs)) {
             (OnOversize::Close, _) => Action::Close,
-            _ if self.ends_session(jobs) => Action::Detach,
-            (OnOversize::Reject, None) if self.settled => Action::Drop,
-            (OnOversize::Reject, None) => Action::Reject,
-            // Only a detach makes all receivers discard the part that they already have.
-            (OnOversize::Detach | OnOversize::Reject, _) => Action::Detach,
+            (OnOversize::Detach, _) => Action::Detach,
+            (_, Some(Escalation::Detach | Escalation::ReturnJobs)) => Action::Detach,
+            // The rollback follows at the commit. Until then, the receiver must not keep a part.
+            (_, Some(Escalation::RollBack)) if self.received_id.is_some() => Action::Detach,
+            _ if self.settled => Action::Drop,
+            _ => Action::Reject,
         };
         self.action = Some(action);
         let excess = Excess {
@@ -128,10 +141,19 @@ impl Delivery {
         Some((excess, action))
     }
 
-    /// Whether its refusal ends the session. A worker gets no outcome for a settled result, so it would accept
-    /// its job. A transaction is rolled back instead.
-    pub(super) fn ends_session(&self, jobs: u64) -> bool {
-        jobs > 0 && self.settled && self.txn_id.is_none()
+    /// What its refusal needs beyond an outcome.
+    pub(super) fn escalation(
+        &self,
+        guard: &Guard,
+        sender: Side,
+        jobs: HeldJobs,
+    ) -> Option<Escalation> {
+        guard.escalation(Circumstances {
+            is_in_transaction: sender == Side::Client && self.txn_id.is_some(),
+            is_forwarded_in_part: self.received_id.is_some(),
+            has_job_at_stake: self.settled && jobs == HeldJobs::Some,
+            ..Circumstances::default()
+        })
     }
 
     /// Drops its frames from now on.

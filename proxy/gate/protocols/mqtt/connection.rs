@@ -170,6 +170,8 @@ impl Connection {
 impl FrameHandler for Connection {
     type FollowUp = Box<Answer>;
     type Fault = Fault;
+    /// A broker must close after 1.5 periods (MQTT 3.1.1 §3.1.2.10). RabbitMQ takes up to 2.25.
+    const PATIENCE: u32 = 3;
 
     fn stream(&self, side: Side) -> &walk::Stream<Box<Answer>> {
         &self.sides.of(side).walk

@@ -66,6 +66,7 @@ fn check(scene: &Scene) {
         played.a_rate_is_kept_while_its_client_stays();
         played.a_rate_charges_what_has_passed_and_warns_only_of_a_loss();
         played.the_end_of_one_peer_soon_reaches_the_other();
+        played.a_silent_client_stays_until_its_broker_gives_it_up();
         played.everything_is_free();
         played.seen()
     });
@@ -316,7 +317,7 @@ impl Played<'_> {
         ];
         let silence = (client.2)
             .filter(|_| !scene.keep_alive.is_zero() && !is_alarm && !scene.delays())
-            .map(|it| it + 3 * scene.keep_alive);
+            .map(|it| it + scene.broker_patience() + scene.keep_alive);
         let shutdown = self.end.filter(|_| scene.end == SceneEnd::Shutdown);
         let known = signs.into_iter().chain([silence, shutdown]).flatten().min();
         if let Some(known) = known {
@@ -361,6 +362,18 @@ impl Played<'_> {
             self.actors[1].closed.is_some() || !is_dialled,
             "the broker never learns of the end"
         );
+    }
+
+    fn a_silent_client_stays_until_its_broker_gives_it_up(&self) {
+        let (scene, broker) = (self.scene, &self.actors[1]);
+        if scene.end == SceneEnd::ClientHangs && !scene.closes() && !broker.speaker.is_greeting() {
+            let silence = self.over.expect("the relay has ended") - self.end.expect("an end");
+            // The client's last heartbeat was up to one period before it hung.
+            assert!(
+                silence + scene.keep_alive >= scene.broker_patience(),
+                "cut after {silence:?}"
+            );
+        }
     }
 
     fn everything_is_free(&self) {

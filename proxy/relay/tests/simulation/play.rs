@@ -216,7 +216,7 @@ impl Played<'_> {
         if !broker.speaker.is_greeting() {
             self.admitted.get_or_insert(now);
         }
-        let patience = 2 * scene.keep_alive;
+        let patience = scene.broker_patience();
         if !patience.is_zero() && broker.reads && now > broker.last_heard + patience {
             broker.close();
         }

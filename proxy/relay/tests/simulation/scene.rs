@@ -176,6 +176,15 @@ impl Scene {
         Settings::new(policy.with_quotas(Quotas::new(quotas.collect(), &[])))
     }
 
+    /// The silence after which the broker gives a client up. These are the longest times of RabbitMQ.
+    pub(super) fn broker_patience(&self) -> Duration {
+        match self.protocol {
+            "mqtt" => self.keep_alive * 9 / 4,
+            "amqp091" => self.keep_alive * 3,
+            _ => self.keep_alive * 6,
+        }
+    }
+
     pub(super) fn is_refused(&self, size: usize) -> bool {
         size > self.limit && self.mode == Mode::Enforce
     }

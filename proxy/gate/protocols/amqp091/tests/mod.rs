@@ -6,12 +6,14 @@ mod channels;
 mod closing;
 mod confirms;
 mod copies;
+mod libraries;
 mod malformed;
 mod receiving;
 mod recorded;
 mod refusals;
 mod schedule;
 mod sizes;
+mod workers;
 
 use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, Reason, Report, Side};

@@ -160,6 +160,9 @@ impl Connection {
                 self.guard.names_mut().set_vhost(vhost.unwrap_or(hostname));
             }
             self.guard.names_mut().set_client(open.container_id);
+            let property = |key| body.text_property(key).map(str::as_bytes);
+            self.guard
+                .set_library(property("product"), property("version"));
             self.guard.identify();
         } else {
             if body.product() == Some("RabbitMQ") {
@@ -168,6 +171,8 @@ impl Connection {
                     self.guard.names_mut().set_vhost(RABBITMQ_VHOST);
                     self.guard.identify();
                 }
+            } else {
+                self.guard.broker_has_management_nodes();
             }
             self.guard.accept();
         }

@@ -24,8 +24,10 @@ use super::session::Session;
 use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
-use crate::contract::{Ending, Meter, PerSide, Reason, Side, Step};
+use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::{Direction, Ending, Meter, PerSide, Reason, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
+use crate::policy::Action;
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::timer::earliest;
@@ -184,6 +186,9 @@ impl Connection {
 impl FrameHandler for Connection {
     type FollowUp = FollowUp;
     type Fault = Malformed;
+    /// A broker announces half of its time-out (AMQP 1.0 §2.4.5), and RabbitMQ waits for up to three time-outs. The
+    /// seventh period allows for a timer that is late.
+    const PATIENCE: u32 = 7;
 
     fn stream(&self, side: Side) -> &Stream<FollowUp> {
         &self.sides.of(side).stream
@@ -213,6 +218,11 @@ impl FrameHandler for Connection {
         for session in self.sessions.values_mut() {
             session.update_limits(limits);
         }
+    }
+
+    fn missed_answer(&self, _: usize, refusal: &Refusal) -> Option<MissedAnswer> {
+        let is_silent = (refusal.direction, refusal.action) == (Direction::ToBroker, Action::Drop);
+        is_silent.then_some(MissedAnswer::Settled)
     }
 
     fn stop_writing(&mut self) {

@@ -177,11 +177,12 @@ impl Link {
         self.sender == from && matches!(self.state, LinkState::Attached)
     }
 
-    /// Whether the broker may wait for the client to settle its messages.
+    /// Whether the broker may wait for the client to settle its messages. After a detach, it takes them back.
     #[inline]
     pub(super) fn carries_jobs(&self) -> bool {
         self.sender == Side::Broker
             && self.snd_settle_mode.broker != Some(SenderSettleMode::Settled)
+            && self.handles.client.is_some()
     }
 
     /// Whether it leads to the transaction coordinator.

@@ -13,14 +13,15 @@ use crate::guard::Guard;
 
 impl Link {
     /// The fast path: counts the messages at the front of `input` that are on this link, in one frame of at
-    /// most `ceiling` bytes, and within the limit. Returns their length and their number.
+    /// most `ceiling` bytes, and within the limit. Returns their length and their number. `add_job` gets the ids of
+    /// those that the client has to settle.
     #[inline]
     pub(in super::super) fn pass_whole(
         &mut self,
         first: WholeDelivery,
         input: &[u8],
         ceiling: usize,
-        jobs: &mut u64,
+        mut add_job: impl FnMut(u32),
         meter: &mut Meter,
     ) -> (usize, u32) {
         let (LinkLimit::One(limit), None) = (&self.limit, &self.current) else {
@@ -42,8 +43,11 @@ impl Link {
                 None,
                 Meter::no_address,
             );
-            if carries_jobs {
-                *jobs += u64::from(!input.get(run..).is_some_and(|it| delivery.is_settled(it)));
+            if carries_jobs
+                && let Some(frame) = input.get(run..).filter(|frame| !delivery.is_settled(frame))
+                && let Some(id) = delivery.id(frame)
+            {
+                add_job(id);
             }
             run += delivery.frame_len;
             frames += 1;

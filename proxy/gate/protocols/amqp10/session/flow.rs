@@ -139,9 +139,8 @@ impl Session {
                 self.answer_rollbacks(&disposition, cx);
             }
         }
-        if (from, origin) == (Side::Client, Origin::Receiver) && disposition.settled {
-            let settled = u64::from(last.wrapping_sub(first)) + 1;
-            self.jobs = self.jobs.saturating_sub(settled);
+        if sender == Side::Broker {
+            self.finish_jobs(from, &disposition);
         }
         let Some(translator) = &mut self.deliveries.of_mut(sender).translator else {
             return Ok(len);
@@ -162,6 +161,31 @@ impl Session {
         });
         let frames = Option::<Vec<_>>::from_iter(frames);
         frames.map_or(Ok(len), |it| Err(Halt::replace(len, it.concat(), 0)))
+    }
+
+    /// Records a disposition about the broker's deliveries. A job ends with the client's outcome, even if the client
+    /// settles only after the broker (AMQP 1.0 §2.8.3).
+    fn finish_jobs(&mut self, from: Side, disposition: &Disposition<'_>) {
+        // The broker's ids may differ from the client's. A job then stays open until the client settles it too.
+        if from == Side::Broker
+            && self
+                .deliveries
+                .broker
+                .translator
+                .as_ref()
+                .is_some_and(Translator::differs)
+        {
+            return;
+        }
+        let has_outcome = || from == Side::Client && disposition.state.and_then(outcome).is_some();
+        if disposition.settled || has_outcome() {
+            let further = disposition
+                .last
+                .map_or(0, |last| last.wrapping_sub(disposition.first));
+            let first = self.jobs.number_of(disposition.first);
+            self.jobs
+                .finish(first..=first.saturating_add(further.into()));
+        }
     }
 
     /// Records the outcomes of pre-settled deliveries.

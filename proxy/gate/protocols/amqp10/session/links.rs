@@ -83,6 +83,7 @@ impl Session {
             return Err(Halt::Wait);
         }
         self.handles.of_mut(from).remove(&detach.handle);
+        self.jobs.finish_all_of(key);
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
         let (sender, cause) = (link.sender(), link.closed_for().cloned());
         let address = cause.as_ref().and(link.address()).map(Box::from);

@@ -17,6 +17,7 @@ use super::store::{LinkKey, MAX_LINKS, Store};
 use super::translate::Translator;
 use super::windows::Window;
 use crate::contract::{Limits, Meter, PerSide, Side};
+use crate::guard::Jobs;
 
 /// A session that at least one side has begun and not ended.
 #[derive(Debug, Default)]
@@ -37,9 +38,8 @@ pub(super) struct Session {
     retired: PerSide<BTreeMap<Handle, RetiredLink>>,
     /// The answers to commits that became rollbacks, with the broker's delivery-id of each.
     rollbacks: Vec<(u32, OwnFrame)>,
-    /// The deliveries that the client has not settled. It is too high after a delivery that the broker
-    /// settles later than in its first frame.
-    jobs: u64,
+    /// The deliveries that wait for the client's outcome, by the client's delivery-ids.
+    jobs: Jobs<LinkKey>,
     /// Why sizegate has ended the session on both sides. All further frames are dropped.
     ended_for: Option<Cause>,
 }

@@ -4,7 +4,7 @@
 //! `refuse` writes the answer.
 
 use super::super::connection::Context;
-use super::super::delivery::Delivery;
+use super::super::delivery::{Delivery, HeldJobs};
 use super::super::incoming::{IncomingTransfer, txn_id};
 use super::super::presettled::DROPPED;
 use super::super::refuse::{Cause, OwnFrame};
@@ -13,6 +13,7 @@ use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
 use crate::contract::{Meter, NotAccepted, Report, Side};
+use crate::guard::Escalation;
 use crate::policy::{Action, OnOversize};
 
 impl Session {
@@ -25,7 +26,7 @@ impl Session {
         cx: &mut Context<'_>,
         meter: &mut Meter,
     ) -> Option<Halt> {
-        let jobs = self.jobs_at_stake(incoming.from);
+        let jobs = self.jobs_of(incoming.from);
         let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
         cx.shared.reports.grow(link, delivery.size());
         if incoming.is_last() {
@@ -43,14 +44,15 @@ impl Session {
             return drop();
         }
         let cause = delivery.cause(incoming.transfer)?;
-        if let (Side::Client, Some(txn_id)) = (incoming.from, delivery.txn_id()) {
+        let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
+        if let (Some(Escalation::RollBack), Some(txn_id)) = (escalation, delivery.txn_id()) {
             cx.shared.transactions.add(txn_id, &cause);
         }
         if !delivery.is_refused() {
             let has_outcome =
                 cx.guard.on_oversize() == OnOversize::Reject && !delivery.is_settled();
             match delivery.action()? {
-                Action::Detach if delivery.ends_session(jobs) => {
+                Action::Detach if escalation == Some(Escalation::ReturnJobs) => {
                     cx.shared.reports.finish(link, Precision::LowerBound, meter);
                     self.cut(key, cx);
                     self.end_both(cause, cx);
@@ -69,12 +71,13 @@ impl Session {
         drop()
     }
 
-    /// The deliveries that a side could settle after one of its own messages was refused.
+    /// Whether a side holds jobs that it could accept after one of its own messages was refused.
     #[inline]
-    pub(super) fn jobs_at_stake(&self, from: Side) -> u64 {
-        match from {
-            Side::Client => self.jobs,
-            Side::Broker => 0,
+    pub(super) fn jobs_of(&self, from: Side) -> HeldJobs {
+        if from == Side::Client && !self.jobs.is_empty() {
+            HeldJobs::Some
+        } else {
+            HeldJobs::None
         }
     }
 

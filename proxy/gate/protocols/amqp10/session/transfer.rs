@@ -35,14 +35,15 @@ impl Session {
         if !deliveries.window.is_even() || deliveries.translator.is_some() {
             return 0;
         }
-        let key = self.handles.of(from).get(&first.handle);
-        let Some(link) = key
-            .map(|&key| &mut self.links[key])
-            .filter(|it| it.carries(from))
-        else {
+        let Some(&key) = self.handles.of(from).get(&first.handle) else {
             return 0;
         };
-        let (run, frames) = link.pass_whole(first, input, ceiling, &mut self.jobs, meter);
+        let link = &mut self.links[key];
+        if !link.carries(from) {
+            return 0;
+        }
+        let add_job = |id| self.jobs.add(self.jobs.number_of(id), key);
+        let (run, frames) = link.pass_whole(first, input, ceiling, add_job, meter);
         deliveries.window.pass(frames);
         run
     }
@@ -107,9 +108,9 @@ impl Session {
         cx: &mut Context<'_>,
         meter: &mut Meter,
     ) -> Result<Option<Halt>, Halt> {
-        let jobs = self.jobs_at_stake(incoming.from);
+        let jobs = self.jobs_of(incoming.from);
         let delivery = self.receive(key, incoming, cx)?;
-        if let Some((excess, action)) = delivery.judge(cx.guard, jobs) {
+        if let Some((excess, action)) = delivery.judge(cx.guard, incoming.from, jobs) {
             let address = self.links[key].address().map(str::as_bytes);
             let report = excess.report(incoming.from, action, address);
             let link = cx.link_id(key);
@@ -201,8 +202,12 @@ impl Session {
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
         let carries_jobs = link.carries_jobs();
         let delivery = link.delivery();
-        self.jobs +=
-            u64::from(carries_jobs && delivery.received_id().is_none() && !delivery.is_settled());
+        // Only the last frame shows that a delivery is neither settled nor aborted.
+        let is_job = carries_jobs
+            && incoming.is_last()
+            && !delivery.is_settled()
+            && !delivery.is_aborted()
+            && delivery.acceptance().is_none();
         let (id, is_aborted, known_id) =
             (delivery.id(), delivery.is_aborted(), delivery.received_id());
         let rewrite = delivery.next_rewrite();
@@ -211,6 +216,9 @@ impl Session {
             return Err(cx.too_many(Translator::MOST_STRETCHES));
         };
         delivery.forward_as(received_id);
+        if is_job {
+            self.jobs.add(self.jobs.number_of(received_id), key);
+        }
         deliveries.window.forward();
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {

@@ -111,8 +111,8 @@ fn the_hostname_of_the_open_replaces_the_server_name_of_tls() {
     }
 }
 
-#[test]
-fn rabbitmq_reads_a_vhost_only_in_its_own_form() {
+/// The protocol header and the open of RabbitMQ.
+fn rabbitmq_hello() -> Vec<u8> {
     // An open with ten fields. The last one, the properties, names the product.
     let fields = b"\xA1\x06broker\x40\x40\x40\x40\x40\x40\x40\x40\xC1\x14\x02\xA3\x07product\xA1\x08RabbitMQ";
     let list = [
@@ -121,7 +121,12 @@ fn rabbitmq_reads_a_vhost_only_in_its_own_form() {
     ]
     .concat();
     let frame_header = [0, 0, 0, list.len() as u8 + 8, 2, 0, 0, 0];
-    let open = [&ProtocolHeader::AMQP.octets()[..], &frame_header, &list].concat();
+    [&ProtocolHeader::AMQP.octets()[..], &frame_header, &list].concat()
+}
+
+#[test]
+fn rabbitmq_reads_a_vhost_only_in_its_own_form() {
+    let open = rabbitmq_hello();
     for (hostname, vhost) in [
         (None, "/"),
         (Some("wide"), "/"),
@@ -242,5 +247,38 @@ fn management_addresses_get_the_control_size_unless_a_rule_names_them() {
             );
         }
         assert_eq!(raw.refused(), [limit as u64 + 1; 2], "{address} {rule}");
+    }
+}
+
+#[test]
+fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
+    let addresses = [
+        "/management",
+        "$cbs",
+        "$management",
+        "activemq.management",
+        "orders/$management",
+    ];
+    // Before the broker's open, the broker may turn out to be RabbitMQ.
+    for broker in [rabbitmq_hello(), Vec::new()] {
+        for address in addresses {
+            let limit = Limit::new(ByteSize(100), "");
+            let policy = Policy::compile(&PolicySpec::new(limit.clone(), limit));
+            let gate =
+                Terms::USUAL.open_with(policy.with_management_size(ByteSize(300)), None, None);
+            let mut raw = Raw { gate };
+            raw.passes(
+                Side::Client,
+                &[hello(None, None), begin(CLIENT, None, 100)].concat(),
+            );
+            raw.passes(Side::Client, &attach(CLIENT, &to(node(Some(address)))));
+            raw.passes(Side::Broker, &broker);
+            raw.sends(Side::Client, &message(0, 200));
+            assert_eq!(
+                raw.refused().is_empty(),
+                address == "/management",
+                "{address}"
+            );
+        }
     }
 }

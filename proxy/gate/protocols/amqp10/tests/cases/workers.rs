@@ -54,6 +54,98 @@ fn a_worker_cannot_accept_its_job_after_a_refused_settled_result() {
     }
 }
 
+/// The action on a settled result after these frames of each side.
+fn action_after(mut raw: Raw, frames: &[(Side, Vec<u8>)]) -> Action {
+    for (side, frame) in frames {
+        raw.passes(*side, frame);
+    }
+    raw.sends(Side::Client, &result(0));
+    match raw.gate.meter.reports.last() {
+        Some(Report::Refused(refusal)) => refusal.action,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_session_is_ended_only_while_a_job_is_open() {
+    use Side::{Broker, Client};
+    let disposition = |channel, role, settled, state| {
+        let both = Disposition {
+            role,
+            first: 0,
+            last: Some(1),
+            settled,
+            state,
+            batchable: false,
+        };
+        written(|out| encode::disposition(out, channel, &both))
+    };
+    let accepted = Some(&[0, 0x53, 0x24, 0x45][..]);
+    let late = [more(first(2)), settled(next())].map(|it| brings(on(IN_AT_BROKER, it), &[0; 9]));
+    for (frames, action) in [
+        (vec![(Client, detach(CLIENT, IN))], Action::Drop),
+        (vec![(Broker, detach(BROKER, IN_AT_BROKER))], Action::Drop),
+        (
+            vec![(Client, detach(CLIENT, IN)), (Broker, job(2))],
+            Action::Drop,
+        ),
+        (
+            vec![(Client, disposition(CLIENT, Role::Receiver, false, accepted))],
+            Action::Drop,
+        ),
+        (
+            vec![(Broker, disposition(BROKER, Role::Sender, true, None))],
+            Action::Drop,
+        ),
+        (
+            vec![(Client, settles(0, 1)), (Broker, late.concat())],
+            Action::Drop,
+        ),
+        (
+            vec![(Client, disposition(CLIENT, Role::Receiver, false, None))],
+            Action::Detach,
+        ),
+        (
+            vec![(Client, settles(1, 1)), (Client, settles(1, 1))],
+            Action::Detach,
+        ),
+    ] {
+        let mut raw = Raw::start(OnOversize::Reject);
+        raw.passes(Broker, &[job(0), job(1)].concat());
+        assert_eq!(action_after(raw, &frames), action, "{frames:?}");
+    }
+}
+
+#[test]
+fn closing_one_receiver_leaves_the_jobs_of_another() {
+    let mut raw = Raw::start(OnOversize::Reject);
+    raw.attach(&link("other", Handle(3), Role::Receiver));
+    let frames = [
+        (Side::Broker, job(0)),
+        (Side::Client, detach(CLIENT, Handle(3))),
+    ];
+    assert_eq!(action_after(raw, &frames), Action::Detach);
+}
+
+#[test]
+fn a_rule_that_chooses_reject_keeps_a_workers_session() {
+    let terms =
+        crate::protocols::testing::Terms::DEFAULT.actions(&[("client:*", OnOversize::Reject)]);
+    let gate = Harness::new(crate::protocols::amqp10::open(&crate::protocols::Opening {
+        settings: &terms.settings(),
+        peer: [127, 0, 0, 1].into(),
+        server_name: None,
+        subject: None,
+    }));
+    let mut raw = Raw::begun(gate, Start::USUAL, None);
+    raw.attach(&link("in", IN, Role::Receiver));
+    let out = link("out", OUT, Role::Sender);
+    raw.passes(Side::Client, &attach(CLIENT, &out));
+    raw.sends(Side::Broker, &attach(BROKER, &answer(&out)));
+    raw.received(Side::Client);
+    assert_eq!(action_after(raw, &[(Side::Broker, job(0))]), Action::Drop);
+}
+
 #[test]
 fn a_settled_delivery_is_no_job() {
     let mut raw = Raw::start(OnOversize::Reject);

@@ -1,0 +1,32 @@
+//! The refusals that a sender is likely not to notice, so that the operator has to be told.
+
+/// Why the sender of a refused message may believe that it has arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MissedAnswer {
+    /// The answer is a basic.return, which most libraries pass only to a handler.
+    Returned,
+    /// The answer is a basic.nack, and the library passes that only to a handler.
+    Nacked,
+    /// The message was sent settled, so there is no answer.
+    Settled,
+}
+
+impl MissedAnswer {
+    /// The advice for the log and for `sizegate top`.
+    pub fn hint(self) -> &'static str {
+        match self {
+            Self::Returned => {
+                "--on-oversize-for SELECTORS=detach would give this sender an error; \
+                 without confirms, most applications miss the returned message"
+            }
+            Self::Nacked => {
+                "--on-oversize-for SELECTORS=detach would give this sender an error; \
+                 its library ignores a nack unless the application sets a handler"
+            }
+            Self::Settled => {
+                "--on-oversize-for SELECTORS=detach would give this sender an error; \
+                 a settled message gets no outcome"
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Every case in which `reject` does more than refuse one message.
+//!
+//! A protocol states the facts about a refused message, and carries the result out in its own words. The manual has the
+//! same cases in one table: "When `reject` does more" in docs/refusals.md.
+//!
+//! MQTT has no such case. A Will is part of its CONNECT, so refusing the Will is refusing that packet.
+
+use super::{Guard, NackHandling};
+use crate::policy::OnOversize;
+
+/// The facts about a refused message.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Circumstances {
+    /// It belongs to a transaction of its sender.
+    pub(crate) is_in_transaction: bool,
+    /// Its receiver already has its first frames.
+    pub(crate) is_forwarded_in_part: bool,
+    /// Its sender keeps sending it again.
+    pub(crate) is_in_loop: bool,
+    /// Its sender expects no confirm or outcome for it, and holds a job on the same channel or session.
+    pub(crate) has_job_at_stake: bool,
+    /// Its refusal would be a basic.nack.
+    pub(crate) would_be_nacked: bool,
+}
+
+/// What sizegate does in addition to dropping the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Escalation {
+    /// The transaction is rolled back. AMQP 0-9-1 closes the channel for that.
+    RollBack,
+    /// The link or the channel is closed.
+    Detach,
+    /// The channel or the session is closed, so that the broker keeps the client's jobs.
+    ReturnJobs,
+}
+
+impl Guard {
+    /// What a refusal needs beyond the answer to its message; `None` if the answer is enough.
+    pub(crate) fn escalation(&self, message: Circumstances) -> Option<Escalation> {
+        // An operator who chooses `reject` for a client knows that client better than sizegate does.
+        let insists_on_reject = self.chosen_action == Some(OnOversize::Reject);
+        let retries_nacks = self.nack_handling() == NackHandling::Retries;
+        if message.is_in_transaction {
+            // A commit without one of its messages is corrupt data.
+            Some(Escalation::RollBack)
+        } else if message.has_job_at_stake && !insists_on_reject {
+            // The worker would acknowledge its job, and never learn that the result is lost.
+            Some(Escalation::ReturnJobs)
+        } else if message.is_forwarded_in_part {
+            // Only a detach makes every receiver discard the part that it has.
+            Some(Escalation::Detach)
+        } else if message.is_in_loop {
+            // Only a close with 406 is final for kombu and for RabbitMQ's shovel.
+            Some(Escalation::Detach)
+        } else if message.would_be_nacked && retries_nacks && !insists_on_reject {
+            // The application gets the reason at once, instead of a connection error after several tries.
+            Some(Escalation::Detach)
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The jobs of a channel or a session: deliveries that the client has received and not yet acknowledged.
+//!
+//! Deliveries have ascending numbers, and are mostly acknowledged in order, so they are kept as runs. After the
+//! deliveries 1 to 5 and an acknowledgement of 3, the runs are 1-2 and 4-5.
+
+use std::collections::VecDeque;
+use std::ops::RangeInclusive;
+
+/// The open jobs. `Source` is what they arrived on, where a part of them can end together: a link in AMQP 1.0.
+#[derive(Debug)]
+pub(crate) struct Jobs<Source = ()> {
+    /// In ascending order and without overlaps; at most [`MAX_RUNS`].
+    runs: VecDeque<Run<Source>>,
+}
+
+/// `first <= last`.
+#[derive(Clone, Copy, Debug)]
+struct Run<Source> {
+    first: u64,
+    last: u64,
+    source: Source,
+}
+
+impl<Source> Default for Jobs<Source> {
+    fn default() -> Self {
+        Self {
+            runs: VecDeque::new(),
+        }
+    }
+}
+
+impl<Source: Copy + PartialEq> Jobs<Source> {
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    /// Records a delivery.
+    #[inline]
+    pub(crate) fn add(&mut self, number: u64, source: Source) {
+        match self.runs.back_mut() {
+            // Only a faulty broker repeats a number.
+            Some(newest) if number <= newest.last => {}
+            Some(newest) if number - 1 == newest.last && newest.source == source => {
+                newest.last = number;
+            }
+            _ => {
+                let (first, last) = (number, number);
+                self.insert(
+                    self.runs.len(),
+                    Run {
+                        first,
+                        last,
+                        source,
+                    },
+                );
+            }
+        }
+    }
+
+    /// Records that the client is done with these deliveries. They need not all be open jobs.
+    pub(crate) fn finish(&mut self, numbers: RangeInclusive<u64>) {
+        let (first, last) = numbers.into_inner();
+        let mut at = self.runs.partition_point(|run| run.last < first);
+        while let Some(run) = self.runs.get_mut(at).filter(|run| run.first <= last) {
+            match (run.first < first, last < run.last) {
+                (false, false) => drop(self.runs.remove(at)),
+                (false, true) => return run.first = last + 1,
+                (true, false) => {
+                    run.last = first - 1;
+                    at += 1;
+                }
+                (true, true) => {
+                    let mut later = *run;
+                    later.first = last + 1;
+                    run.last = first - 1;
+                    return self.insert(at + 1, later);
+                }
+            }
+        }
+    }
+
+    /// Records that the broker has taken back all jobs of a source.
+    pub(crate) fn finish_all_of(&mut self, source: Source) {
+        self.runs.retain(|run| run.source != source);
+    }
+
+    /// The number for a delivery-id of AMQP 1.0, which wraps around after 32 bits: the one nearest to the open jobs.
+    #[inline]
+    pub(crate) fn number_of(&self, id: u32) -> u64 {
+        match self.runs.back() {
+            Some(newest) => {
+                let distance = id.wrapping_sub(newest.last as u32) as i32;
+                newest.last.saturating_add_signed(distance.into())
+            }
+            // This leaves room for earlier ids.
+            None => (1 << 32) + u64::from(id),
+        }
+    }
+
+    /// If there are too many runs, the oldest is forgotten. That can only spare a client the close of its channel.
+    fn insert(&mut self, mut at: usize, run: Run<Source>) {
+        if self.runs.len() == MAX_RUNS {
+            self.runs.pop_front();
+            at -= 1;
+        }
+        self.runs.insert(at, run);
+    }
+}
+
+/// With so many, the jobs of a channel take 1 KiB.
+const MAX_RUNS: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn the_runs_hold_exactly_the_open_jobs(events in prop::collection::vec((0..4_u8, 0..40_u64, 0..4_u64), 0..60)) {
+            let (mut jobs, mut open, mut newest) = (Jobs::default(), BTreeSet::new(), 0);
+            for (kind, first, more) in events {
+                if kind == 0 {
+                    jobs.finish(first..=first + more);
+                    open.retain(|number| !(first..=first + more).contains(number));
+                } else {
+                    newest += 1 + more / 3;
+                    jobs.add(newest, kind / 3);
+                    open.insert(newest);
+                }
+                let kept = jobs.runs.iter().flat_map(|run| run.first..=run.last);
+                prop_assert!(kept.eq(open.iter().copied()));
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_newest_runs_are_kept() {
+        let mut jobs = Jobs::default();
+        (1..=1_000).for_each(|number| jobs.add(number, ()));
+        (1..500).for_each(|half| jobs.finish(2 * half..=2 * half));
+        assert_eq!(jobs.runs.len(), MAX_RUNS);
+        jobs.finish(800..=1_000);
+        assert!(jobs.is_empty());
+    }
+
+    #[test]
+    fn delivery_ids_wrap_around() {
+        let mut jobs = Jobs::default();
+        for id in [u32::MAX, 0] {
+            jobs.add(jobs.number_of(id), ());
+        }
+        let first = jobs.number_of(u32::MAX);
+        jobs.finish(first..=first);
+        assert!(!jobs.is_empty());
+        jobs.finish(first..=first + 1);
+        assert!(jobs.is_empty());
+    }
+}

@@ -1,0 +1,64 @@
+//! The library that a client announces, and what sizegate knows about it.
+//!
+//! A client can announce anything. So this never decides whether a message passes, only how it is refused.
+
+use super::cut;
+
+/// The product and the version in a client's properties.
+#[derive(Debug)]
+pub(crate) struct Library {
+    /// Both for the log, such as `py-amqp 5.3.1`.
+    name: Box<str>,
+    nack_handling: NackHandling,
+}
+
+/// What an AMQP 0-9-1 library does with basic.nack, if that is not to report it to the application.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NackHandling {
+    /// As far as sizegate knows, it reports the nack.
+    Reports,
+    /// py-amqp. kombu, Celery and oslo.messaging above it take a nack for a broken connection and try again.
+    Retries,
+    /// The same, before py-amqp 5.4.2. A close is no better for these versions: they reopen the channel without
+    /// confirm.select, and then wait for a confirm for ever.
+    RetriesAndForgetsConfirms,
+    /// php-amqplib ignores a nack unless the application has set a handler.
+    Ignores,
+}
+
+impl Library {
+    pub(crate) fn new(product: &[u8], version: Option<&[u8]>) -> Self {
+        let product = String::from_utf8_lossy(product);
+        let version = String::from_utf8_lossy(version.unwrap_or_default());
+        let nack_handling = match &*product {
+            "py-amqp" if numbers(&version) >= PY_AMQP_KEEPS_CONFIRMS => NackHandling::Retries,
+            "py-amqp" => NackHandling::RetriesAndForgetsConfirms,
+            "AMQPLib" | "php-amqplib" => NackHandling::Ignores,
+            _ => NackHandling::Reports,
+        };
+        let name = format!("{} {}", cut(&product, MAX_PART), cut(&version, MAX_PART));
+        Self {
+            name: name.trim_end().into(),
+            nack_handling,
+        }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn nack_handling(&self) -> NackHandling {
+        self.nack_handling
+    }
+}
+
+/// The three numbers of a version. One that is missing or has a suffix, as in `5.4.2rc1`, counts as 0.
+fn numbers(version: &str) -> [u32; 3] {
+    let mut parts = version.split('.').map(|part| part.parse().unwrap_or(0));
+    std::array::from_fn(|_| parts.next().unwrap_or(0))
+}
+
+/// The first version of py-amqp that selects confirms again on a reopened channel.
+const PY_AMQP_KEEPS_CONFIRMS: [u32; 3] = [5, 4, 2];
+/// The bytes that are kept of the product, and of the version.
+const MAX_PART: usize = 64;

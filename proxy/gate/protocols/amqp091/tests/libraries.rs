@@ -1,0 +1,79 @@
+//! Refusals for clients that announce py-amqp.
+
+use super::*;
+
+/// A gate for a client with this library. Channel 1 has confirms, and channel 2 has none.
+fn announcing(terms: Terms, product: &str, version: &str) -> TestGate {
+    let mut gate = new(terms);
+    let product = [&b"\x07productS"[..], &long(product.as_bytes())].concat();
+    let version = [&b"\x0Fproduct_versionS"[..], &long(version.as_bytes())].concat();
+    gate.forwards(Client, HEADER);
+    gate.forwards(Broker, start());
+    gate.forwards(
+        Client,
+        start_ok_with(&[product, version].concat(), "PLAIN", b"\0alice\0secret"),
+    );
+    gate.forwards(Broker, tune(0, 0));
+    gate.forwards(Client, [tune_ok(0, 0), open()].concat());
+    gate.forwards(Broker, open_ok());
+    gate.forwards(
+        Client,
+        [channel_open(1), channel_open(2), confirm_select(1, true)].concat(),
+    );
+    gate.forwards(Broker, [channel_open_ok(1), channel_open_ok(2)].concat());
+    gate
+}
+
+#[test]
+fn py_amqp_from_5_4_2_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    for (terms, product, version, confirmed) in [
+        (Terms::DEFAULT, "py-amqp", "5.4.2", Action::Detach),
+        (Terms::DEFAULT, "py-amqp", "5.10.0", Action::Detach),
+        (Terms::DEFAULT, "py-amqp", "6.0", Action::Detach),
+        (Terms::DEFAULT, "py-amqp", "5.4.2rc1", Action::Reject),
+        (Terms::DEFAULT, "py-amqp", "5.4.1", Action::Reject),
+        (Terms::DEFAULT, "py-amqp", "2.6.1", Action::Reject),
+        (Terms::DEFAULT, "py-amqp", "", Action::Reject),
+        (Terms::DEFAULT, "aiormq", "6.8.1", Action::Reject),
+        (chosen, "py-amqp", "5.4.2", Action::Reject),
+    ] {
+        let mut gate = announcing(terms, product, version);
+        for channel in [1, 2] {
+            gate.feed(Client, &Message::on(channel, 101).published());
+        }
+        assert_eq!(
+            gate.refused(),
+            [(101, confirmed), (101, Action::Reject)],
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn an_older_py_amqp_keeps_its_confirms_on_a_channel_that_sizegate_has_closed() {
+    let detaches = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Detach)]);
+    for (version, channel, is_restored) in
+        [("5.3.1", 1, true), ("5.3.1", 2, false), ("5.4.2", 1, false)]
+    {
+        let mut gate = announcing(detaches, "py-amqp", version);
+        gate.feed(Client, &Message::on(channel, 101).published());
+        gate.feed(Broker, &channel_close_ok(channel));
+        gate.sent_to(Broker);
+        gate.sent_to(Client);
+        let mut reopened = channel_open(channel);
+        if is_restored {
+            reopened.extend(confirm_select(channel, true));
+        }
+        gate.turns(
+            Client,
+            [channel_close_ok(channel), channel_open(channel)].concat(),
+            reopened,
+        );
+        gate.forwards(Broker, channel_open_ok(channel));
+        // A later channel with this number is a new one for the library too.
+        gate.forwards(Client, channel_close(channel, 200, "", false));
+        gate.forwards(Broker, channel_close_ok(channel));
+        gate.forwards(Client, channel_open(channel));
+    }
+}

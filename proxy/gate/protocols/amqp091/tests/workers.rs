@@ -1,0 +1,106 @@
+//! A client that publishes a result over the limit without confirms, on a channel on which it consumes.
+
+use super::*;
+
+#[test]
+fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result() {
+    let job = Message::on(1, 10);
+    for (request, answer) in [
+        (consume(1, "c", false, true), job.delivered("c", 1)),
+        (get(1, false), job.got(1)),
+    ] {
+        let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
+        gate.forwards(Client, request);
+        gate.forwards(Broker, answer);
+        let work = [cancel(1, "c", true), publish(101), ack(1, 1, false)].concat();
+        gate.turns(
+            Client,
+            work,
+            [cancel(1, "c", true), refused_for_broker(101)].concat(),
+        );
+        gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+        assert_eq!(gate.refused(), [(101, Action::Detach)]);
+    }
+}
+
+#[test]
+fn a_channel_stays_open_if_it_has_confirms_or_nothing_to_acknowledge() {
+    let mut gate = confirming(Terms::DEFAULT);
+    let requests = [
+        consume(1, "c", false, true),
+        consume(2, "n", true, true),
+        get(2, true),
+    ];
+    gate.forwards(Client, requests.concat());
+    gate.drops(
+        Client,
+        [publish(101), Message::on(2, 101).published()].concat(),
+    );
+    assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
+}
+
+/// The action on a result, after the jobs 1 to 3 and these frames of the client.
+fn action_after(terms: Terms, frames: &[Vec<u8>]) -> Action {
+    let mut gate = opened(terms.limits([100, 0]));
+    gate.forwards(Client, consume(1, "c", false, true));
+    gate.forwards(Broker, [1, 2, 3].map(|tag| deliver(10, "c", tag)).concat());
+    gate.forwards(Client, frames.concat());
+    gate.feed(Client, &publish(101));
+    gate.refused()[0].1
+}
+
+#[test]
+fn a_channel_is_closed_only_while_a_job_is_open() {
+    let recover = method(1, (60, 110), &[&[1]]);
+    for (frames, action) in [
+        (vec![ack(1, 3, true)], Action::Reject),
+        (vec![nack(1, 0, true)], Action::Reject),
+        (vec![recover], Action::Reject),
+        (vec![ack(1, 3, false), ack(1, 2, true)], Action::Reject),
+        (
+            vec![nack(1, 2, false), reject(1, 3), ack(1, 1, false)],
+            Action::Reject,
+        ),
+        (vec![ack(1, 2, true)], Action::Detach),
+        (vec![ack(1, 1, false), ack(1, 3, false)], Action::Detach),
+        (vec![ack(2, 3, true)], Action::Detach),
+    ] {
+        assert_eq!(action_after(Terms::DEFAULT, &frames), action, "{frames:?}");
+    }
+}
+
+#[test]
+fn a_rule_that_chooses_reject_keeps_a_workers_channel_open() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    assert_eq!(action_after(chosen, &[]), Action::Reject);
+}
+
+#[test]
+fn an_empty_queue_and_deliveries_without_acknowledgements_are_no_jobs() {
+    let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
+    let consumers = [consume(1, "jobs", false, true), consume(1, "", true, false)];
+    gate.forwards(
+        Client,
+        [consumers.concat(), get(1, false), get(1, true)].concat(),
+    );
+    let answers = [
+        consume_ok(1, "replies"),
+        get_empty(1),
+        Message::on(1, 10).got(1),
+    ];
+    gate.forwards(
+        Broker,
+        [answers.concat(), deliver(10, "replies", 2)].concat(),
+    );
+    gate.drops(Client, publish(101));
+    assert_eq!(gate.refused(), [(101, Action::Reject)]);
+}
+
+#[test]
+fn a_delivery_that_sizegate_has_refused_is_no_job() {
+    let mut gate = opened(Terms::DEFAULT.limits([100, 100]));
+    gate.forwards(Client, consume(1, "c", false, true));
+    gate.feed(Broker, &deliver(101, "c", 1));
+    gate.feed(Client, &publish(101));
+    assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
+}
