@@ -1,6 +1,6 @@
 """Sends a small task, a large one and a small one with Celery's defaults.
 
-usage: celery_sender.py HOST:PORT QUEUE SIZE confirms|plain
+usage: celery_sender.py HOST:PORT QUEUE SIZE
 
 Prints which call raised, its error, and the tasks in the queue. Without confirms, a later call learns of the
 refusal, so the program sends tasks to another queue until one raises.
@@ -12,10 +12,9 @@ import sys
 import amqp
 import celery
 
-address, queue, size, mode = sys.argv[1:]
+address, queue, size = sys.argv[1:]
 app = celery.Celery(broker=f"amqp://guest:guest@{address}//")
 app.conf.task_default_queue = queue
-app.conf.broker_transport_options = {"confirm_publish": mode == "confirms"}
 
 
 @app.task(name="work")
@@ -28,9 +27,8 @@ call = "large"
 try:
     work.delay("x" * int(size))
     call = "later"
-    while mode == "plain":
+    while True:
         work.apply_async(["later"], queue=f"{queue}-later")
-    error = None
 except amqp.PreconditionFailed as raised:
     error = raised.reply_text
 work.delay("last")

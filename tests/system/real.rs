@@ -184,34 +184,6 @@ fn presettled_messages_are_accepted_by_the_broker_and_settled_for_their_receiver
 }
 
 #[test]
-fn kombu_stops_repeating_a_refused_message() {
-    // Without the rule, py-amqp would get the close at once.
-    let limit = format!("--max-message-size={LIMIT}");
-    let flags = [&limit, "--on-oversize-for=user:guest=reject"];
-    let sidecar = Sidecar::start(RabbitMq::shared(Release::V4).address, &flags);
-    let (host, port) = (sidecar.listen().ip(), sidecar.listen().port());
-    let arguments = [
-        host.to_string(),
-        port.to_string(),
-        "kombu".into(),
-        (LIMIT + 1).to_string(),
-    ];
-    let error = Running::client(
-        "kombu_amqp091.py",
-        &arguments.each_ref().map(|it| &**it),
-        &[],
-    )
-    .json();
-    assert_eq!(error[0], 406);
-    assert!(error[1].to_string().contains(CLOSED), "{error}");
-    // The channel is closed after ten refusals.
-    for (action, count) in [("reject", 10.0), ("detach", 1.0)] {
-        let labels = [("action", action)];
-        sidecar.metric_becomes("sizegate_messages_denied_total", &labels, count);
-    }
-}
-
-#[test]
 fn a_stream_continues_after_a_refused_message() {
     for release in [Release::V3, Release::V4] {
         let sidecar = rabbitmq(release, "--max-receive-size", LIMIT);

@@ -1,0 +1,53 @@
+"""The differences that we accept. Each sentence also stands in the manual, which the yardstick checks."""
+
+import dataclasses
+from collections.abc import Callable
+
+import scenarios
+from libraries import AMQP_091
+from play import CUT, LOST, NO_REASON, UNTOLD, Case, Faults
+
+MANUAL = "docs/refusals.md"
+DIRECT, RELEASE, BUILD = "direct", "release", "this build"
+
+
+@dataclasses.dataclass(frozen=True)
+class Difference:
+    faults: set[str]
+    applies: Callable[[Case, str, Faults], bool]
+    """Gets the case, the way that was better, and the faults of that way."""
+    reason: str
+
+
+def waits_for_no_answer(case: Case) -> bool:
+    return case.is_oversized and case.scenario not in ACKNOWLEDGED
+
+
+ACKNOWLEDGED = (scenarios.publish_with_acknowledgements, scenarios.idle, scenarios.fleet)
+ACCEPTED = [
+    Difference(
+        {NO_REASON},
+        lambda case, _way, _faults: case.library.protocol == AMQP_091 and case.scenario in ACKNOWLEDGED,
+        "A basic.nack has no text, so its sender learns the sizes only from sizegate's log.",
+    ),
+    Difference(
+        {UNTOLD},
+        lambda case, _way, _faults: case.library.name == "php-amqplib" and case.scenario in ACKNOWLEDGED,
+        "php-amqplib ignores a basic.nack unless the application has set a handler.",
+    ),
+    Difference(
+        {UNTOLD, NO_REASON},
+        lambda case, _way, _faults: str(case.library) == "older paho 5" and case.scenario in ACKNOWLEDGED,
+        "paho before version 2 does not pass the reason code of MQTT 5.0 to the application.",
+    ),
+    Difference(
+        {UNTOLD, NO_REASON},
+        lambda case, _way, _faults: waits_for_no_answer(case),
+        "A sender that waits for no answer and holds no job keeps its connection, and usually sees no error.",
+    ),
+    Difference(
+        {CUT},
+        lambda case, _way, faults: case.scenario in (scenarios.short_job, scenarios.long_job) and LOST in faults,
+        "A worker loses its channel or session instead of its job.",
+    ),
+]

@@ -1,0 +1,71 @@
+"""Many small MQTT devices in one program. They use sockets directly, because no library runs thousands cheaply."""
+
+import asyncio
+import socket
+import ssl
+
+from driver import Driver
+
+run = asyncio.new_event_loop().run_until_complete
+
+
+def packet(kind, body):
+    length = [len(body) >> shift & 0x7F | 0x80 for shift in range(0, len(body).bit_length(), 7)]
+    length[-1] &= 0x7F
+    return bytes([kind, *length]) + body
+
+
+def text(value):
+    return len(value).to_bytes(2, "big") + value.encode()
+
+
+CONNECT = packet(0x10, text("MQTT") + b"\x04\x02\0\0" + text(""))
+
+
+class Library(Driver):
+    def connect(self, host, port, ca, _acknowledged):
+        self.broker, self.tls = (host, port), ssl.create_default_context(cafile=ca) if ca else None
+
+    def is_cut_by(self, error):
+        return True
+
+    def storm(self, count, seconds, delay, address):
+        """Connects devices within some seconds. Each needs `delay` seconds until its CONNECT, and tries only once."""
+
+        async def device(number):
+            await asyncio.sleep(seconds * number / count)
+            reader, writer = await asyncio.open_connection(*self.broker, ssl=self.tls)
+            await asyncio.sleep(delay)
+            writer.write(CONNECT + packet(0x32, text(address) + b"\0\x01" + f"<device-{number}>".encode()))
+            await asyncio.wait_for(reader.readexactly(8), 20)
+            return writer
+
+        async def fleet():
+            return await asyncio.gather(*map(device, range(count)), return_exceptions=True)
+
+        self.devices = run(fleet())
+        self.cut = any(isinstance(it, Exception) for it in self.devices)
+
+    def subscribe_many(self, count, address, buffer):
+        """Connects subscribers that set the size of their receive buffer afterwards."""
+        self.sockets = [socket.create_connection(self.broker) for _ in range(count)]
+        for device in self.sockets:
+            device.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
+            device.sendall(CONNECT + packet(0x82, b"\0\x01" + text(address) + b"\0"))
+            device.recv(9, socket.MSG_WAITALL)
+
+    def read_all(self, address, size, patience):
+        """Reads one message on each socket in turn. Returns how many had to wait longer than `patience` seconds."""
+        room, stalled = bytearray(len(packet(0x30, text(address) + bytes(size)))), 0
+        for device in self.sockets:
+            device.settimeout(patience)
+            left = len(room)
+            try:
+                while left:
+                    left -= device.recv_into(room, left) or self.fail()
+            except TimeoutError:
+                stalled += 1
+        return stalled
+
+    def fail(self):
+        raise ConnectionError("the connection has ended")

@@ -1,0 +1,50 @@
+"""pika's blocking connection: see driver.py."""
+
+import ssl
+
+import pika
+from driver import Driver
+
+
+class Library(Driver):
+    def connect(self, host, port, ca, acknowledged):
+        tls = pika.SSLOptions(ssl.create_default_context(cafile=ca), host) if ca else None
+        self.connection = pika.BlockingConnection(pika.ConnectionParameters(host, port, ssl_options=tls))
+        self.channel = self.connection.channel()
+        if acknowledged:
+            self.channel.confirm_delivery()
+
+    def is_cut_by(self, error):
+        return not self.channel.is_open
+
+    def wait(self, seconds):
+        self.connection.process_data_events(seconds)
+
+    def publish(self, address, body):
+        self.channel.basic_publish("", address, body)
+
+    def sync(self):
+        self.channel.exchange_declare("amq.direct", passive=True)
+
+    def subscribe(self, address, prefetch):
+        def take(_channel, method, _properties, body):
+            self.unacknowledged.append(method.delivery_tag)
+            self.bodies.append(body)
+
+        self.channel.basic_qos(prefetch_count=prefetch)
+        self.channel.basic_consume(address, take, auto_ack=not prefetch)
+
+    def ack(self):
+        self.channel.basic_ack(self.unacknowledged.popleft())
+
+    def poll(self, address):
+        self.channel.basic_get(address)
+
+    def begin(self):
+        self.channel.tx_select()
+
+    def commit(self):
+        self.channel.tx_commit()
+
+    def close(self):
+        self.connection.close()

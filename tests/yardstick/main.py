@@ -1,0 +1,160 @@
+"""Compares what real clients experience: directly, through the last release, and through this build.
+
+Over the limit, the direct clients meet the broker's own limit. This build fails if it does worse than either other
+way, unless accepted.py lists the difference. Run this with `tests/run yardstick`, as root.
+"""
+
+import argparse
+import itertools
+import os
+import re
+import resource
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
+from libraries import LIBRARIES, MQTT
+from play import HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
+from scenarios import SCENARIOS
+from sites import LIMIT, ROOT, Entrance, Site
+
+PATHS = list(itertools.product([False, True], repeat=2))
+MAX_PLAYS = 200
+"""The plays that run side by side. Most of them wait."""
+MAX_RUNNABLE = 3 * (os.cpu_count() or 1)
+"""A play begins only while fewer threads want a processor, so that the shortened timers do not expire from load."""
+
+Results = dict[str, Faults]
+
+
+def cases(*, all_paths: bool) -> Iterator[Case]:
+    """Older libraries meet the older RabbitMQ. The four cases of a scenario and a library take different paths."""
+    for first, scenario in enumerate(SCENARIOS):
+        libraries = [it for it in LIBRARIES if it.name in scenario.libraries]
+        sizes = [False, True] if scenario.sends_large else [False]
+        for turn, (library, is_oversized) in enumerate(itertools.product(libraries, sizes)):
+            broker = "mosquitto" if library.protocol == MQTT else f"RabbitMQ {3 if library.is_older else 4}"
+            paths = set(PATHS if all_paths else [PATHS[(first + turn + turn // 4) % 4]])
+            if not scenario.sends_large:
+                paths.clear()
+            if not is_oversized:
+                paths.update(scenario.paths)
+            for path in sorted(paths):
+                yield Case(scenario.play, library, broker, is_oversized, *path)
+
+
+def open_ways(site: Site, broker: str, programs: dict[str, Path]) -> dict[str, Entrance]:
+    behind = site.broker(broker, limit=None)
+    return {DIRECT: site.broker(broker, LIMIT)} | {way: site.sizegate(it, behind) for way, it in programs.items()}
+
+
+def play_all(site: Site, ways: dict[str, dict[str, Entrance]], chosen: list[Case]) -> dict[Case, Results]:
+    def play(case: Case, way: str) -> Faults:
+        return Play(case, site, ways[case.broker][way]).run()
+
+    plays = {}
+    with ThreadPoolExecutor(MAX_PLAYS) as pool:
+        for case in chosen:
+            wait_for_a_processor()
+            plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
+    return {case: {way: it.result() for way, it in results.items()} for case, results in plays.items()}
+
+
+def wait_for_a_processor() -> None:
+    """Gives up after a while, because other programs may keep the machine busy."""
+    for _ in range(20):
+        time.sleep(0.05)
+        if int(Path("/proc/loadavg").read_text().split()[3].partition("/")[0]) < MAX_RUNNABLE:
+            return
+
+
+def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
+    """Where this build is worse than another way, and the accepted differences that it shows."""
+    own = results[BUILD]
+    # These two are wrong even if the other ways have them too.
+    worse = [fault for fault in (HUNG, LEAKED) if fault in own]
+    # A scenario that fails within the limit without sizegate would compare nothing.
+    if results[DIRECT] and not case.is_oversized:
+        worse.append("the scenario fails directly")
+    accepted = []
+    for way, other in results.items():
+        # A client that hangs has no further faults, but is worse off than any other.
+        for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED}:
+            if own[fault] > other.get(fault, 0):
+                reasons = [it for it in ACCEPTED if fault in it.faults and it.applies(case, way, other)]
+                accepted += reasons[:1]
+                worse += [] if reasons else [f"{fault} (not {way})"]
+    return sorted(worse), accepted
+
+
+def cell(faults: Faults) -> str:
+    shown = {fault: count for fault, count in faults.items() if fault != NO_REASON or UNTOLD not in faults}
+    return ", ".join(f"{count} {fault}" if count > 1 else fault for fault, count in sorted(shown.items())) or "ok"
+
+
+def print_table(table: dict[Case, Results]) -> None:
+    ways = list(next(iter(table.values())))
+    rows = [["scenario", "size", "library", "broker", "path", *ways, "verdict"]]
+    for case, results in table.items():
+        worse, accepted = judge(case, results)
+        numbers = sorted({f"[{ACCEPTED.index(it) + 1}]" for it in accepted})
+        verdict = f"WORSE: {', '.join(worse)}" if worse else " ".join(numbers)
+        rows.append([*str(case).split(" | "), *map(cell, results.values()), verdict])
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        print("  ".join(text.ljust(width) for text, width in zip(row, widths, strict=True)).rstrip())
+    for number, difference in enumerate(ACCEPTED, 1):
+        print(f"[{number}] {difference.reason}")
+
+
+def missing_in_the_manual() -> list[str]:
+    manual = " ".join((ROOT / MANUAL).read_text().split())
+    return [f"{MANUAL} lacks: {it.reason}" for it in ACCEPTED if it.reason not in manual]
+
+
+def compare(arguments: argparse.Namespace, folder: Path) -> int:
+    chosen = [it for it in cases(all_paths=arguments.all_paths) if re.search(arguments.only, str(it))]
+    if not chosen:
+        sys.exit(f"no case matches {arguments.only}")
+    programs = ({RELEASE: arguments.release} if arguments.release else {}) | {BUILD: arguments.program}
+    site = Site(folder)
+    ways = {broker: open_ways(site, broker, programs) for broker in sorted({it.broker for it in chosen})}
+    site.wait_until_ready()
+    table = play_all(site, ways, chosen)
+    # On a busy machine, a broker's shortened timer can expire in one way only. A real difference shows again.
+    doubtful = [case for case, results in table.items() if judge(case, results)[0]]
+    for case in doubtful:
+        print(f"Played again: {case}: {table[case]}")
+    table |= play_all(site, ways, doubtful)
+    print_table(table)
+    failed = sum(bool(judge(case, results)[0]) for case, results in table.items())
+    other_faults = site.faults() + missing_in_the_manual()
+    print(*other_faults, f"yardstick: {len(table) - failed} passed, {failed + len(other_faults)} failed", sep="\n")
+    return int(failed > 0 or bool(other_faults))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path, help="this build of sizegate")
+    parser.add_argument("--release", type=Path, help="the program of an earlier release, for a further column")
+    parser.add_argument("--only", default="", metavar="REGEX", help="play only the rows that match, such as 'job.*pika'")
+    parser.add_argument("--all-paths", action="store_true", help="play each case locally and behind veth, with and without TLS")
+    parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of all servers and clients in this new folder")
+    arguments = parser.parse_args()
+    if os.getpid() != 1:
+        namespaces = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+        os.execvp("unshare", [*namespaces, sys.executable, "-B", *sys.argv])
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    if arguments.logs:
+        arguments.logs.mkdir()
+        return compare(arguments, arguments.logs.resolve())
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
+        return compare(arguments, Path(folder))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

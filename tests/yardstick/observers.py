@@ -1,0 +1,91 @@
+"""The other party of each scenario. It always connects to the broker directly, and sees what has really arrived."""
+
+import contextlib
+import queue
+import re
+import threading
+import time
+from collections.abc import Iterator
+
+import paho.mqtt.client as mqtt
+import pika
+from pika.adapters.blocking_connection import BlockingChannel
+
+
+def label(body: bytes | str) -> str:
+    """Each message of a scenario contains a label in angle brackets."""
+    found = re.search(r"<([\w-]+)>", body if isinstance(body, str) else body[:200].decode("latin-1"))
+    return found[1] if found else "?"
+
+
+def padded(name: str, size: int) -> bytes:
+    return f"<{name}>".encode().ljust(size, b"x")
+
+
+class AmqpObserver:
+    """Addresses are queues."""
+
+    def __init__(self, port: int) -> None:
+        self.connection = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", port, heartbeat=0))
+        self.channel: BlockingChannel = self.connection.channel()
+
+    def create(self, address: str) -> None:
+        self.channel.queue_declare(address, durable=True)
+
+    def watch(self, address: str) -> None:
+        self.create(address)
+
+    def send(self, address: str, names: list[str], size: int) -> None:
+        for name in names:
+            self.channel.basic_publish("", address, padded(name, size))
+        # The broker handles a channel's frames in order.
+        self.create(address)
+
+    def arrivals(self, address: str, seconds: float) -> Iterator[str]:
+        """The labels of the messages at an address, until none has arrived for this long."""
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            method, _, body = self.channel.basic_get(address, auto_ack=True)
+            if method:
+                yield label(body)
+                deadline = time.monotonic() + seconds
+            else:
+                self.connection.sleep(0.2)
+
+    def close(self) -> None:
+        self.connection.close()
+
+
+class MqttObserver:
+    """Addresses are topics. It watches one of them."""
+
+    def __init__(self, port: int) -> None:
+        self.bodies: queue.Queue[bytes] = queue.Queue()
+        self.subscribed = threading.Event()
+        self.client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2)
+        self.client.on_message = lambda _client, _data, message: self.bodies.put(message.payload)
+        self.client.on_subscribe = lambda *_: self.subscribed.set()
+        self.client.connect("127.0.0.1", port)
+        self.client.loop_start()
+
+    def create(self, address: str) -> None:
+        """A topic needs no declaration."""
+
+    def watch(self, address: str) -> None:
+        self.client.subscribe(address)
+        assert self.subscribed.wait(60)
+
+    def send(self, address: str, names: list[str], size: int) -> None:
+        for name in names:
+            self.client.publish(address, padded(name, size))
+        # The broker handles a connection's packets in order.
+        self.client.publish("sync", qos=1).wait_for_publish(60)
+
+    def arrivals(self, _address: str, seconds: float) -> Iterator[str]:
+        with contextlib.suppress(queue.Empty):
+            while True:
+                yield label(self.bodies.get(timeout=seconds))
+
+    def close(self) -> None:
+        self.client.disconnect()
+        self.client.loop_stop()

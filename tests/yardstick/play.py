@@ -1,0 +1,113 @@
+"""One scenario with one library, played one way, and what went wrong in it."""
+
+import dataclasses
+import itertools
+import re
+from collections.abc import Callable, Iterable
+
+from libraries import MQTT, Client, Hung, Library
+from observers import AmqpObserver, MqttObserver, label
+from sites import BROKER_HOST, LIMIT, Entrance, Site
+
+LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "no reason", "leaked"
+"""The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
+Faults = dict[str, int]
+
+OVERSIZED = LIMIT + 50_000
+QUIET = 5
+"""The seconds after which a message that has not arrived counts as lost."""
+numbers = itertools.count()
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """A row of the table."""
+
+    scenario: Callable[["Play"], None]
+    library: Library
+    broker: str
+    is_oversized: bool
+    is_remote: bool
+    uses_tls: bool
+
+    def __str__(self) -> str:
+        path = ("veth" if self.is_remote else "local") + (", TLS" if self.uses_tls else "")
+        size = "oversized" if self.is_oversized else "within"
+        return f"{self.name} | {size} | {self.library} | {self.broker} | {path}"
+
+    @property
+    def name(self) -> str:
+        return self.scenario.__name__.replace("_", " ")
+
+
+class Play:
+    """What a scenario can do."""
+
+    def __init__(self, case: Case, site: Site, entrance: Entrance) -> None:
+        self.case, self.site, self.entrance = case, site, entrance
+        self.observer = (MqttObserver if case.library.protocol == MQTT else AmqpObserver)(entrance.broker)
+        self.clients: list[Client] = []
+        self.faults: Faults = {}
+        self.has_sent_oversized = False
+        number = next(numbers)
+        self.inbox, self.outbox = f"in-{number}", f"out-{number}"
+        """The addresses from which the client receives, and to which it sends."""
+        self.observer.create(self.inbox)
+        self.observer.watch(self.outbox)
+
+    def run(self) -> Faults:
+        try:
+            self.case.scenario(self)
+        except Hung:
+            self.add(HUNG)
+        finally:
+            for client in self.clients:
+                client.end()
+            self.observer.close()
+        self.add(CUT, any(client.is_cut for client in self.clients))
+        errors = " ".join(error for client in self.clients for error in client.errors)
+        with (self.site.folder / "clients.txt").open("a") as log:
+            log.write(f"{self.case} | port {self.entrance.plain} | {self.faults} | {errors}\n")
+        if self.has_sent_oversized:
+            self.add(UNTOLD, not errors)
+            self.add(NO_REASON, not re.search(r"size|too large", errors, re.IGNORECASE))
+        return self.faults
+
+    def add(self, fault: str, count: int = 1) -> None:
+        if count:
+            self.faults[fault] = self.faults.get(fault, 0) + count
+
+    def connect(self, *, acknowledged: bool) -> Client:
+        case = self.case
+        client = Client(case.library, self.site.on_client_host if case.is_remote else [])
+        self.clients.append(client)
+        port, ca = (self.entrance.tls, str(self.site.ca)) if case.uses_tls else (self.entrance.plain, None)
+        client.call("connect", BROKER_HOST if case.is_remote else "127.0.0.1", port, ca, acknowledged)
+        return client
+
+    def send(self, client: Client, name: str) -> None:
+        client.call("send", self.outbox, f"<{name}>", 100)
+
+    def send_large(self, client: Client) -> list[str]:
+        """Sends the message that is oversized in one half of the cases. Returns its label if it has to arrive."""
+        self.has_sent_oversized = self.case.is_oversized and not client.is_cut
+        client.call("send", self.outbox, "<large>", OVERSIZED if self.case.is_oversized else 20_000)
+        return [] if self.case.is_oversized else ["large"]
+
+    def receive(self, client: Client, count: int) -> list[str]:
+        return [label(start) for start in client.call("receive", count, QUIET)]
+
+    def arrived(self, names: Iterable[str], address: str | None = None) -> set[str]:
+        """The labels that the observer gets while it waits for these."""
+        awaited, arrived = set(names), set()
+        for name in self.observer.arrivals(address or self.outbox, QUIET) if awaited else []:
+            arrived.add(name)
+            awaited.discard(name)
+            if not awaited:
+                break
+        self.add(LEAKED, self.case.is_oversized and "large" in arrived)
+        return arrived
+
+    def expect(self, names: list[str]) -> None:
+        """Counts each of these messages as lost unless the observer gets it."""
+        self.add(LOST, len(set(names) - self.arrived(names)))

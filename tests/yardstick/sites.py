@@ -1,0 +1,164 @@
+"""The hosts, brokers and sizegates of the yardstick.
+
+The yardstick runs in network and PID namespaces of its own, as the broker's host. So any port is free, and every
+process ends with the yardstick. A second network namespace behind veth is the host of remote clients.
+"""
+
+import dataclasses
+import itertools
+import os
+import socket
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+LIMIT = 1 << 20
+"""The largest message, both for sizegate and for the brokers that are used directly."""
+HEARTBEAT = 10
+"""RabbitMQ's heartbeat in seconds, instead of 60. It gives a silent client up after two to three of these."""
+BROKER_HOST, CLIENT_HOST = "198.18.0.2", "198.18.0.1"
+BROKERS = {
+    "mosquitto": None,
+    "RabbitMQ 3": Path("/usr/lib/rabbitmq/bin/rabbitmq-server"),
+    "RabbitMQ 4": ROOT / "target/test-conda/lib/rabbitmq/sbin/rabbitmq-server",
+}
+# Below the ephemeral ports.
+ports = itertools.count(10_000)
+
+
+@dataclasses.dataclass(frozen=True)
+class Entrance:
+    """Where a scenario's client connects, and the port of the broker behind that."""
+
+    plain: int
+    tls: int
+    broker: int
+
+
+class Site:
+    """Starts all servers. Their files and logs are in one folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.certificate, self.key = folder / "server.crt", folder / "server.key"
+        self.ca = folder / "ca.crt"
+        self.servers: list[tuple[subprocess.Popen[bytes], Path, int]] = []
+        self.create_certificates()
+        self.on_client_host = self.create_hosts()
+
+    def create_certificates(self) -> None:
+        request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+        names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST}"
+        self.run(f"{request} -subj /CN=ca -keyout ca.key -out ca.crt")
+        self.run(
+            f"{request} -subj /CN=localhost -keyout server.key -out server.crt -CA ca.crt -CAkey ca.key"
+            f" -addext {names} -addext basicConstraints=CA:FALSE"
+        )
+
+    def create_hosts(self) -> list[str]:
+        """Returns the words that run a program on the clients' host."""
+        holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
+        wait_for(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
+        enter = f"nsenter --net --target {holder.pid}"
+        self.run(f"ip link add wire type veth peer name wire netns {holder.pid}")
+        for host, address in ("", BROKER_HOST), (enter, CLIENT_HOST):
+            self.run(f"{host} ip address add {address}/24 dev wire")
+            self.run(f"{host} ip link set wire up")
+            self.run(f"{host} ip link set lo up")
+        return enter.split()
+
+    def run(self, command: str) -> None:
+        subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)
+
+    def start(self, name: str, port: int, command: list[str], environment: dict[str, str] | None = None) -> int:
+        """Starts a server that will listen on this port. Returns its process id."""
+        log = self.folder / f"{name}-{port}.log"
+        with log.open("w") as output:
+            server = subprocess.Popen(command, stdout=output, stderr=output, stdin=subprocess.DEVNULL, env=environment)
+        self.servers.append((server, log, port))
+        return server.pid
+
+    def wait_until_ready(self) -> None:
+        for server, log, port in self.servers:
+            wait_for(lambda server=server, port=port: server.poll() is not None or accepts(port), seconds=240)
+            assert server.poll() is None, f"{log.name}: {log.read_text()}"
+
+    def faults(self) -> list[str]:
+        """The servers that have ended or panicked."""
+        ended = [f"{log.name} has ended" for server, log, _ in self.servers if server.poll() is not None]
+        lines = (line for _, log, _ in self.servers for line in log.read_text(errors="replace").splitlines())
+        return ended + [line for line in lines if "panicked" in line]
+
+    def broker(self, name: str, limit: int | None) -> Entrance:
+        """Starts a broker, with a size limit of its own or with its default."""
+        plain, tls = next(ports), next(ports)
+        if program := BROKERS[name]:
+            self.start_rabbitmq(program, plain, tls, limit)
+        else:
+            self.start_mosquitto(plain, tls, limit)
+        return Entrance(plain, tls, plain)
+
+    def start_mosquitto(self, plain: int, tls: int, limit: int | None) -> None:
+        # Unlike max_packet_size, message_size_limit keeps the sender connected, so it is the harder comparison.
+        configuration = self.folder / f"{plain}.conf"
+        configuration.write_text(
+            f"user root\nallow_anonymous true\nmessage_size_limit {limit or 0}\nlistener {plain} 0.0.0.0\n"
+            f"listener {tls} 0.0.0.0\ncertfile {self.certificate}\nkeyfile {self.key}\n"
+        )
+        self.start("mosquitto", tls, ["mosquitto", "-c", str(configuration)])
+
+    def start_rabbitmq(self, program: Path, plain: int, tls: int, limit: int | None) -> None:
+        home = self.folder / f"rabbitmq-{plain}"
+        home.mkdir()
+        # A write that blocks for 30 s ends a connection. Like the heartbeat, that time is shortened.
+        lines = [
+            f"listeners.tcp.1 = {plain}",
+            f"listeners.ssl.1 = {tls}",
+            f"ssl_options.certfile = {self.certificate}",
+            f"ssl_options.keyfile = {self.key}",
+            "loopback_users = none",
+            f"heartbeat = {HEARTBEAT}",
+            f"tcp_listen_options.send_timeout = {HEARTBEAT * 1000}",
+            f"max_message_size = {limit or 16 << 20}",
+        ]
+        (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
+        (home / "plugins").write_text("[rabbitmq_amqp1_0].\n")
+        environment = {
+            "PATH": f"{program.parents[3]}/bin:/usr/bin:/bin",
+            "LANG": "C.UTF-8",
+            "HOME": str(home),
+            "ERL_EPMD_PORT": str(next(ports)),
+            "RABBITMQ_NODENAME": "yardstick@localhost",
+            "RABBITMQ_DIST_PORT": str(next(ports)),
+            "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq"),
+            "RABBITMQ_CONF_ENV_FILE": str(home / "none"),
+            "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
+            "RABBITMQ_MNESIA_BASE": str(home / "db"),
+            "RABBITMQ_LOG_BASE": str(home),
+            "RABBITMQ_LOGS": "-",
+        }
+        self.start("rabbitmq", tls, [str(program)], environment)
+
+    def sizegate(self, program: Path, broker: Entrance) -> Entrance:
+        """Starts a sizegate with nothing but a limit."""
+        plain, tls = next(ports), next(ports)
+        flags = (
+            f"--listen tcp://0.0.0.0:{plain} --listen tls://0.0.0.0:{tls} --upstream 127.0.0.1:{broker.plain}"
+            f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT}"
+        )
+        self.start("sizegate", tls, [str(program), *flags.split()])
+        return Entrance(plain, tls, broker.plain)
+
+
+def accepts(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def wait_for(condition: Callable[[], object], seconds: float = 30) -> None:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, f"waited {seconds} s in vain"
+        time.sleep(0.1)
