@@ -71,7 +71,9 @@ class Library(Driver):
         receiver = self.connection.create_receiver(f"/amq/queue/{address}", 1)
         with contextlib.suppress(proton.Timeout):
             receiver.receive(1)
-        receiver.close()
+        # `receiver.close()` would wait for ever, because RabbitMQ 3 answers with a detach that is not a close.
+        receiver.link.close()
+        self.sync()
 
     def close(self):
         self.connection.close()
