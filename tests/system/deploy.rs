@@ -1,4 +1,4 @@
-//! The files in `proxy/deploy`: Kubernetes, Prometheus and sizegate accept them.
+//! The files in `proxy/deploy`: Kubernetes, Compose, Prometheus and sizegate accept them.
 
 use std::fs;
 use std::process::Command;
@@ -6,44 +6,108 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::generate::Valid;
-use crate::support::{Certificates, Conversation, program, python};
+use crate::support::{Certificates, Conversation, installed, program, python};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/proxy/deploy");
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
 
 #[test]
 fn kubernetes_and_sizegate_accept_every_manifest() {
-    let certificates = Certificates::new();
-    certificates.server("tls", &["mosquitto"], Valid::Now);
-    let secret = format!("={}", certificates.file(""));
-    let script = format!("{TESTS}/clients/manifests.py");
     let mut sidecars = 0;
     for file in fs::read_dir(FOLDER).unwrap() {
         let file = file.unwrap().path().display().to_string();
         let is_for_another_tool = file.ends_with("alerts.yaml") || file.ends_with("compose.yaml");
-        if !file.ends_with(".yaml") || is_for_another_tool {
-            continue;
-        }
-        let read = run(Command::new(python()).args([&script, &file]));
-        let read: Value = serde_json::from_str(&read).unwrap();
-        assert_eq!(read["problems"], json!([]), "{file}");
-        let arguments: Vec<String> = serde_json::from_value(read["arguments"].clone()).unwrap();
-        if !arguments.is_empty() {
+        if file.ends_with(".yaml") && !is_for_another_tool && !check_manifest(&file).is_empty() {
             sidecars += 1;
-            assert_ne!(read["limits"], "", "{file}");
-            fs::write(
-                certificates.file("limits"),
-                read["limits"].as_str().unwrap(),
-            )
-            .unwrap();
-            let arguments = arguments.iter().map(|it| {
-                let it = it.replace("=/tls/", &secret);
-                it.replace("=/limits/", &secret)
-            });
-            run(program().arg("--check").args(arguments));
         }
     }
     assert_eq!(sidecars, 5);
+}
+
+#[test]
+fn the_component_adds_a_sidecar_to_a_stateful_set_and_to_a_deployment() {
+    let broker = fs::read_to_string(format!("{TESTS}/kustomize/broker.yaml")).unwrap();
+    let deployment = broker
+        .replace("StatefulSet", "Deployment")
+        .replace("  serviceName: mosquitto\n", "");
+    let site = tempfile::tempdir().unwrap();
+    let component = format!("{FOLDER}/kustomize");
+    run(Command::new("cp")
+        .args(["-r", &component, "sizegate"])
+        .current_dir(&site));
+    fs::write(site.path().join("broker.yaml"), deployment).unwrap();
+    let page = include_str!("../../docs/kubernetes.md");
+    let (_, kustomization) = page.split_once("```yaml").unwrap();
+    let (kustomization, _) = kustomization.split_once("```").unwrap();
+    fs::write(site.path().join("kustomization.yaml"), kustomization).unwrap();
+
+    for folder in [site.path(), format!("{TESTS}/kustomize").as_ref()] {
+        let built = run(deploy_tool("kubectl").arg("kustomize").arg(folder));
+        assert!(built.contains("eclipse-mosquitto"), "{built}");
+        // With a hash in this name, a change of the limits would restart the broker.
+        assert!(!built.contains("name: sizegate-"), "{built}");
+        let file = site.path().join("built.yaml");
+        fs::write(&file, built).unwrap();
+        let arguments = check_manifest(file.to_str().unwrap());
+        assert!(arguments.contains(&"--upstream=127.0.0.1:1884".to_owned()));
+    }
+}
+
+/// Checks a manifest against Kubernetes' schema, and its sidecar with `--check`. Returns the sidecar's arguments.
+fn check_manifest(file: &str) -> Vec<String> {
+    let script = format!("{TESTS}/clients/manifests.py");
+    let read = run(Command::new(python()).args([&script, file]));
+    let read: Value = serde_json::from_str(&read).unwrap();
+    assert_eq!(read["problems"], json!([]), "{file}");
+    let arguments: Vec<String> = serde_json::from_value(read["arguments"].clone()).unwrap();
+    if arguments.is_empty() {
+        return arguments;
+    }
+
+    let certificates = Certificates::new();
+    certificates.server("tls", &["mosquitto"], Valid::Now);
+    let limits = read["limits"].as_str().unwrap();
+    assert_ne!(limits, "", "{file}");
+    fs::write(certificates.file("limits"), limits).unwrap();
+    let folder = format!("={}", certificates.file(""));
+    let local = arguments
+        .iter()
+        .map(|it| it.replace("=/tls/", &folder).replace("=/limits/", &folder));
+    run(program().arg("--check").args(local));
+    arguments
+}
+
+#[test]
+fn compose_publishes_only_sizegate_and_leads_it_to_the_broker() {
+    let config = run(deploy_tool("docker-compose")
+        .args(["config", "--format=json"])
+        .current_dir(FOLDER));
+    let config: Value = serde_json::from_str(&config).unwrap();
+    let [sizegate, broker] = ["sizegate", "mosquitto"].map(|name| &config["services"][name]);
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    assert!(fs::exists(text(&sizegate["build"]["context"]) + "/Dockerfile").unwrap());
+
+    let [inside, outside] = ["target", "source"].map(|it| text(&sizegate["volumes"][0][it]));
+    let arguments = sizegate["command"].as_array().unwrap().iter();
+    let arguments =
+        arguments.map(|it| text(it).replace(&format!("={inside}"), &format!("={outside}")));
+    let flags = run(program().arg("--check").args(arguments));
+
+    let configuration = text(&broker["volumes"][0]["source"]) + "/mosquitto.conf";
+    let configuration = fs::read_to_string(configuration).unwrap();
+    let port = configuration
+        .lines()
+        .find_map(|it| it.strip_prefix("listener "));
+    let published = &sizegate["ports"][0];
+    for flag in [
+        format!("--listen 0.0.0.0:{}\n", published["target"]),
+        format!("--upstream mosquitto:{}\n", port.unwrap()),
+    ] {
+        assert!(flags.contains(&flag), "{flag}: {flags}");
+    }
+    // The broker asks for no password.
+    assert_eq!(published["host_ip"], "127.0.0.1");
+    assert_eq!(broker["ports"], Value::Null);
 }
 
 #[test]
@@ -171,6 +235,12 @@ fn prometheus_accepts_every_panel_and_all_metrics_exist() {
             assert_eq!(unknown, None, "{expression}");
         }
     }
+}
+
+/// kubectl or docker-compose. Neither needs a cluster or an engine to read its files.
+fn deploy_tool(name: &str) -> Command {
+    let prefix = installed("SIZEGATE_TEST_DEPLOY", "target/test-deploy");
+    Command::new(format!("{prefix}/bin/{name}"))
 }
 
 /// The output of a program that must succeed.

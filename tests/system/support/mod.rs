@@ -9,5 +9,5 @@ mod rabbitmq;
 pub use ::support::*;
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
-pub use program::{Output, Running, python};
+pub use program::{Output, Running, installed, python};
 pub use rabbitmq::{RabbitMq, Release};
