@@ -63,6 +63,20 @@ fn mosquitto_takes_the_user_from_an_issued_certificate() {
 }
 
 #[test]
+fn optional_certificates_admit_a_client_without_one_but_no_revoked_device() {
+    let (certificates, broker) = (fleet(), Mosquitto::start(""));
+    let flags = "--tls-cert @server.crt --tls-key @server.key --tls-client-ca @ca.crt \
+                 --tls-client-crl @crl --tls-client-auth optional";
+    let flags = certificates.flags(&Vec::from_iter(flags.split(' ')));
+    let sidecar = Sidecar::start(broker.address, &flags);
+    let port = sidecar.listen().port().to_string();
+    let seen = Running::client("devices.py", &["mqtt", &port, &certificates.file("")], &[]).json();
+    let all = ["alice", "bob"];
+    let expected = json!({"alice": all, "bob": all, "revoked": "rejected", "nobody": all});
+    assert_eq!(seen, expected);
+}
+
+#[test]
 fn rabbitmq_accepts_external_with_an_issued_certificate() {
     let (certificates, port) = (fleet(), free_port());
     let at = certificates.file("");

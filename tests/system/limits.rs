@@ -99,3 +99,12 @@ fn mosquitto(program: &str, to: SocketAddr, user: &str, words: &[&str]) -> Outpu
     )
     .finish()
 }
+
+#[test]
+fn paho_connects_under_a_limit_that_is_too_large_to_advertise() {
+    let broker = Mosquitto::start("");
+    let sidecar = Sidecar::start(broker.address, &["--max-message-size", "256Mi"]);
+    let to = sidecar.listen().to_string();
+    let seen = Running::client("paho_client.py", &[&to, &to, "large", "[10]", "5"], &[]).json();
+    assert_eq!(seen["received"], serde_json::json!([10]), "{seen}");
+}
