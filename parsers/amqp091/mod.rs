@@ -17,6 +17,7 @@ mod identity;
 mod message;
 mod method;
 mod protocol_header;
+pub(crate) mod qos;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -21,3 +21,19 @@ fn basic_get_skips_refused_messages() {
         assert_eq!(seen, expected, "{release:?}");
     }
 }
+
+#[test]
+fn a_consumer_in_a_transaction_gets_the_next_message_or_an_error() {
+    let broker = RabbitMq::shared(Release::V4).address;
+    let sidecar = Sidecar::start(broker, &["--max-receive-size", "1000"]);
+    for (prefetch, expected) in [
+        ("1", json!({"code": 406})),
+        ("2", json!({"size": 10})),
+        ("0", json!({"size": 10})),
+    ] {
+        let (to, queue) = (sidecar.listen().to_string(), format!("prefetch-{prefetch}"));
+        let arguments = [&to, &queue, prefetch];
+        let seen = Running::client("pika_transacted_consumer.py", &arguments, &[]).json();
+        assert_eq!(seen, expected, "{prefetch}");
+    }
+}

@@ -21,6 +21,8 @@ pub(crate) struct Circumstances {
     pub(crate) has_job_at_stake: bool,
     /// Its refusal would be a basic.nack.
     pub(crate) would_be_nacked: bool,
+    /// It is a delivery whose reject waits for a commit, while its consumer waits for the next delivery.
+    pub(crate) blocks_its_consumer: bool,
 }
 
 /// What sizegate does in addition to dropping the message.
@@ -54,6 +56,9 @@ impl Guard {
             Some(Escalation::Detach)
         } else if message.would_be_nacked && retries_nacks && !insists_on_reject {
             // The application gets the reason at once, instead of a connection error after several tries.
+            Some(Escalation::Detach)
+        } else if message.blocks_its_consumer && !insists_on_reject {
+            // The consumer would get neither a message nor an error.
             Some(Escalation::Detach)
         } else {
             None

@@ -5,6 +5,8 @@ use parsers::amqp091::{Method, MethodId};
 use super::confirms::Confirms;
 use super::consumers::{Consumers, DroppedGet};
 use super::incoming::ContentMethod;
+use super::prefetch::Delivered;
+use super::transaction::{RefusedDelivery, Transaction};
 use crate::contract::{PerSide, Side};
 use crate::guard::Jobs;
 
@@ -77,9 +79,8 @@ pub(super) enum ChannelMode {
     Plain,
     /// The broker confirms each.
     Confirm(Confirms),
-    /// They are part of a transaction, in which sizegate has sent these acknowledgements and rejects in the
-    /// client's place.
-    Tx(Vec<u8>),
+    /// They are part of a transaction.
+    Tx(Box<Transaction>),
 }
 
 /// The content that a side is sending on a channel (AMQP 0-9-1 §4.2.6).
@@ -127,6 +128,8 @@ pub(super) struct Replies {
     pub(super) settles: Vec<u8>,
     /// The basic.get that the content answered. It is sent again.
     pub(super) dropped_get: Option<DroppedGet>,
+    /// The delivery, if `settles` has to wait for a commit.
+    pub(super) in_transaction: Option<RefusedDelivery>,
 }
 
 impl ChannelState {
@@ -157,6 +160,21 @@ impl ChannelState {
         };
         if self.consumers.is_answered(method) {
             self.jobs.add(tag, ());
+        }
+    }
+
+    /// Records a message that is forwarded in either direction, if the channel has a transaction.
+    #[inline]
+    pub(super) fn record_in_transaction(&mut self, method: &ContentMethod<'_>) {
+        let ChannelMode::Tx(transaction) = &mut self.mode else {
+            return;
+        };
+        transaction.record_work();
+        if let ContentMethod::Deliver(deliver) = method
+            && self.consumers.is_answered(method)
+        {
+            let (consumer, number) = (deliver.consumer_tag, transaction.number());
+            transaction.record_fill(self.consumers.fill(consumer, number, Delivered::Forwarded));
         }
     }
 
@@ -191,7 +209,7 @@ impl ChannelState {
         let mode = match &self.mode {
             ChannelMode::Plain => 0,
             ChannelMode::Confirm(confirms) => confirms.weight(),
-            ChannelMode::Tx(settled) => settled.len(),
+            ChannelMode::Tx(transaction) => transaction.weight(),
         };
         let contents = self.contents.client.weight() + self.contents.broker.weight();
         mode + contents
@@ -216,7 +234,10 @@ impl Content {
         match self {
             Self::Held { frame, .. } => frame.len(),
             Self::Header(Fate::Dropped(replies)) | Self::Body(Fate::Dropped(replies), _) => {
-                replies.client.len() + replies.settles.len()
+                let delivery = replies.in_transaction.as_ref();
+                replies.client.len()
+                    + replies.settles.len()
+                    + delivery.map_or(0, |it| it.consumer.len() + it.why.text.len())
             }
             _ => 0,
         }

@@ -17,6 +17,7 @@ use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Refusal, Side, St
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
+use crate::timer::earliest;
 use crate::walk::{Decision, FrameHandler, Stream};
 
 /// The gate of one AMQP 0-9-1 connection.
@@ -45,6 +46,8 @@ pub(super) struct Connection {
     pub(super) lost_confirms: BTreeSet<Channel>,
     /// The refusals that the client may miss, with their positions in the current meter, in ascending order.
     pub(super) missed_answers: Vec<(usize, MissedAnswer)>,
+    /// The channels whose transactions hold a refused delivery.
+    pub(super) uncommitted: BTreeSet<Channel>,
     /// The nacks since the last forwarded publish.
     pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
@@ -130,6 +133,7 @@ impl Connection {
             watches_jobs: false,
             lost_confirms: BTreeSet::new(),
             missed_answers: Vec::new(),
+            uncommitted: BTreeSet::new(),
             streak: Streak::default(),
             address: Vec::new(),
             pending_close: None,
@@ -315,11 +319,16 @@ impl FrameHandler for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        self.streak.next_tick(&self.guard, now)
+        let streak = self.streak.next_tick(&self.guard, now);
+        if self.uncommitted.is_empty() {
+            return streak;
+        }
+        earliest(streak, self.next_blocked_tick(now))
     }
 
     fn tick(&mut self, now: Instant) {
         self.streak.tick(now);
+        self.close_blocked(now);
     }
 }
 

@@ -7,13 +7,15 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use parsers::amqp091::{Consume, ConsumerTag, Get};
+use parsers::internal::QosScope;
 
 use super::incoming::ContentMethod;
+use super::prefetch::{Delivered, Fill, Prefetch};
 
 /// The consumers and requests of a channel.
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
-    /// The consumers with no-ack or with a known queue.
+    /// The consumers with no-ack, a known queue or a prefetch.
     known: BTreeMap<Box<[u8]>, Consumer>,
     /// Those that were cancelled with no-wait, because deliveries for them may still arrive. At most
     /// [`MAX_CANCELLED`] with no-ack, and as many without.
@@ -29,6 +31,10 @@ pub(super) struct Consumers {
     /// Whether a consumer with no-ack was started without a name and with no-wait. Its name is unknown,
     /// so any delivery may belong to this consumer.
     any_may_be_no_ack: bool,
+    /// The prefetch count for consumers that start from now on, as in RabbitMQ.
+    prefetch_count: u16,
+    /// The prefetch that all consumers share.
+    shared_prefetch: Prefetch,
     /// The memory of `known`, `cancelled` and `consumes` in bytes.
     weight: usize,
 }
@@ -38,6 +44,7 @@ struct Consumer {
     no_ack: bool,
     /// Empty if it is unknown.
     queue: Box<[u8]>,
+    prefetch: Prefetch,
 }
 
 /// A basic.get without an answer.
@@ -66,10 +73,41 @@ impl DroppedGet {
 }
 
 impl Consumers {
+    /// Records a basic.qos.
+    pub(super) fn set_prefetch(&mut self, count: u16, scope: QosScope) {
+        match scope {
+            QosScope::Consumer => self.prefetch_count = count,
+            QosScope::Channel => self.shared_prefetch = Prefetch::new(count),
+        }
+    }
+
+    /// The prefetch of a consumer that starts now.
+    pub(super) fn next_prefetch(&self) -> Prefetch {
+        Prefetch::new(self.prefetch_count)
+    }
+
+    /// Counts a delivery to a consumer in the transaction with this number.
+    pub(super) fn fill(
+        &mut self,
+        tag: ConsumerTag<'_>,
+        transaction: u64,
+        delivered: Delivered,
+    ) -> Fill {
+        let shared = self.shared_prefetch.add(transaction, delivered);
+        match self.known.get_mut(tag) {
+            Some(consumer) => shared.and(consumer.prefetch.add(transaction, delivered)),
+            None => shared,
+        }
+    }
+
     /// Records a basic.consume.
-    pub(super) fn consume(&mut self, consume: &Consume<'_>) {
+    pub(super) fn consume(&mut self, consume: &Consume<'_>, prefetch: Prefetch) {
         let (no_ack, queue) = (consume.no_ack, consume.queue.into());
-        let consumer = Consumer { no_ack, queue };
+        let consumer = Consumer {
+            no_ack,
+            queue,
+            prefetch,
+        };
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => {
                 self.weight += size_of::<Consumer>() + consumer.queue.len();
@@ -188,7 +226,7 @@ impl Consumers {
 
     fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {
         self.end(tag);
-        if consumer.no_ack || !consumer.queue.is_empty() {
+        if consumer.no_ack || !consumer.queue.is_empty() || consumer.prefetch.is_limited() {
             self.weight += consumer.weight(tag);
             self.known.insert(tag.into(), consumer);
         }

@@ -56,6 +56,7 @@ impl Connection {
             confirms.forward();
             self.streak.forwarded(&self.guard);
         }
+        state.record_in_transaction(&method);
         if follows_jobs {
             state.record_delivery(&method);
         }
@@ -258,6 +259,9 @@ impl Connection {
             self.send(Side::Client, channel, &replies.client);
             if is_open {
                 self.settle(channel, &replies.settles);
+                if let Some(delivery) = replies.in_transaction {
+                    self.refused_in_transaction(channel, delivery);
+                }
             }
             if let Some(dropped_get) = &replies.dropped_get {
                 self.repeat_get(channel, dropped_get);
@@ -305,6 +309,7 @@ impl Connection {
                 confirms.forward();
                 self.streak.forwarded(&self.guard);
             }
+            state.record_in_transaction(&method);
             if follows_consumers {
                 state.record_delivery(&method);
             }

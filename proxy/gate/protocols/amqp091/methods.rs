@@ -1,6 +1,7 @@
 //! Reads the methods of a channel that matter for its contents.
 
 use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method, encode};
+use parsers::internal::{BASIC_QOS, basic_qos};
 
 use super::Halt;
 use super::channel::{ChannelMode, CloseState, Content};
@@ -10,6 +11,7 @@ use super::consumers::DroppedGet;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
+use super::prefetch::Prefetch;
 use crate::contract::{Meter, Side};
 use crate::walk::MAX_TO_SEND;
 
@@ -58,6 +60,11 @@ impl Connection {
         if from == Side::Client {
             state.finish_jobs(method);
         }
+        if let ChannelMode::Tx(transaction) = &mut state.mode
+            && matches!(method, M::BasicCancel(_) | M::Other(BASIC_QOS))
+        {
+            transaction.unblock();
+        }
         match (from, method, &mut state.mode) {
             (Side::Client, M::ChannelOpen, _) => self.channel_open(channel)?,
             (_, M::ChannelClose(_), _) => return self.channel_close(from, channel, len),
@@ -80,12 +87,17 @@ impl Connection {
                     return Err(self.renumber(input.get(..len).unwrap_or_default(), tag));
                 }
             }
-            (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Vec::new()),
-            (Side::Client, M::TxCommit, Mode::Tx(settled)) => settled.clear(),
+            (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Box::default()),
+            (Side::Client, M::TxCommit, Mode::Tx(transaction)) => transaction.commit(),
             // A rollback also undoes sizegate's own acknowledgements and rejects, so they are sent again.
-            (Side::Client, M::TxRollback, Mode::Tx(settled)) => {
-                let again = settled.clone();
+            (Side::Client, M::TxRollback, Mode::Tx(transaction)) => {
+                let again = transaction.settled().to_vec();
                 self.send(Side::Broker, channel, &again);
+            }
+            (Side::Client, M::Other(BASIC_QOS), _) => {
+                if let Some((count, scope)) = basic_qos(input.get(..len).unwrap_or_default()) {
+                    state.consumers.set_prefetch(count, scope);
+                }
             }
             _ => self.consumes(from, channel, method)?,
         }
@@ -108,8 +120,8 @@ impl Connection {
     pub(super) fn settle(&mut self, channel: Channel, settles: &[u8]) {
         self.send(Side::Broker, channel, settles);
         let state = self.channels.get_mut(&channel);
-        if let Some(ChannelMode::Tx(settled)) = state.map(|state| &mut state.mode) {
-            settled.extend_from_slice(settles);
+        if let Some(ChannelMode::Tx(transaction)) = state.map(|state| &mut state.mode) {
+            transaction.keep(settles);
         }
     }
 
@@ -150,8 +162,9 @@ impl Connection {
         if !self.follows_consumers() {
             return Ok(());
         }
-        // The names of queues alone never take a connection to its ceiling.
-        let keeps_queue = self.needs_queues() && self.kept < Self::MOST_KEPT / 2;
+        // The names of queues and the prefetches alone never take a connection to its ceiling.
+        let has_room = self.kept < Self::MOST_KEPT / 2;
+        let keeps_queue = self.needs_queues() && has_room;
         let Some(state) = self.channels.get_mut(&channel) else {
             return Ok(());
         };
@@ -159,7 +172,11 @@ impl Connection {
         match (from, method) {
             (Side::Client, Method::BasicConsume(consume)) => {
                 let queue = if keeps_queue { consume.queue } else { b"" };
-                consumers.consume(&Consume { queue, ..*consume });
+                let prefetch = match self.answers_broker && has_room {
+                    true => consumers.next_prefetch(),
+                    false => Prefetch::default(),
+                };
+                consumers.consume(&Consume { queue, ..*consume }, prefetch);
             }
             (Side::Broker, Method::BasicConsumeOk(tag)) => consumers.consume_ok(tag),
             (Side::Client, Method::BasicCancel(it)) if it.no_wait => {

@@ -17,10 +17,12 @@ mod incoming;
 mod methods;
 mod oversize;
 mod paced;
+mod prefetch;
 mod refuse;
 mod streak;
 #[cfg(test)]
 mod tests;
+mod transaction;
 
 pub use crate::settings::repeats::Repeats;
 

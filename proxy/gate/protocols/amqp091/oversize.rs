@@ -7,6 +7,7 @@ use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Repli
 use super::connection::Connection;
 use super::incoming::{ContentMethod, IncomingContent};
 use super::refuse::{CONTENT_TOO_LARGE, CloseReason, NOT_ALLOWED, text};
+use super::transaction::RefusedDelivery;
 use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::{Meter, Reason, Refusal, Side};
 use crate::guard::{Circumstances, Excess, NackHandling};
@@ -78,6 +79,14 @@ impl Connection {
                     encode::basic_ack(&mut replies.settles, channel, &single(deliver.delivery_tag));
                 } else {
                     reject(&mut replies.settles, channel, deliver.delivery_tag);
+                }
+                let mode = self.channels.get(&channel).map(|state| &state.mode);
+                if matches!(mode, Some(ChannelMode::Tx(_))) {
+                    let (text, failed) = (close_text(), (0, 0));
+                    replies.in_transaction = Some(RefusedDelivery {
+                        consumer: deliver.consumer_tag.into(),
+                        why: Refused { text, failed },
+                    });
                 }
             }
             (Action::Reject, ContentMethod::GetOk(get_ok)) => {
@@ -193,6 +202,7 @@ impl Connection {
             would_be_nacked: matches!(state.mode, ChannelMode::Confirm(_)),
             // The size is known before the first byte of the body.
             is_forwarded_in_part: false,
+            blocks_its_consumer: false,
         };
         // Closing the channel is this protocol's way to do each of them.
         self.guard.escalation(publish).is_some()

@@ -13,6 +13,7 @@ mod recorded;
 mod refusals;
 mod schedule;
 mod sizes;
+mod transactions;
 mod workers;
 
 use crate::contract::Side::{Broker, Client};

@@ -1,0 +1,75 @@
+//! How far the deliveries of one transaction fill a prefetch.
+//!
+//! A broker frees the place of a delivery only when its acknowledgement is committed. Deliveries from earlier
+//! transactions that are still unacknowledged are not counted, so a prefetch may be fuller than it seems, but not emptier.
+
+/// The prefetch of one consumer, or of all consumers of a channel together.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Prefetch {
+    /// The prefetch count of basic.qos; 0 is no maximum.
+    max: u16,
+    /// The transaction to which the other fields belong.
+    transaction: u64,
+    deliveries: u32,
+    has_refused: bool,
+}
+
+/// What became of a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Delivered {
+    Forwarded,
+    Refused,
+}
+
+/// The state of a prefetch after a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fill {
+    /// It has room, or holds only deliveries that the client knows.
+    Unblocked,
+    /// It is full, and holds a refused delivery.
+    Blocked,
+    /// The broker has sent more than the prefetch allows, so it counts in another way.
+    Exceeded,
+}
+
+impl Prefetch {
+    pub(super) fn new(max: u16) -> Self {
+        Self {
+            max,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.max > 0
+    }
+
+    /// Counts a delivery in the transaction with this number.
+    pub(super) fn add(&mut self, transaction: u64, delivered: Delivered) -> Fill {
+        if transaction != self.transaction {
+            *self = Self {
+                transaction,
+                ..Self::new(self.max)
+            };
+        }
+        self.deliveries = self.deliveries.saturating_add(1);
+        self.has_refused |= delivered == Delivered::Refused;
+        match u32::from(self.max) {
+            0 => Fill::Unblocked,
+            max if self.deliveries > max => Fill::Exceeded,
+            max if self.deliveries == max && self.has_refused => Fill::Blocked,
+            _ => Fill::Unblocked,
+        }
+    }
+}
+
+impl Fill {
+    /// The state of a consumer that is under two prefetches.
+    pub(super) fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Blocked, _) | (_, Self::Blocked) => Self::Blocked,
+            (Self::Exceeded, _) | (_, Self::Exceeded) => Self::Exceeded,
+            (Self::Unblocked, Self::Unblocked) => Self::Unblocked,
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! A consumer in a transaction gets its next message or an error, and sizegate never commits for it.
+
+use std::time::Duration;
+
+use super::*;
+
+/// Only a receive limit.
+const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
+const IDLE: Option<Duration> = Some(Duration::from_secs(3));
+const BATCH: Option<Duration> = Some(Duration::from_secs(60));
+
+/// Plays steps on channel 1, in a transaction. `a` and `b` start these consumers. `small:a` and `large:a` are
+/// deliveries, and `ack` acknowledges the latest small one.
+fn play(terms: Terms, steps: &str) -> TestGate {
+    let mut gate = opened(terms);
+    gate.forwards(Client, tx(1, 10));
+    let (mut tag, mut job) = (0, 0);
+    for step in steps.split(' ') {
+        let (verb, object) = step.split_once(':').unwrap_or((step, ""));
+        let qos = |global| {
+            let count = object.parse::<u16>().unwrap().to_be_bytes();
+            method(1, (60, 10), &[&[0; 4], &count, &[global]])
+        };
+        match verb {
+            "prefetch" => gate.forwards(Client, qos(0)),
+            "global" => gate.forwards(Client, qos(1)),
+            "a" | "b" => {
+                gate.forwards(Client, consume(1, "", false, false));
+                gate.forwards(Broker, consume_ok(1, verb));
+            }
+            "small" => {
+                tag += 1;
+                job = tag;
+                gate.forwards(Broker, deliver(100, object, tag));
+            }
+            "large" => {
+                tag += 1;
+                gate.drops(Broker, deliver(101, object, tag));
+                gate.sends(Broker, reject(1, tag));
+            }
+            "ack" => gate.forwards(Client, ack(1, job, true)),
+            "publish" => gate.forwards(Client, publish(100)),
+            "cancel" => gate.forwards(Client, cancel(1, object, false)),
+            "commit" => gate.forwards(Client, tx(1, 20)),
+            _ => panic!("{step}"),
+        }
+    }
+    gate
+}
+
+#[test]
+fn a_channel_is_closed_only_if_a_refused_delivery_blocks_a_consumer_that_holds_no_job() {
+    for (steps, wait) in [
+        ("prefetch:1 a large:a", IDLE),
+        ("prefetch:2 a large:a large:a", IDLE),
+        ("prefetch:1 a small:a ack commit large:a", IDLE),
+        ("prefetch:1 a prefetch:9 b large:a", IDLE),
+        ("global:2 a b large:a large:b", IDLE),
+        ("prefetch:2 a large:a small:a ack", BATCH),
+        ("prefetch:1 a large:a publish", BATCH),
+        ("prefetch:1 a b large:a small:b ack", BATCH),
+        // The next message can still arrive.
+        ("a large:a large:a", None),
+        ("prefetch:2 a large:a", None),
+        ("prefetch:2 a b large:a large:b", None),
+        ("prefetch:2 a large:a commit large:a", None),
+        ("a prefetch:1 large:a", None),
+        ("prefetch:1 a large:a large:a", None),
+        // The client has a job, has committed, or waits for nothing.
+        ("prefetch:2 a small:a large:a", None),
+        ("prefetch:2 a small:a large:a ack commit", None),
+        ("prefetch:2 a large:a commit small:a small:a ack", None),
+        ("prefetch:1 a large:a cancel:a", None),
+    ] {
+        assert_eq!(play(TERMS, steps).next_tick(), wait, "{steps}");
+    }
+}
+
+#[test]
+fn a_blocked_consumer_gets_the_reason_and_the_broker_no_commit() {
+    let mut gate = play(TERMS, "prefetch:1 a large:a");
+    assert!(gate.tick());
+    let close = channel_close(1, 406, &closed_receiving(101), false);
+    gate.sends(Broker, &close);
+    gate.turns(Broker, channel_close_ok(1), &close);
+    assert_eq!(gate.next_tick(), None);
+}
+
+#[test]
+fn a_rule_that_chooses_reject_keeps_the_channel_open() {
+    let terms = TERMS.actions(&[("peer:0.0.0.0/0", OnOversize::Reject)]);
+    assert_eq!(play(terms, "prefetch:1 a large:a").next_tick(), None);
+}
