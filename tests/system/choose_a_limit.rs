@@ -12,7 +12,9 @@ use crate::support::{
 
 #[test]
 fn on_mosquitto() {
-    follow("mqtt", Mosquitto::start("").address);
+    // By default, mosquitto 2.1 would disconnect the backup.
+    let broker = Mosquitto::start("max_packet_size 9000000");
+    follow("mqtt", broker.address);
 }
 
 #[test]
