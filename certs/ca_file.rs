@@ -145,7 +145,7 @@ impl CaFile {
         CaFault::check_dates(&ca, now)?;
         if ca.max_path_len().is_some_and(|max| below.cas > max) {
             return Err(CaFault::PathLength);
-        } else if !(below.obeys)(entry) {
+        } else if !(below.obeys)(entry) || !self.allows_entries(&ca, visited) {
             return Err(CaFault::NameConstraints);
         } else if visited.contains(&entry.position) || visited.len() > MAX_DEPTH {
             return Err(CaFault::NoRoot);
@@ -169,6 +169,15 @@ impl CaFile {
             }
         }
         result
+    }
+
+    /// Whether the name constraints of a CA allow the entries at these positions.
+    fn allows_entries(&self, ca: &ParsedCertificate<'_>, positions: &[usize]) -> bool {
+        let entries = self.entries.iter();
+        entries
+            .filter(|entry| positions.contains(&entry.position))
+            .map(Entry::parsed)
+            .all(|below| below.is_self_issued() || crate::name_constraints::allow(ca, &below))
     }
 
     /// A sentence for each entry that signs nothing, unless its `CA:FALSE` shows that this is intended.

@@ -4,12 +4,12 @@
 //! of name. So the constraints of an entry of the CA file are divided: this module compares those three kinds as
 //! OpenSSL does, and webpki gets the rest.
 
-use der::asn1::AnyRef;
+use der::asn1::{AnyRef, ObjectIdentifier};
 use der::{Encode, Tag, TagNumber, Tagged};
 use rustls::pki_types::{CertificateDer, TrustAnchor};
 
 use crate::subject::text;
-use crate::x509::{ParsedCertificate, elements, explicit};
+use crate::x509::{ParsedCertificate, elements, explicit, oid};
 
 /// The anchor of a CA, with only the constraints that are left to webpki.
 pub(crate) fn anchor<'a>(ca: &'a CertificateDer<'a>) -> Option<TrustAnchor<'a>> {
@@ -32,7 +32,8 @@ pub(crate) fn allow(ca: &ParsedCertificate<'_>, below: &ParsedCertificate<'_>) -
     let mut names = below
         .alternative_names()
         .filter_map(Name::of)
-        .chain(subject);
+        .chain(subject)
+        .chain(other_mail_addresses(below).map(Name::Mail));
     names.all(|name| {
         let mut limits = permitted
             .iter()
@@ -42,6 +43,24 @@ pub(crate) fn allow(ca: &ParsedCertificate<'_>, below: &ParsedCertificate<'_>) -
         let mut bans = excluded.iter().filter_map(|base| name.compare(base));
         is_permitted && bans.all(|it| it == Match::Outside)
     })
+}
+
+/// The mail addresses in the subject (RFC 5280 §4.1.2.6), and the internationalized ones (RFC 9598).
+fn other_mail_addresses<'a>(certificate: &ParsedCertificate<'a>) -> impl Iterator<Item = &'a [u8]> {
+    let value_of = |kind: ObjectIdentifier, pair: AnyRef<'a>| {
+        let mut fields = elements(pair.value());
+        let is_kind = fields.next()?.value() == kind.as_bytes();
+        fields.next().filter(|_| is_kind).map(AnyRef::value)
+    };
+    let in_subject = elements(certificate.subject)
+        .flat_map(|part| elements(part.value()))
+        .filter_map(move |attribute| value_of(EMAIL_ADDRESS, attribute));
+    let internationalized = certificate
+        .alternative_names()
+        .filter(|name| name.tag() == explicit(0))
+        .filter_map(move |name| value_of(SMTP_UTF8_MAILBOX, name))
+        .filter_map(|value| elements(value).next().map(AnyRef::value));
+    in_subject.chain(internationalized)
 }
 
 /// A name of a kind that this module compares, or the base of a subtree of such names.
@@ -176,14 +195,17 @@ fn is_host_within(host: &[u8], base: &[u8]) -> bool {
     }
 }
 
-/// A base is one mailbox, or stands for hosts. `None` if the address has no host.
+/// A base is one mailbox, or stands for hosts. `None` if the address has no host in ASCII, as a base has.
 fn is_mail_within(address: &[u8], base: &[u8]) -> Option<bool> {
     let (mailbox, host) = std::str::from_utf8(address).ok()?.rsplit_once('@')?;
-    let base = std::str::from_utf8(base).ok()?;
+    let base = std::str::from_utf8(base).ok().filter(|_| host.is_ascii())?;
     let (only_mailbox, hosts) = base.rsplit_once('@').unwrap_or(("", base));
     let has_mailbox = only_mailbox.is_empty() || only_mailbox == mailbox;
     Some(has_mailbox && is_host_within(host.as_bytes(), hosts.as_bytes()))
 }
+
+const EMAIL_ADDRESS: ObjectIdentifier = oid("1.2.840.113549.1.9.1");
+const SMTP_UTF8_MAILBOX: ObjectIdentifier = oid("1.3.6.1.5.5.7.8.9");
 
 // The tags of the two lists of subtrees.
 const PERMITTED: u32 = 0;

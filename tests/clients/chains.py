@@ -30,10 +30,13 @@ def openssl(line):
 
 @functools.cache
 def request(key):
-    """Creates a key. A second key for the name `root` is `root-2`, and `Acme,root` has an organization."""
+    """Creates a key. A second key for the name `root` is `root-2`, and `Acme,root` has an organization.
+
+    A name with `@` is also the mail address of its subject.
+    """
     kind = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
     organization, _, name = key.split("-")[0].rpartition(",")
-    subject = f"/O={organization}" * bool(organization) + f"/CN={name}"
+    subject = f"/O={organization}" * bool(organization) + f"/CN={name}" + f"/emailAddress={name}" * ("@" in name)
     openssl(f"req -new {kind} -subj {subject} -keyout {key}.key -out {key}.csr")
     return f"{key}.csr"
 
@@ -43,7 +46,8 @@ def sign(issuer, line, extensions="", index=""):
     Path("number").write_text(f"{next(numbers):X}\n")
     Path("conf").write_text(
         "[own]\ndatabase=index\nserial=number\ncrlnumber=number\nnew_certs_dir=.\npolicy=names\ndefault_md=sha256\n"
-        f"[names]\norganizationName=optional\ncommonName=supplied\n[more]\n{extensions}\n"
+        "[names]\norganizationName=optional\ncommonName=supplied\nemailAddress=optional\n"
+        f"[more]\n{extensions}\n"
     )
     return openssl(f"ca -batch -notext -config conf -name own -cert {issuer.file} -keyfile {issuer.key}.key {line}")
 
@@ -137,6 +141,7 @@ for rule, entries in ("permitted;DNS:a.example", 2), ("excluded;DNS:.a.example",
         compare(f"CN={host.key} under {rule}", [root, narrow][:entries], [host, low, narrow])
 # Constraints on the names that webpki does not compare: at a root, and at an entry above the device's issuer.
 acme = Certificate("Acme,middle", root)
+UTF8_MAILBOX = "subjectAltName=otherName:1.3.6.1.5.5.7.8.9;UTF8:"
 OTHER_NAMES = {
     "dirName:name\n[name]\nO=acme": [("Acme,device", NAME), ("Acme2,device", NAME), ("device", NAME)],
     "dirName:name\n[name]\nO=Acme": [("Acme,device", "subjectAltName=dirName:name\n[name]\nO=Other")],
@@ -144,6 +149,8 @@ OTHER_NAMES = {
     "URI:.example": [("device", f"subjectAltName=URI:s://{it}/d") for it in ["a.example", "example", "aexample"]],
     "email:a.example": [("device", f"subjectAltName=email:d@{it}") for it in ["a.example", "b.a.example"]],
     "email:d@a.example": [("device", f"subjectAltName=email:{it}@a.example") for it in "de"],
+    "email:.example": [(f"d@a.{it}", NAME) for it in ["example", "test"]],
+    "email:b.example": [("device", f"{UTF8_MAILBOX}d@{it}.example") for it in "ab"],
     "URI:.example,permitted;DNS:test": [("device", f"{NAME[:-1]},URI:s://a.example"), ("device", NO_CA)],
 }
 for (rule, devices), way in itertools.product(OTHER_NAMES.items(), ["permitted", "excluded"]):
@@ -155,6 +162,7 @@ for (rule, devices), way in itertools.product(OTHER_NAMES.items(), ["permitted",
 narrow = Certificate("root", None, CA + "nameConstraints=permitted;dirName:name\n[name]\nO=Acme")
 for ca in acme, middle:
     compare(f"the directory name of a sent {ca.key}", [narrow], [Certificate("Acme,device", ca, NAME), ca])
+    compare(f"the directory name of the entry {ca.key}", [narrow, ca], [Certificate("Acme,device", ca, NAME)])
 compare("listed, but not self-signed", [device], [device])
 compare("a root of the client's own", [Certificate("other")], [device, middle, root])
 compare("two CAs that sign each other", [middle, Certificate("root", middle)], [device])
