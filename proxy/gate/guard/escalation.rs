@@ -41,7 +41,10 @@ impl Guard {
     pub(crate) fn escalation(&self, message: Circumstances) -> Option<Escalation> {
         // An operator who chooses `reject` for a client knows that client better than sizegate does.
         let insists_on_reject = self.chosen_action == Some(OnOversize::Reject);
-        let retries_nacks = self.nack_handling() == NackHandling::Retries;
+        let retries_nacks = matches!(
+            self.nack_handling(),
+            NackHandling::Retries | NackHandling::RetriesAndForgetsConfirms
+        );
         if message.is_in_transaction {
             // A commit without one of its messages is corrupt data.
             Some(Escalation::RollBack)

@@ -19,8 +19,8 @@ pub(crate) enum NackHandling {
     Reports,
     /// py-amqp. kombu, Celery and oslo.messaging above it take a nack for a broken connection and try again.
     Retries,
-    /// The same, before py-amqp 5.4.2. A close is no better for these versions: they reopen the channel without
-    /// confirm.select, and then wait for a confirm for ever.
+    /// The same, before py-amqp 5.4.2. After a close, these versions reopen the channel without confirm.select, and
+    /// would wait for a confirm for ever. So sizegate selects the confirms for them.
     RetriesAndForgetsConfirms,
     /// php-amqplib ignores a nack unless the application has set a handler.
     Ignores,

@@ -25,16 +25,12 @@ fn announcing(terms: Terms, product: &str, version: &str) -> TestGate {
 }
 
 #[test]
-fn py_amqp_from_5_4_2_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
+fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
     let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
     for (terms, product, version, confirmed) in [
         (Terms::DEFAULT, "py-amqp", "5.4.2", Action::Detach),
-        (Terms::DEFAULT, "py-amqp", "5.10.0", Action::Detach),
-        (Terms::DEFAULT, "py-amqp", "6.0", Action::Detach),
-        (Terms::DEFAULT, "py-amqp", "5.4.2rc1", Action::Reject),
-        (Terms::DEFAULT, "py-amqp", "5.4.1", Action::Reject),
-        (Terms::DEFAULT, "py-amqp", "2.6.1", Action::Reject),
-        (Terms::DEFAULT, "py-amqp", "", Action::Reject),
+        (Terms::DEFAULT, "py-amqp", "2.6.1", Action::Detach),
+        (Terms::DEFAULT, "py-amqp", "", Action::Detach),
         (Terms::DEFAULT, "aiormq", "6.8.1", Action::Reject),
         (chosen, "py-amqp", "5.4.2", Action::Reject),
     ] {
@@ -52,10 +48,15 @@ fn py_amqp_from_5_4_2_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_rejec
 
 #[test]
 fn an_older_py_amqp_keeps_its_confirms_on_a_channel_that_sizegate_has_closed() {
-    let detaches = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Detach)]);
-    for (version, channel, is_restored) in
-        [("5.3.1", 1, true), ("5.3.1", 2, false), ("5.4.2", 1, false)]
-    {
+    for (version, channel, is_restored) in [
+        ("5.3.1", 1, true),
+        ("5.4.2rc1", 1, true),
+        ("", 1, true),
+        ("5.3.1", 2, false),
+        ("5.4.2", 1, false),
+        ("5.10.0", 1, false),
+    ] {
+        let detaches = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Detach)]);
         let mut gate = announcing(detaches, "py-amqp", version);
         gate.feed(Client, &Message::on(channel, 101).published());
         gate.feed(Broker, &channel_close_ok(channel));
