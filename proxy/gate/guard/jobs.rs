@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 /// The open jobs. `Source` is what they arrived on, where a part of them can end together: a link in AMQP 1.0.
 #[derive(Debug)]
 pub(crate) struct Jobs<Source = ()> {
-    /// In ascending order and without overlaps; at most [`MAX_RUNS`].
+    /// In ascending order and without overlaps; fewer than [`MAX_RUNS`].
     runs: VecDeque<Run<Source>>,
 }
 
@@ -98,13 +98,15 @@ impl<Source: Copy + PartialEq> Jobs<Source> {
         }
     }
 
-    /// If there are too many runs, the oldest is forgotten. That can only spare a client the close of its channel.
-    fn insert(&mut self, mut at: usize, run: Run<Source>) {
-        if self.runs.len() == MAX_RUNS {
-            self.runs.pop_front();
-            at -= 1;
-        }
+    /// If there are too many runs, the two oldest become one, and the deliveries between them count as open again. That
+    /// can cost a worker its channel after a refusal, whereas forgetting a run could cost it a job.
+    fn insert(&mut self, at: usize, run: Run<Source>) {
         self.runs.insert(at, run);
+        if self.runs.len() == MAX_RUNS
+            && let Some(oldest) = self.runs.pop_front()
+        {
+            self.runs[0].first = oldest.first;
+        }
     }
 }
 
@@ -144,12 +146,14 @@ mod tests {
     }
 
     #[test]
-    fn only_the_newest_runs_are_kept() {
+    fn the_oldest_job_is_kept_beside_too_many_runs() {
         let mut jobs = Jobs::default();
         (1..=1_000).for_each(|number| jobs.add(number, ()));
         (1..500).for_each(|half| jobs.finish(2 * half..=2 * half));
-        assert_eq!(jobs.runs.len(), MAX_RUNS);
-        jobs.finish(800..=1_000);
+        assert_eq!(jobs.runs.len(), MAX_RUNS - 1);
+        jobs.finish(2..=1_000);
+        assert!(!jobs.is_empty());
+        jobs.finish(1..=1);
         assert!(jobs.is_empty());
     }
 
