@@ -8,6 +8,8 @@ use crate::cli::{self, EarlyExit};
 use crate::config::{self, Config};
 use crate::live::suggest::SuggestArgs;
 use crate::live::top::TopArgs;
+use crate::memory::Container;
+use crate::telemetry::MemoryLimit;
 
 /// The subcommands.
 #[derive(Debug, FromArgs)]
@@ -55,8 +57,13 @@ fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {
     }
     let line = cli::conclude(line, faults)?;
     let config = Config::new(&line)?;
-    match line.args.check {
-        true => Err(EarlyExit::done(config.report())),
-        false => Ok(config),
+    if !line.args.check {
+        return Ok(config);
     }
+    let mut report = config.report();
+    if let Some(container) = Container::find() {
+        let limit = MemoryLimit::new(&container, config.client_cost());
+        report = format!("{report}\n\n{}", limit.forecast());
+    }
+    Err(EarlyExit::done(report))
 }

@@ -23,9 +23,9 @@ use crate::lifecycle::{
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
 use crate::live;
 use crate::live::report::LiveFacts;
-use crate::memory::{self, Container, budget, default_budget};
-use crate::relay::{self, RelayContext};
-use crate::telemetry::{self, Metrics};
+use crate::memory::{Container, Memory, RunQueue};
+use crate::relay::{ClientCounts, ClientReception, RelayContext};
+use crate::telemetry::{self, MemoryLimit, Metrics};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, OwnConnections, Route};
 
@@ -48,7 +48,7 @@ pub struct Sidecar {
     /// The socket for `sizegate top`.
     top_listener: Option<UnixListener>,
     shared: Arc<RelayContext>,
-    container: Option<Container>,
+    memory_limit: Option<MemoryLimit>,
     /// The limits as flags, for the log.
     limits: String,
     drain_times: DrainTimes,
@@ -67,8 +67,15 @@ impl Sidecar {
         crate::config::Warning::log(config.warnings());
         descriptors::raise_limit();
         let container = Container::find();
-        let default = || default_budget(container.as_ref());
-        budget().set_size(config.buffer_memory.unwrap_or_else(default));
+        let memory_limit = container
+            .as_ref()
+            .map(|it| MemoryLimit::new(it, config.client_cost()));
+        let memory = match container {
+            Some(container) => {
+                Memory::limited(config.buffer_memory, container.limit(), Box::new(container))
+            }
+            None => Memory::unlimited(config.buffer_memory),
+        };
         let policy = &config.settings.policy;
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();
@@ -101,9 +108,9 @@ impl Sidecar {
             handshake_timeout: config.handshake_timeout,
             connect_timeout: config.connect_timeout,
             linger: config.linger,
-            metrics: Arc::new(metrics),
+            metrics: Arc::new(metrics.with_budget(memory.budget().clone())),
             lifecycle: Arc::new(Lifecycle::new()),
-            client_counts: Arc::default(),
+            client_counts: Arc::new(ClientCounts::within(memory)),
         });
         Ok(Self {
             listen,
@@ -114,7 +121,7 @@ impl Sidecar {
             live_listener,
             top_listener: top_listener.ok(),
             shared,
-            container,
+            memory_limit,
             limits,
             drain_times: DrainTimes {
                 spread: config.drain_timeout,
@@ -157,18 +164,21 @@ impl Sidecar {
     async fn run_first(self, sockets: ListeningSockets) -> Result<DrainOutcome, RunError> {
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
-        tokio::spawn(self.files.run_for(
-            Arc::clone(&shared.lifecycle),
-            reload_signal,
-            Arc::clone(&shared.metrics),
-        ));
-        tokio::spawn(telemetry::log_every_second(Arc::clone(&shared.metrics)));
-        if let Some(container) = self.container {
-            let counts = Arc::downgrade(&shared.client_counts);
-            let connected = move || Some(counts.upgrade()?.connected());
-            let builder = thread::Builder::new().name("memory".into());
-            let guard = builder.spawn(move || memory::guard(&container, connected));
-            guard.map_err(RunError::Thread)?;
+        spawn(
+            shared,
+            self.files.run_for(
+                Arc::clone(&shared.lifecycle),
+                reload_signal,
+                Arc::clone(&shared.metrics),
+            ),
+        );
+        spawn(
+            shared,
+            telemetry::log_every_second(Arc::clone(&shared.metrics)),
+        );
+        if let Some(limit) = self.memory_limit {
+            let counts = Arc::clone(&shared.client_counts);
+            spawn(shared, limit.report(counts, Arc::clone(&shared.metrics)));
         }
         let routes = sockets
             .iter()
@@ -183,7 +193,7 @@ impl Sidecar {
                 lifecycle: Arc::clone(&shared.lifecycle),
                 brokers,
             };
-            tokio::spawn(admin.serve(listener));
+            spawn(shared, admin.serve(listener));
         }
         let facts = LiveFacts {
             metrics: Arc::clone(&shared.metrics),
@@ -192,11 +202,11 @@ impl Sidecar {
         };
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            tokio::spawn(live::page::serve(listener, facts.clone()));
+            spawn(shared, live::page::serve(listener, facts.clone()));
         }
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
-            tokio::spawn(live::socket::serve(listener, user, facts));
+            spawn(shared, live::socket::serve(listener, user, facts));
         }
         let upstream = sockets.iter().map(|(_, route, _)| &route.destination);
         info!(
@@ -237,19 +247,14 @@ async fn serve(
     for (socket, route, http_proxies) in sockets {
         let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
         let stop = lifecycle.draining.clone();
-        let (shared, client_counts) = (Arc::clone(shared), Arc::clone(&shared.client_counts));
-        let expected = move || client_counts.without_broker();
-        tokio::spawn(listen::accept(
-            listener,
-            stop,
-            expected,
-            move |client, peer| {
-                if let Some(idle) = keepalive {
-                    listen::keep_alive(&client, idle);
-                }
-                relay::serve_behind(&shared, &route, Arc::clone(&http_proxies), client, peer);
-            },
-        ));
+        let reception = ClientReception {
+            shared: Arc::clone(shared),
+            route,
+            http_proxies,
+            keepalive,
+            run_queue: RunQueue::default(),
+        };
+        spawn(shared, listen::accept_for(listener, stop, reception));
     }
     lifecycle.draining.cancelled().await;
     lifecycle.connections.wait().await;
@@ -316,9 +321,16 @@ fn open(flag: &str, address: SocketAddr) -> Result<(std::net::TcpListener, Socke
     })
 }
 
+/// Starts a task that pauses while an allocation could kill the process.
+fn spawn(shared: &RelayContext, task: impl Future<Output: Send> + Send + 'static) {
+    let memory = Arc::clone(shared.client_counts.memory());
+    tokio::spawn(memory.outside_emergencies(task));
+}
+
 fn runtime() -> Result<Runtime, RunError> {
     Builder::new_current_thread()
         .enable_all()
+        .max_io_events_per_tick(IO_EVENTS)
         .build()
         .map_err(RunError::Runtime)
 }
@@ -356,3 +368,7 @@ pub enum RunError {
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
 }
+
+/// The list of events then takes less than a page, so it lies in pages that are in use already. The first use of a page
+/// is an allocation, and a longer list would be filled for the first time during an emergency.
+const IO_EVENTS: usize = 256;

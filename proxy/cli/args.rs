@@ -36,8 +36,8 @@ define_flags! {
         /// what to do with a client whose first bytes belong to none of these protocols
         "--on-unknown close|forward" => on_unknown: OnUnknown = Once(values::on_unknown, "close");
 
-        /// the maximum number of connected clients. Above it, a new client replaces the oldest one that has not
-        /// identified itself, or is rejected. 0 is no maximum
+        /// the maximum number of connected clients. Above it, a new client replaces the unidentified one that has
+        /// been silent for longest, or is rejected. 0 is no maximum
         "--max-connections N" => max_connections: usize = Once(values::count, "0");
 
         /// clients from this network must send a PROXY header, version 1 or 2; all other clients must not. A
@@ -119,7 +119,7 @@ define_flags! {
 
     "timeouts" in CommandLine {
         /// the time from accepting a client to its CONNECT, without the wait for the broker
-        "--handshake-timeout DURATION" => handshake_timeout: Duration = Once(values::duration, "10s");
+        "--handshake-timeout DURATION" => handshake_timeout: Duration = Once(values::duration, "30s");
 
         /// how long a client waits while its broker is unreachable
         "--connect-timeout DURATION" => connect_timeout: Duration = Once(values::duration, "4s");
@@ -202,8 +202,8 @@ define_flags! {
         /// the number of threads that serve clients; more than one helps only if the first is busy
         "--threads N" => threads: usize = Once(values::count, "1");
 
-        /// the memory that fast connections may borrow for larger buffers; auto is an eighth of the container's
-        /// memory limit, or 24Mi without a limit
+        /// the memory that fast connections may borrow for larger buffers; auto is a quarter of the container's
+        /// memory limit and at most 512Mi, or 128Mi without a limit
         "--buffer-memory SIZE|auto" => buffer_memory: Option<ByteSize> = Once(values::size_or_auto, "auto");
 
         /// print the configuration or every problem with it, and exit

@@ -6,6 +6,7 @@ use gate::policy::Mode;
 
 use super::Config;
 use crate::cli::{in_effect, typed_flags};
+use crate::memory::ClientCost;
 
 impl Config {
     /// Every setting as a flag, followed by the table of limits; without a final line feed.
@@ -39,6 +40,14 @@ impl Config {
         }
         lines.extend(warnings);
         lines.join("\n")
+    }
+
+    /// The cost of the most expensive kind of client.
+    pub(crate) fn client_cost(&self) -> ClientCost {
+        ClientCost {
+            has_client_tls: self.listeners.iter().any(|it| it.tls.is_some()),
+            has_broker_tls: self.upstream_tls.is_some(),
+        }
     }
 
     /// The deprecated flags that were typed, and what to write instead.

@@ -117,8 +117,9 @@ groups:
         annotations:
           summary: sizegate is close to its memory limit
           description: >-
-            New clients wait, or stalled connections are closed. Raise the container's limit by the
-            sizing rule in the manual.
+            New clients are turned away, or stalled connections are closed.
+            {{ with printf "sizegate_memory_fitting_clients{instance=%q}" $labels.instance | query }}{{ . | first | value }}
+            clients fit.{{ end }} Raise the memory limit of sizegate's container, as docs/memory.md shows.
 
       - alert: SizegatePanicked
         expr: >-

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parsers::proxy_protocol::{Addresses, Fault, Malformed, Version, encode};
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use super::*;

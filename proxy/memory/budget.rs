@@ -3,73 +3,67 @@
 //! A loan covers the size to which a buffer may fill, not the bytes that it holds now: peers fill socket
 //! buffers faster than sizegate could react.
 
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
-/// The budget of the process. A memory limit applies to the process, so there is only one.
-#[cfg(not(test))]
-pub(crate) fn budget() -> &'static Budget {
-    static BUDGET: Budget = Budget::new(DEFAULT_SIZE);
-    &BUDGET
-}
+/// Memory that can be borrowed, in bytes. A clone is the same budget.
+#[derive(Clone, Debug)]
+pub(crate) struct Budget(Arc<Account>);
 
-/// Each test has its own.
-#[cfg(test)]
-pub(crate) fn budget() -> &'static Budget {
-    thread_local!(static BUDGET: &'static Budget = Box::leak(Box::new(Budget::new(DEFAULT_SIZE))));
-    BUDGET.with(|budget| *budget)
-}
-
-/// Memory that can be borrowed, in bytes.
 #[derive(Debug)]
-pub(crate) struct Budget {
-    size: AtomicUsize,
+struct Account {
+    size: usize,
     /// The sum of all loans; `used <= size`.
     used: AtomicUsize,
-    /// What the container can spare; no loan grows beyond it.
-    spare: AtomicUsize,
+    /// False while the container's memory is short.
+    is_lending: AtomicBool,
+}
+
+impl Default for Budget {
+    /// The budget without a memory limit: enough for the largest buffers of eight fast streams, and for distant ones.
+    fn default() -> Self {
+        Self::new(128 << 20)
+    }
 }
 
 impl Budget {
-    const fn new(size: usize) -> Self {
-        Self {
-            size: AtomicUsize::new(size),
+    pub(super) fn new(size: usize) -> Self {
+        Self(Arc::new(Account {
+            size,
             used: AtomicUsize::new(0),
-            spare: AtomicUsize::new(usize::MAX),
-        }
+            is_lending: AtomicBool::new(true),
+        }))
     }
 
-    /// Sets the size, before the first loan.
-    pub(crate) fn set_size(&self, size: usize) {
-        self.size.store(size, Relaxed);
-    }
-
-    pub(super) fn set_spare(&self, spare: usize) {
-        self.spare.store(spare, Relaxed);
+    pub(super) fn set_lending(&self, is_lending: bool) {
+        self.0.is_lending.store(is_lending, Relaxed);
     }
 
     /// The most that all loans together may take.
     pub(crate) fn size(&self) -> usize {
-        self.size.load(Relaxed)
+        self.0.size
     }
 
     /// The sum of all loans.
     pub(crate) fn used(&self) -> usize {
-        self.used.load(Relaxed)
+        self.0.used.load(Relaxed)
     }
 
     /// Raises a loan of `held` bytes towards `wanted`, and returns its new size.
     ///
     /// A loan takes at most half of what the other loans leave, so the next borrower gets something too.
     fn lend(&self, held: usize, wanted: usize, priority: Priority) -> usize {
-        let size = self.size().min(self.spare.load(Relaxed));
+        if !self.0.is_lending.load(Relaxed) {
+            return held;
+        }
+        let size = self.size();
         let available = match priority {
             Priority::Low => size / 2,
             Priority::Normal => size - size / 4,
             Priority::High => size,
         };
         let mut lent = held;
-        let _ = self.used.fetch_update(Relaxed, Relaxed, |used| {
+        let _ = self.0.used.fetch_update(Relaxed, Relaxed, |used| {
             let others = used - held;
             lent = wanted.min(available.saturating_sub(others) / 2).max(held);
             Some(others + lent)
@@ -89,27 +83,32 @@ pub(crate) enum Priority {
     High,
 }
 
-/// A part of the [`budget`], which is returned when this is dropped.
+/// A part of a [`Budget`], which is returned when this is dropped.
 #[derive(Debug, Default)]
-pub(crate) struct Loan(usize);
+pub(crate) struct Loan {
+    bytes: usize,
+    /// None until something is borrowed.
+    lender: Option<Budget>,
+}
 
 impl Loan {
     pub(crate) fn bytes(&self) -> usize {
-        self.0
+        self.bytes
     }
 
     /// Raises the loan to `wanted` bytes, or as far as the budget allows.
-    pub(crate) fn raise(&mut self, wanted: usize, priority: Priority) {
-        if wanted > self.0 {
-            self.0 = budget().lend(self.0, wanted, priority);
+    pub(crate) fn raise(&mut self, budget: &Budget, wanted: usize, priority: Priority) {
+        if wanted > self.bytes {
+            let lender = self.lender.get_or_insert_with(|| budget.clone());
+            self.bytes = lender.lend(self.bytes, wanted, priority);
         }
     }
 
     /// Returns everything above `needed` bytes.
     pub(crate) fn lower(&mut self, needed: usize) {
-        if needed < self.0 {
-            budget().used.fetch_sub(self.0 - needed, Relaxed);
-            self.0 = needed;
+        if let Some(lender) = self.lender.as_ref().filter(|_| needed < self.bytes) {
+            lender.0.used.fetch_sub(self.bytes - needed, Relaxed);
+            self.bytes = needed;
         }
     }
 }
@@ -119,9 +118,6 @@ impl Drop for Loan {
         self.lower(0);
     }
 }
-
-/// The budget of a process without a memory limit.
-pub(super) const DEFAULT_SIZE: usize = 24 << 20;
 
 #[cfg(test)]
 mod tests {
@@ -137,11 +133,9 @@ mod tests {
     }
 
     #[test]
-    fn loans_stay_within_what_the_container_can_spare() {
+    fn no_loan_grows_while_memory_is_short() {
         let budget = Budget::new(1_024);
-        budget.set_spare(100);
-        assert_eq!(budget.lend(0, 1_000, Priority::High), 50);
-        budget.set_spare(0);
+        budget.set_lending(false);
         assert_eq!(budget.lend(50, 1_000, Priority::High), 50);
     }
 

@@ -1,17 +1,24 @@
-//! The memory for bytes in flight: socket buffers, pipes and the relay's own buffers.
+//! The memory of the process: what its container is charged for, and what sizegate does when that is short.
 //!
-//! A container is charged for all of these. Each direction of a connection has a small fixed amount, and
-//! borrows the rest from one budget while its receiver keeps up (`sizes`). `crowd` keeps the fixed amounts within
-//! the container's limit, and `pressure` acts when the container comes close to that limit.
+//! `container` reads the limit and the use. `pressure` turns them into a level, and [`Memory`] keeps that level current
+//! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
+//! while its receiver keeps up (`sizes`). `stalls` lists the connections that are closed first, and `room` decides
+//! whether another client fits.
 
 mod budget;
 mod container;
-mod crowd;
 mod pressure;
+mod room;
+mod run_queue;
 mod sizes;
+mod stalls;
+mod state;
 
-pub(crate) use budget::{Loan, Priority, budget};
-pub(crate) use container::{Container, default_budget};
-pub(crate) use crowd::CROWD;
-pub(crate) use pressure::{Pressure, Stall, guard};
+pub(crate) use budget::{Budget, Loan, Priority};
+pub(crate) use container::{Container, Gauge, Usage};
+pub(crate) use pressure::{Allowance, Pressure, Rest};
+pub(crate) use room::{ClientCost, Reservation, Room};
+pub(crate) use run_queue::RunQueue;
 pub(crate) use sizes::BufferSizes;
+pub(crate) use stalls::Stall;
+pub(crate) use state::Memory;

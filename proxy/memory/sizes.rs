@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::budget::{Loan, Priority};
+use super::budget::{Budget, Loan, Priority};
 use crate::transport::{Socket, SocketOption};
 
 /// The sizes of one direction.
@@ -106,10 +106,10 @@ impl BufferSizes {
     }
 
     /// Begins the next batch, because the sink has taken the last one. Before there is a sink, nothing grows.
-    pub(crate) fn next_batch<S: Socket>(&mut self, source: &S, sink: Option<&S>) {
+    pub(crate) fn next_batch<S: Socket>(&mut self, source: &S, sink: Option<&S>, budget: &Budget) {
         let read = std::mem::take(&mut self.read) as usize;
         if let (Some(growth), Some(sink)) = (&mut self.growth, sink) {
-            growth.grow(read, source, sink);
+            growth.grow(read, source, sink, budget);
         }
     }
 
@@ -183,7 +183,7 @@ impl Growth {
         now
     }
 
-    fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S) {
+    fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S, budget: &Budget) {
         let now = self.decay();
         self.recent = self.recent.saturating_add(read);
         // The buffers of a receiver that never reads take the first bytes just as fast.
@@ -192,19 +192,21 @@ impl Growth {
             _ => Priority::Low,
         };
         let wanted = 2 * self.wanted_batch();
-        if self.batches.enlarge(wanted, priority) {
+        if self.batches.enlarge(budget, wanted, priority) {
             sink.set(SocketOption::MaxUnsent(self.batches.size));
         }
         let Some(receive) = &mut self.receive else {
             return;
         };
         let has_grown = match (&mut self.flight, self.recent) {
-            (Some(flight), _) => receive.enlarge(flight.wanted_size(read, now), Priority::High),
+            (Some(flight), _) => {
+                receive.enlarge(budget, flight.wanted_size(read, now), Priority::High)
+            }
             (None, ..USUAL_RECEIVE_SIZE) => false,
             (None, _) if 2 * receive.size <= USUAL_RECEIVE_SIZE => {
-                receive.enlarge(wanted.min(USUAL_RECEIVE_SIZE), priority)
+                receive.enlarge(budget, wanted.min(USUAL_RECEIVE_SIZE), priority)
             }
-            (None, _) => receive.enlarge(wanted, Priority::Low),
+            (None, _) => receive.enlarge(budget, wanted, Priority::Low),
         };
         if has_grown {
             source.set(SocketOption::ReceiveSize(receive.size));
@@ -222,9 +224,9 @@ impl LentSize {
     }
 
     /// Also renews the loan for the present size. Returns whether the size has changed.
-    fn enlarge(&mut self, wanted: usize, priority: Priority) -> bool {
+    fn enlarge(&mut self, budget: &Budget, wanted: usize, priority: Priority) -> bool {
         self.loan
-            .raise(wanted.max(self.size) - self.first, priority);
+            .raise(budget, wanted.max(self.size) - self.first, priority);
         let covered = self.first + self.loan.bytes();
         let is_worthwhile = covered > self.size + self.size / 8;
         if is_worthwhile {

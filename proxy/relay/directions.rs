@@ -12,7 +12,7 @@ use crate::transport::{Socket, SocketOption};
 
 /// Both directions. Each is named by the side that sends its bytes.
 pub(super) struct Directions<S: Socket> {
-    /// The broker has none until the gate forwards the client's first bytes.
+    /// The broker has none until the gate forwards the client's first bytes. After a reset, neither has one.
     sockets: PerSide<Option<S>>,
     forwarders: PerSide<Forwarder<S>>,
 }
@@ -58,7 +58,7 @@ impl<S: Socket> Directions<S> {
 
     /// Runs them in turn, until one does not move and leaves the other nothing to do.
     #[inline]
-    pub(super) fn run(&mut self, round: &mut Round<'_, '_>) {
+    pub(super) fn run(&mut self, round: &mut Round<'_, '_, '_>) {
         let (mut from, mut idle_runs) = (Side::Client, None);
         loop {
             let (forwarder, sender, receiver) = self.split(from);
@@ -132,6 +132,22 @@ impl<S: Socket> Directions<S> {
             }
         });
         PerSide { client, broker }
+    }
+
+    /// The memory that the bytes of both directions take now, in the sockets and between them.
+    pub(super) fn memory(&self) -> usize {
+        let sockets = SIDES.into_iter().filter_map(|side| self.socket(side));
+        let held = self.both().map(Forwarder::held);
+        sockets.map(Socket::memory).chain(held).sum()
+    }
+
+    /// Resets both connections, and frees all buffers at once.
+    pub(super) fn reset(&mut self) {
+        for side in SIDES {
+            self.set(side, SocketOption::Abort);
+            *self.sockets.of_mut(side) = None;
+            self.of(side).free();
+        }
     }
 
     /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has hung up.

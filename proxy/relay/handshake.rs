@@ -1,19 +1,19 @@
 //! The resources of a client before the broker has accepted it: time, a slot, and memory.
 //!
-//! Such connections can be opened without credentials, so their total is limited. The time ends with
-//! `--handshake-timeout`. If there are too many clients, or `--max-connections` is reached, the oldest
-//! one is closed to make room for a new one. Memory beyond a small buffer comes from a shared budget.
+//! The time ends with `--handshake-timeout`. The slot lets sizegate close a silent client to make room for a new one.
+//! Such connections can be opened without credentials, so memory beyond a small buffer comes from a shared budget.
 
-use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use gate::contract::Ceiling;
 use gate::{Ending, Gate, Phase, Reason, Side};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
+
+use super::unidentified::UnidentifiedSlot;
 
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
@@ -88,10 +88,9 @@ impl Handshake {
     /// Ready when the time is over or the slot has been evicted.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
         if let Some(slot) = &mut self.slot
-            && let Some(evicted) = &mut slot.evicted
-            && let Poll::Ready(ceiling) = Pin::new(evicted).poll(cx)
+            && let Poll::Ready(ceiling) = slot.poll_closed(cx)
         {
-            self.exceeded = ceiling.ok();
+            self.exceeded = ceiling;
             return Poll::Ready(Ending::ours(Reason::TooManyConnections));
         }
         if self.paused_since.is_some() {
@@ -99,71 +98,6 @@ impl Handshake {
         }
         ready!(self.time.as_mut().poll(cx));
         Poll::Ready(Ending::by(Side::Client, Reason::HandshakeTimeout))
-    }
-}
-
-/// Clients that have not identified themselves, by connection number.
-#[derive(Debug, Default)]
-pub(super) struct UnidentifiedClients(Mutex<BTreeMap<u64, oneshot::Sender<Ceiling>>>);
-
-impl UnidentifiedClients {
-    /// Ends the oldest of these connections; `false` if there is none.
-    pub(super) fn evict_oldest(&self, ceiling: Ceiling) -> bool {
-        let oldest = self.lock().pop_first();
-        oldest.map(|(_, slot)| slot.send(ceiling)).is_some()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<Ceiling>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// The slot of a client that has not identified itself.
-#[derive(Debug)]
-pub(super) struct UnidentifiedSlot {
-    clients: Arc<UnidentifiedClients>,
-    connection: u64,
-    /// Ready when the slot has been evicted; none while it cannot be.
-    evicted: Option<oneshot::Receiver<Ceiling>>,
-}
-
-impl UnidentifiedSlot {
-    /// Takes a slot for a connection. If all slots are taken, the oldest client is evicted.
-    pub(super) fn new(clients: &Arc<UnidentifiedClients>, connection: u64) -> Self {
-        let mut slot = Self {
-            clients: Arc::clone(clients),
-            connection,
-            evicted: None,
-        };
-        slot.occupy();
-        slot
-    }
-
-    fn occupy(&mut self) {
-        if self.evicted.is_some() {
-            return;
-        }
-        let (sender, evicted) = oneshot::channel();
-        let mut clients = self.clients.lock();
-        if clients.len() >= MOST_UNIDENTIFIED
-            && let Some((_, oldest)) = clients.pop_first()
-        {
-            // The client may have left already.
-            let _ = oldest.send(Ceiling::new("unidentified clients", MOST_UNIDENTIFIED));
-        }
-        clients.insert(self.connection, sender);
-        self.evicted = Some(evicted);
-    }
-
-    fn release(&mut self) {
-        self.evicted = None;
-        self.clients.lock().remove(&self.connection);
-    }
-}
-
-impl Drop for UnidentifiedSlot {
-    fn drop(&mut self) {
-        self.release();
     }
 }
 
@@ -210,6 +144,3 @@ pub(super) const SMALL: usize = 4096;
 /// Large buffers for clients that the broker has not accepted: 16 MiB with the default of
 /// `--max-control-size`.
 pub(super) const LARGE_BUFFERS: usize = 64;
-/// The maximum number of connected clients that have not identified themselves. Each takes up to 80 KiB
-/// with TLS.
-pub(super) const MOST_UNIDENTIFIED: usize = 2_000;

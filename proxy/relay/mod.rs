@@ -13,10 +13,13 @@ mod forwarder;
 mod handshake;
 mod pump;
 mod quota;
+mod reception;
 mod record;
 mod start;
+mod starting;
 mod task;
 mod timers;
+mod unidentified;
 mod watch;
 
 #[cfg(test)]
@@ -41,13 +44,16 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
-use self::handshake::{Handshake, LARGE_BUFFERS, UnidentifiedClients, UnidentifiedSlot};
+use self::handshake::{Handshake, LARGE_BUFFERS};
 use self::pump::{Pump, PumpEvent};
+pub(crate) use self::reception::ClientReception;
 use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
 use self::task::run_relay;
+use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
+use crate::memory::{Memory, Reservation, Room};
 use crate::telemetry::Metrics;
 use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, Socket, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
@@ -84,6 +90,17 @@ impl RelayContext {
         replacement.unwrap_or_else(|| Arc::clone(&self.settings))
     }
 
+    #[inline]
+    fn memory(&self) -> &Memory {
+        &self.client_counts.memory
+    }
+
+    /// The record of the next connection.
+    fn new_record(&self, peer: SocketAddr) -> Box<ConnectionRecord> {
+        let connection = 1 + self.client_counts.accepted_total.fetch_add(1, Relaxed) as u64;
+        ConnectionRecord::new(&self.metrics, connection, peer)
+    }
+
     /// Awaits `future` until the handshake times out or the program shuts down.
     async fn within_handshake<T>(
         &self,
@@ -99,7 +116,7 @@ impl RelayContext {
     }
 }
 
-/// The numbers of clients in each state.
+/// The numbers of clients in each state, and the memory that they share.
 #[derive(Debug)]
 pub struct ClientCounts {
     connected: Arc<AtomicUsize>,
@@ -112,6 +129,7 @@ pub struct ClientCounts {
     large_buffers: Arc<Semaphore>,
     /// What clients have used of their rates and connection limits.
     usage: Arc<quota::QuotaUsage>,
+    memory: Arc<Memory>,
 }
 
 impl Default for ClientCounts {
@@ -122,12 +140,31 @@ impl Default for ClientCounts {
             without_broker: Arc::default(),
             unidentified: Arc::default(),
             usage: Arc::default(),
+            memory: Arc::default(),
             large_buffers: Arc::new(Semaphore::new(LARGE_BUFFERS)),
         }
     }
 }
 
 impl ClientCounts {
+    /// No clients yet, within this memory.
+    pub(crate) fn within(memory: Memory) -> Self {
+        let memory = Arc::new(memory);
+        Self {
+            memory,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn memory(&self) -> &Arc<Memory> {
+        &self.memory
+    }
+
+    /// What is left for further clients; none without a memory limit.
+    pub(crate) fn room(&self) -> Option<Room> {
+        self.memory.room(self.connected())
+    }
+
     pub(crate) fn connected(&self) -> usize {
         self.connected.load(Relaxed)
     }
@@ -144,20 +181,20 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
 }
 
 /// The same behind proxies whose `X-Forwarded-For` is trusted.
-pub(crate) fn serve_behind(
+fn serve_behind(
     shared: &Arc<RelayContext>,
     route: &Arc<Route>,
     http_proxies: Arc<[IpNet]>,
     client: TcpStream,
     peer: SocketAddr,
 ) {
-    let connection = 1 + shared.client_counts.accepted_total.fetch_add(1, Relaxed) as u64;
-    let record = ConnectionRecord::new(&shared.metrics, connection, peer);
+    let record = shared.new_record(peer);
+    let (connection, _) = record.client();
     let (slot, others) = Counted::new(&shared.client_counts.connected);
     let unidentified = &shared.client_counts.unidentified;
     if let Some(most) = shared.max_connections.filter(|most| others >= most.get())
         && let ceiling = Ceiling::new("--max-connections", most.get())
-        && !unidentified.evict_oldest(ceiling)
+        && !unidentified.close_silent(Silence::default(), ceiling)
     {
         return record.close_early(Ending::ours(Reason::TooManyConnections), Some(ceiling));
     }
@@ -165,6 +202,14 @@ pub(crate) fn serve_behind(
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
     let (without_broker, _) = Counted::new(&shared.client_counts.without_broker);
+    let (memory, cost) = (shared.memory(), route.client_cost());
+    let needs = Needs {
+        handshake: memory.reserve(cost.of_handshake()),
+        broker: BrokerNeeds {
+            _descriptor: without_broker,
+            _memory: memory.reserve(cost.of_dial()),
+        },
+    };
     let (context, route) = (Arc::clone(shared), Arc::clone(route));
     let starting = async move {
         let (started, hop) = start_client(
@@ -174,14 +219,28 @@ pub(crate) fn serve_behind(
             client,
             record,
             handshake,
-            without_broker,
+            needs,
         )
         .await?;
         let mut pump = establish(&context, started, route.broker(&hop)).await?;
         pump.keep_slot(slot);
         Some(pump)
     };
+    let starting = starting::within_memory(shared, (connection, peer), starting);
     shared.lifecycle.connections.spawn(run_relay(starting));
+}
+
+/// What a new client will need. The listener counts each part as taken, until it is dropped.
+struct Needs {
+    /// Until TLS and WebSocket have begun.
+    handshake: Reservation,
+    broker: BrokerNeeds,
+}
+
+/// Until the broker is connected.
+struct BrokerNeeds {
+    _descriptor: Counted,
+    _memory: Reservation,
 }
 
 /// Connects to the broker when polled.
@@ -201,7 +260,7 @@ async fn dial(
     origin: &ClientOrigin,
     tls: &ClientTls,
     sizes: BrokerSizes,
-    _without_broker: Counted,
+    _needs: BrokerNeeds,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
     let broker = route.broker(&origin.hop).to_string();
     let connected = dial_again(shared, &broker, || {

@@ -23,6 +23,7 @@ use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, RelayContext};
 use crate::lifecycle::{Notices, ShutdownStage};
+use crate::memory::Rest;
 use crate::telemetry::Incident;
 use crate::transport::{self, Socket, SocketOption};
 use crate::upstream::OwnConnectionEntry;
@@ -37,6 +38,9 @@ pub(super) struct Pump<S: Socket> {
     timers: Timers,
     /// None unless the connection is held up, or has borrowed memory.
     watch: Option<Box<Watch>>,
+    rest: Rest,
+    /// Whether both sockets have been reset for lack of memory, and only the report is left to do.
+    is_evicted: bool,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
@@ -81,6 +85,8 @@ impl<S: Socket> Pump<S> {
             closing: Closing::default(),
             timers: Timers::default(),
             watch: None,
+            rest: Rest::default(),
+            is_evicted: false,
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
@@ -130,6 +136,11 @@ impl<S: Socket> Pump<S> {
 
     /// Takes one turn.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<PumpEvent> {
+        ready!(self.poll_emergency(cx));
+        if self.is_evicted {
+            self.record.incident(Incident::Evicted, Some(&*self.gate));
+            return Poll::Ready(PumpEvent::Over);
+        }
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
@@ -171,6 +182,38 @@ impl<S: Socket> Pump<S> {
             .close(ending, Some(&*self.gate), [lost, lost_received]);
     }
 
+    /// Pending during an emergency, in which any allocation may kill the process. The connection then does nothing
+    /// but reset itself if it holds too much.
+    #[inline]
+    fn poll_emergency(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(too_much) = self.shared.memory().emergency() else {
+            return Poll::Ready(());
+        };
+        if !self.is_evicted && (self.is_chosen_stall(cx) || self.directions.memory() > too_much) {
+            self.evict();
+        }
+        // A timer would have to be allocated.
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    }
+
+    /// Whether the connection is among the stalled ones that have to be closed.
+    fn is_chosen_stall(&mut self, cx: &mut Context<'_>) -> bool {
+        let awaits = self.directions.both().map(Forwarder::awaits);
+        let watch = self.watch.as_mut();
+        watch.is_some_and(|watch| watch.poll_eviction(cx, awaits).is_ready())
+    }
+
+    /// Frees the memory of the connection at once. The next turn reports that.
+    fn evict(&mut self) {
+        self.closing
+            .record(Ending::ours(Reason::TooManyConnections), &*self.gate);
+        self._entry = None;
+        self.directions.reset();
+        self.watch = None;
+        self.is_evicted = true;
+    }
+
     fn poll_turn(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> Poll<PumpEvent> {
         if self.poll_notices(cx, meter).is_ready() {
             self.closing
@@ -184,6 +227,7 @@ impl<S: Socket> Pump<S> {
                 gate,
                 meter,
                 closing,
+                memory: &mut self.rest.allowance(self.shared.memory()),
             });
             if let Some(fault) = self.report_faults(meter) {
                 return Poll::Ready(PumpEvent::TlsRefused(fault));
@@ -210,6 +254,9 @@ impl<S: Socket> Pump<S> {
             return Poll::Ready(PumpEvent::Over);
         }
         let now = Instant::now();
+        if let Some(end) = self.rest.end_turn(now) {
+            self.timers.set_at_latest(Deadline::Rest, end);
+        }
         if awaits_batch {
             self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
         }
@@ -359,10 +406,10 @@ impl<S: Socket> Pump<S> {
                 .get_or_insert_with(|| Watch::new(self.directions.samples(|_| 0), now));
             self.timers
                 .set_at_latest(Deadline::Watch, now + watch.pause(awaits));
-            if watch.poll_eviction(cx, awaits).is_ready() {
-                self.give_up(Incident::Evicted, Ending::ours(Reason::TooManyConnections));
-                self.directions.set(Side::Broker, SocketOption::Abort);
-                return Poll::Ready(());
+            if self.is_chosen_stall(cx) {
+                self.evict();
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
             }
         }
         match ready!(self.timers.poll(cx)) {
@@ -375,7 +422,7 @@ impl<S: Socket> Pump<S> {
             }
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
-            Deadline::Quota => {}
+            Deadline::Quota | Deadline::Rest => {}
             Deadline::HangUp => self.hang_up(now),
             Deadline::Batch => self.directions.end_batches(),
         }
@@ -405,7 +452,12 @@ impl<S: Socket> Pump<S> {
             return;
         };
         let samples = self.directions.samples(|it| it.status().acknowledged);
-        let findings = watch.look(&samples, self.gate.broker_patience(), now);
+        let findings = watch.look(
+            &samples,
+            self.gate.broker_patience(),
+            self.shared.memory(),
+            now,
+        );
         for side in SIDES {
             if let Some(reason) = self.directions.look_after(side) {
                 self.handle(ClosingEvent::HungUp(side, reason));
@@ -419,18 +471,15 @@ impl<S: Socket> Pump<S> {
             self.gate.client_stalled();
         }
         if findings.client == ClientState::Hung && !self.closing.is_unreachable(Side::Client) {
-            let ending = Ending::by(Side::Client, Reason::Reset);
-            self.give_up(Incident::Unresponsive, ending);
+            self.record
+                .incident(Incident::Unresponsive, Some(&*self.gate));
+            self.closing
+                .record(Ending::by(Side::Client, Reason::Reset), &*self.gate);
+            // This frees the client's unsent bytes as soon as its socket is closed.
+            self.directions.set(Side::Client, SocketOption::Abort);
             self.directions.of(Side::Client).source().abandon();
             self.handle(ClosingEvent::HungUp(Side::Client, Reason::Reset));
         }
-    }
-
-    /// Reports why the client is given up, and frees its unsent bytes as soon as its socket is closed.
-    fn give_up(&mut self, incident: Incident<'_>, ending: Ending) {
-        self.record.incident(incident, Some(&*self.gate));
-        self.closing.record(ending, &*self.gate);
-        self.directions.set(Side::Client, SocketOption::Abort);
     }
 
     fn handle(&mut self, event: ClosingEvent) {

@@ -22,7 +22,7 @@ use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
-use super::{BrokerConnection, Counted, DialFuture, RelayContext, broker_lost, dial};
+use super::{BrokerConnection, DialFuture, Needs, RelayContext, broker_lost, dial};
 use crate::listen::{Negotiation, Rejection, answer_http_check, is_http_check, looks_like};
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
 use crate::upstream::{BrokerLeg, ConnectError, Route};
@@ -45,7 +45,7 @@ pub(super) async fn start_client(
     client: TcpStream,
     mut record: Box<ConnectionRecord>,
     mut handshake: Handshake,
-    without_broker: Counted,
+    needs: Needs,
 ) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
     let ((_, peer), large_buffers) = (record.client(), &shared.client_counts.large_buffers);
     let mut negotiation = Negotiation::new(peer, http_proxies, large_buffers);
@@ -55,6 +55,7 @@ pub(super) async fn start_client(
             pin!(negotiation.run(&route.incoming, client)),
         )
         .await;
+    drop(needs.handshake);
     record.set_peer(negotiation.peer);
     let incoming = match negotiated {
         Ok(Ok(incoming)) => incoming,
@@ -83,10 +84,13 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
-    let sizes = BrokerSizes::like(incoming.stream.socket());
+    let mut sizes = BrokerSizes::like(incoming.stream.socket());
+    if shared.memory().is_crowded(shared.client_counts.connected()) {
+        sizes = sizes.smallest();
+    }
     let (context, route, tls) = (Arc::clone(shared), Arc::clone(route), negotiation.tls);
     let dial =
-        Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, without_broker).await });
+        Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, needs.broker).await });
     let started = start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
     Some((started, origin.hop))
 }

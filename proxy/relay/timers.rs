@@ -20,6 +20,8 @@ pub(super) enum Deadline {
     Quota,
     /// The wait for a batch of refused bytes ends.
     Batch,
+    /// The connection has rested because memory is short, and tries to read again.
+    Rest,
     /// The sockets are looked at, because they would not wake the task.
     Watch,
     /// `--linger` has passed, and the sockets are closed.
@@ -90,11 +92,12 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 7] = [
+const ALL: [Deadline; 8] = [
     Deadline::HangUp,
     Deadline::Gate,
     Deadline::Quota,
     Deadline::Batch,
+    Deadline::Rest,
     Deadline::Watch,
     Deadline::Linger,
     Deadline::Cut,

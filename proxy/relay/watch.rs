@@ -10,7 +10,7 @@ use gate::{PerSide, Side};
 use tokio::time::Instant;
 
 use super::forwarder::Awaited;
-use crate::memory::{Pressure, Stall};
+use crate::memory::{Memory, Stall};
 
 /// What the last look has shown.
 #[derive(Debug)]
@@ -80,6 +80,7 @@ impl Watch {
         &mut self,
         samples: &PerSide<Sample>,
         broker_patience: Option<Duration>,
+        memory: &Memory,
         now: Instant,
     ) -> Findings {
         let last = std::mem::replace(&mut self.last, samples.clone());
@@ -107,7 +108,7 @@ impl Watch {
             stalled.filter(|&side| is_blocked(side) && received(side) < held(side) as u64);
         let bytes = stalled.map(held).sum();
         if self.stall.as_ref().map_or(0, Stall::bytes) != bytes {
-            self.stall = (bytes > 0).then(|| Stall::new(bytes));
+            self.stall = (bytes > 0).then(|| memory.stall(bytes));
         }
         Findings {
             has_moved: PerSide {
@@ -126,8 +127,6 @@ impl Watch {
     pub(super) fn poll_eviction(&mut self, cx: &mut Context<'_>, awaits: [Awaited; 2]) -> Poll<()> {
         if !awaits.contains(&Awaited::Sink) {
             self.stall = None;
-        } else if Pressure::is_critical() {
-            return Poll::Ready(());
         }
         self.stall
             .as_mut()

@@ -21,7 +21,7 @@ use super::brokers::BrokerStates;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
 use super::traffic::{Sums, Traffic};
-use crate::memory::{Pressure, budget};
+use crate::memory::Budget;
 
 /// All metrics of one sizegate.
 #[derive(Debug)]
@@ -40,7 +40,9 @@ pub struct Metrics {
     pub(super) throttled: IntCounterVec,
     buffer_limit: IntGaugeVec,
     buffer_used: IntGaugeVec,
-    pressure: IntGaugeVec,
+    budget: Budget,
+    pressure: IntGauge,
+    fitting_clients: IntGauge,
     pub(super) evicted: IntCounter,
     limits_reloads: [IntCounter; 2],
     limits_read: IntGauge,
@@ -107,7 +109,9 @@ impl Metrics {
             throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
             buffer_used: BUFFER_USED.gauges(&registry)?,
-            pressure: PRESSURE.gauges(&registry)?,
+            budget: Budget::default(),
+            pressure: PRESSURE.gauge_at(&registry, 0)?,
+            fitting_clients: FITTING_CLIENTS.gauge_at(&registry, 0)?,
             evicted: EVICTED.counters(&registry)?.with_label_values::<&str>(&[]),
             limits_reloads: RELOAD_RESULTS
                 .map(|result| limits_reloads.with_label_values(&[result])),
@@ -285,12 +289,23 @@ impl Metrics {
         self.draining.set(1);
     }
 
+    /// The same metrics, which report on this budget.
+    pub(crate) fn with_budget(self, budget: Budget) -> Self {
+        Self { budget, ..self }
+    }
+
+    /// Sets the level of the shortage of memory, and the number of clients that fit.
+    pub(super) fn set_memory(&self, level: u8, fitting_clients: usize) {
+        self.pressure.set(level.into());
+        self.fitting_clients
+            .set(i64::try_from(fitting_clients).unwrap_or(i64::MAX));
+    }
+
     /// All metrics in Prometheus' text format 0.0.4.
     pub fn render(&self) -> String {
         for (gauge, bytes) in [
-            (&self.buffer_limit, budget().size()),
-            (&self.buffer_used, budget().used()),
-            (&self.pressure, Pressure::now() as usize),
+            (&self.buffer_limit, self.budget.size()),
+            (&self.buffer_used, self.budget.used()),
         ] {
             let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
             gauge.with_label_values::<&str>(&[]).set(bytes);
@@ -398,8 +413,10 @@ define_metrics! {
     FORWARDED = "sizegate_forwarded_bytes_total" ["direction"];
     /// Bytes that were received and not forwarded, because their connection ended.
     LOST = "sizegate_lost_bytes_total" ["direction"];
-    /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients wait, 3 if stalled connections are closed. Else 0.
+    /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients are closed, 3 if stalled connections are closed. Else 0.
     PRESSURE = "sizegate_memory_pressure" [];
+    /// The clients that fit into the container's memory limit: the connected ones and further idle ones. 0 without a limit.
+    FITTING_CLIENTS = "sizegate_memory_fitting_clients" [];
     /// Stalled connections that were closed because memory was short.
     EVICTED = "sizegate_memory_evictions_total" [];
     /// Connections on which a side sent malformed data.

@@ -22,9 +22,9 @@ use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
-pub(crate) use tcp::{BrokerSizes, FirstWindow};
+pub(crate) use tcp::BrokerSizes;
 pub use tcp::{segment_len, tune};
-pub(crate) use tls::{ClientTls, tls_streams};
+pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};
 pub use websocket::{WebSocket, is_websocket_fault};
 

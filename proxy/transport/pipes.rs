@@ -131,7 +131,7 @@ mod system {
     /// Opens a pipe, unless its descriptors are reserved.
     pub(super) fn open() -> io::Result<PipeEnds> {
         // gVisor copies in any case, and its versions before February 2024 repeat the first 64 KiB of a splice.
-        if rustix::system::uname().version() == GVISOR {
+        if crate::transport::system::is_gvisor() {
             return Err(Errno::NOSYS.into());
         }
         let (out_of, into) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::NONBLOCK)?;
@@ -147,9 +147,6 @@ mod system {
         }
         Ok(PipeEnds { out_of, into })
     }
-
-    /// The kernel version that every release of gVisor reports.
-    const GVISOR: &std::ffi::CStr = c"#1 SMP Sun Jan 10 15:06:54 PST 2016";
 
     /// The requested size of a pipe. Smaller pipes need more calls. Only root may request larger ones
     /// (`fs.pipe-max-size`).

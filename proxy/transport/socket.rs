@@ -64,6 +64,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Zeros where the system does not tell.
     fn status(&self) -> TcpStatus;
 
+    /// Roughly what the kernel charges for the bytes that wait in the socket, in both directions.
+    fn memory(&self) -> usize;
+
     /// Stops the kernel from enlarging the receive buffer, and returns its size. None if the size is better left
     /// to the kernel.
     fn fix_receive_size(&self) -> Option<usize>;

@@ -23,6 +23,14 @@ mod calls {
     pub(crate) const IS_LINUX: bool = true;
     pub(crate) const PEER_CLOSED: PollFlags = PollFlags::RDHUP;
 
+    pub(crate) fn is_gvisor() -> bool {
+        // Every release of gVisor reports this kernel version.
+        static IS_GVISOR: LazyLock<bool> = LazyLock::new(|| {
+            rustix::system::uname().version() == c"#1 SMP Sun Jan 10 15:06:54 PST 2016"
+        });
+        *IS_GVISOR
+    }
+
     pub(crate) fn limit_unsent(socket: &TcpStream, bytes: usize) -> io::Result<()> {
         SockRef::from(socket).set_tcp_notsent_lowat(i32::try_from(bytes).unwrap_or(i32::MAX) as u32)
     }
@@ -173,6 +181,10 @@ mod calls {
 
     pub(crate) const IS_LINUX: bool = false;
     pub(crate) const PEER_CLOSED: PollFlags = PollFlags::HUP;
+
+    pub(crate) fn is_gvisor() -> bool {
+        false
+    }
 
     pub(crate) fn unsupported<T>(_: &TcpStream, _: usize) -> io::Result<T> {
         Err(ErrorKind::Unsupported.into())

@@ -9,7 +9,7 @@ use gate::Reason;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::SockRef;
 use tokio::io::{Interest, ReadBuf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpSocket, TcpStream};
 
 use super::pipes::SplicePipe;
 use super::{Duplex, Socket, SocketOption, SocketStream, TcpStatus, system};
@@ -97,6 +97,15 @@ impl Socket for SocketStream {
         system::status(self.socket())
     }
 
+    fn memory(&self) -> usize {
+        let unread = rustix::io::ioctl_fionread(self.socket()).unwrap_or(0);
+        let queues = [unread, self.status().unsent].into_iter();
+        let charges = queues
+            .filter(|bytes| *bytes > 0)
+            .map(|bytes| bytes + QUEUE_OVERHEAD);
+        charges.sum::<u64>() as usize
+    }
+
     fn fix_receive_size(&self) -> Option<usize> {
         system::fix_receive_size(self.socket(), || self.distance().is_some())
     }
@@ -135,6 +144,8 @@ pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
 pub(crate) struct BrokerSizes {
     /// The largest segment that the broker is offered; none for that of the route to the broker.
     segment: Option<u32>,
+    /// Whether the receive buffer begins as small as possible.
+    is_smallest: bool,
 }
 
 impl BrokerSizes {
@@ -146,9 +157,20 @@ impl BrokerSizes {
     pub(crate) fn like(client: &TcpStream) -> Self {
         // Linux reports the size without the timestamps in each segment, and at most half of the client's window.
         let offered = segment_len(client).filter(|len| *len > 0);
+        // Under gVisor, one in four downloads with loopback's large segments stalls for seconds.
+        let offered = offered.filter(|_| !system::is_gvisor());
         let offered = offered.map_or(ETHERNET_SEGMENT, |len| len.saturating_add(TIMESTAMPS));
         Self {
             segment: (offered <= MAX_NETWORK_SEGMENT).then(|| offered.max(MIN_SEGMENT) as u32),
+            is_smallest: false,
+        }
+    }
+
+    /// The same for a client of a large fleet. A message to all of them must fit into the memory.
+    pub(crate) fn smallest(self) -> Self {
+        Self {
+            is_smallest: true,
+            ..self
         }
     }
 
@@ -161,12 +183,23 @@ impl BrokerSizes {
         if let Some(segment) = self.segment {
             let _ = SockRef::from(&socket).set_tcp_mss(segment);
         }
-        system::begin_with_receive_size(&(&socket).into(), 8 << 10);
+        let size = if self.is_smallest {
+            MIN_RECEIVE_SIZE
+        } else {
+            FIRST_RECEIVE_SIZE
+        };
+        system::begin_with_receive_size(&(&socket).into(), size);
         let connected = socket.connect(broker).await;
         connected.inspect(system::keep_receive_size)
     }
 }
 
+/// The first receive buffer towards the broker. With more, the broker enlarges its own buffers for clients that stall.
+const FIRST_RECEIVE_SIZE: usize = 8 << 10;
+/// The smallest buffer that Linux allows. It fits into one page.
+const MIN_RECEIVE_SIZE: usize = 2_304;
+/// What the kernel charges beyond the bytes of a queue, at least: its records, and the rest of a page.
+const QUEUE_OVERHEAD: u64 = 2 << 10;
 const ETHERNET_SEGMENT: usize = 1_460;
 /// Jumbo frames are smaller. Only loopback and its like have larger segments.
 const MAX_NETWORK_SEGMENT: usize = 16 << 10;
@@ -174,38 +207,6 @@ const MAX_NETWORK_SEGMENT: usize = 16 << 10;
 const MIN_SEGMENT: usize = 536;
 /// The length of TCP's timestamp option with its padding (RFC 7323).
 const TIMESTAMPS: usize = 12;
-
-/// The receive buffer that a listener passes on to its clients.
-#[derive(Debug)]
-pub(crate) struct FirstWindow {
-    system: usize,
-    current: usize,
-}
-
-impl FirstWindow {
-    pub(crate) fn of(listener: &TcpListener) -> Self {
-        let system = SockRef::from(listener).recv_buffer_size().unwrap_or(0);
-        Self {
-            system,
-            current: system,
-        }
-    }
-
-    /// Applies to the clients that connect from now on; none for the system's size.
-    pub(crate) fn set(&mut self, listener: &TcpListener, size: Option<usize>) {
-        let size = size.unwrap_or(usize::MAX).min(self.system);
-        if std::mem::replace(&mut self.current, size) != size {
-            system::begin_with_receive_size(&listener.into(), size);
-        }
-    }
-
-    /// Call this with each accepted client.
-    pub(crate) fn keep(&self, client: &TcpStream) {
-        if self.current < self.system {
-            system::keep_receive_size(client);
-        }
-    }
-}
 
 /// The segment size of a socket's connection, if the kernel provides it.
 pub fn segment_len(socket: &TcpStream) -> Option<usize> {

@@ -7,7 +7,6 @@
 use std::io::{self, IoSlice};
 use std::num::NonZeroUsize;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
 use parsers::proxy_protocol::TlsFields;
@@ -20,32 +19,28 @@ use tokio_rustls::{TlsStream, client, server};
 ///
 /// Boxed, because it is much larger than a socket, and most connections do not use TLS.
 #[derive(Debug)]
-pub struct TlsSocket<S>(Box<TlsStream<S>>, TlsCount, MaxWrite);
+pub struct TlsSocket<S>(Box<TlsStream<S>>, MaxWrite);
 
 /// The most bytes that rustls gets at once, if there is a maximum. Each write begins a new record.
 type MaxWrite = Option<NonZeroUsize>;
-
-/// Counts a stream until this is dropped.
-#[derive(Debug)]
-struct TlsCount;
 
 impl<S> TlsSocket<S> {
     /// The server's side of a connection.
     pub fn server(mut stream: server::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), TlsCount::new(), None)
+        Self(Box::new(stream.into()), None)
     }
 
     /// The client's side of a connection.
     pub fn client(mut stream: client::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), TlsCount::new(), None)
+        Self(Box::new(stream.into()), None)
     }
 
     /// Sends at most this many bytes of data in each further record. rustls can only limit all records of a
     /// connection, those of the handshake included.
     pub(crate) fn limit_records(&mut self, bytes: usize) {
-        self.2 = NonZeroUsize::new(bytes);
+        self.1 = NonZeroUsize::new(bytes);
     }
 
     /// The stream that carries the TLS records.
@@ -53,26 +48,6 @@ impl<S> TlsSocket<S> {
         self.0.get_ref().0
     }
 }
-
-impl TlsCount {
-    fn new() -> Self {
-        STREAMS.fetch_add(1, Relaxed);
-        Self
-    }
-}
-
-impl Drop for TlsCount {
-    fn drop(&mut self) {
-        STREAMS.fetch_sub(1, Relaxed);
-    }
-}
-
-/// The number of open TLS streams, towards clients and brokers.
-pub(crate) fn tls_streams() -> usize {
-    STREAMS.load(Relaxed)
-}
-
-static STREAMS: AtomicUsize = AtomicUsize::new(0);
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsSocket<S> {
     fn poll_read(
@@ -96,7 +71,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let bytes = self.2.and_then(|it| bytes.get(..it.get())).unwrap_or(bytes);
+        let bytes = self.1.and_then(|it| bytes.get(..it.get())).unwrap_or(bytes);
         Pin::new(&mut *self.0).poll_write(cx, bytes)
     }
 
@@ -105,7 +80,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if self.2.is_some() {
+        if self.1.is_some() {
             let first = slices.iter().find(|it| !it.is_empty());
             return self.poll_write(cx, first.map_or(&[], |it| it));
         }

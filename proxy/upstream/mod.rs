@@ -31,6 +31,7 @@ use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
 pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
+use crate::memory::ClientCost;
 use crate::transport::{
     BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
 };
@@ -51,6 +52,13 @@ pub struct Route {
 }
 
 impl Route {
+    pub(crate) fn client_cost(&self) -> ClientCost {
+        ClientCost {
+            has_client_tls: self.incoming.tls.is_some(),
+            has_broker_tls: self.tls.is_some(),
+        }
+    }
+
     /// The broker's address for the log.
     pub fn broker<'a>(&'a self, client: &'a Hop) -> &'a (dyn fmt::Display + Sync) {
         match &self.destination {

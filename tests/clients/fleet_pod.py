@@ -26,7 +26,8 @@ def connect(packets: bytes, answers: int, seconds: float) -> socket.socket:
     peer.settimeout(seconds)
     peer.connect((host, port))
     peer.sendall(b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0" + packets)
-    assert len(read(peer, 4 + answers)) == 4 + answers, "the login has failed"
+    if len(read(peer, 4 + answers)) < 4 + answers:
+        raise ConnectionAbortedError("the login has failed")
     peer.settimeout(300)
     return peer
 
@@ -45,8 +46,8 @@ publisher, devices = connect(b"", 0, 300), []
 try:
     while len(devices) < DEVICES:
         devices.append(connect(b"\x82\x0f\0\x01\0\x0afirmware/#\0", 5, 300 if fits else 20))
-except TimeoutError:
-    assert not fits, "a device has to wait"
+except ConnectionError:
+    assert not fits, "a device is turned away"
 publisher.sendall(FIRMWARE)
 time.sleep(STALL_SECONDS)
 publisher.sendall(b"\xc0\0")

@@ -105,19 +105,17 @@ fn a_setting_with_side_effects_is_a_warning_at_the_start() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn the_ceiling_of_unidentified_clients_is_named() {
+fn thousands_of_clients_may_be_unidentified_at_once() {
     sizegate::transport::descriptors::raise_limit();
     let conversation = Conversation::start(&["--handshake-timeout=10m"]);
-    let silent: Vec<_> = (0..=2_000)
+    let mut first = conversation.connect();
+    let _storm: Vec<_> = (0..3_000)
         .map(|_| std::net::TcpStream::connect(conversation.sidecar.listen()).unwrap())
         .collect();
-    let line = conversation.sidecar.nth_line("ceiling exceeded", 1);
-    assert_eq!(field(&line, "ceiling"), "unidentified clients");
-    assert_eq!(field(&line, "limit"), "2000");
-    assert_eq!(
-        field(&line, "peer"),
-        silent[0].local_addr().unwrap().to_string()
-    );
+    let _last = conversation.client(Version::V311, "last");
+    let connect = crate::support::mqtt::Connect::new(Version::V311, "first").encode();
+    first.send(&connect);
+    conversation.broker.accept().expect(connect, "CONNECT");
 }
 
 #[test]

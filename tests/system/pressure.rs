@@ -1,81 +1,113 @@
 //! More clients than fit into the container.
 
+use std::fs::File;
 use std::io::{Read, Write};
 use std::process::Command;
 
-use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{
-    Conversation, FakeBroker, Sidecar, expect_quiet, pass, program, raise_descriptor_limit,
-};
+use crate::support::mqtt::{Version, sized_publish};
+use crate::support::{Conversation, FakeBroker, Sidecar, expect_quiet, pass, program};
 
-/// A sizegate with this limit, and a function that sets the bytes in its sockets.
-///
-/// sizegate sees a folder as its cgroup. The kernel does not, so this works with either version of cgroups.
-fn in_container(limit: usize) -> (Conversation, impl Fn(u64)) {
-    let group = tempfile::tempdir().unwrap();
-    std::fs::write(group.path().join("memory.max"), limit.to_string()).unwrap();
-    let script = "mount --bind \"$0\" /sys/fs/cgroup && exec \"$@\"";
-    let mut command = Command::new("unshare");
-    command
-        .args(["--mount", "sh", "-c", script])
-        .arg(group.path())
-        .arg(program().get_program());
-    let broker = FakeBroker::start();
+/// A cgroup with a limit of 4 GB, as a folder. The kernel does not know it, so this works with either version of cgroups.
+/// `tests/fleet` has real limits.
+struct Group(tempfile::TempDir);
+
+impl Group {
+    fn new() -> Self {
+        let group = Self(tempfile::tempdir().unwrap());
+        std::fs::write(group.0.path().join("memory.max"), "4000000000").unwrap();
+        std::fs::write(group.0.path().join("memory.current"), "0").unwrap();
+        group
+    }
+
+    /// sizegate, which sees this folder as its group.
+    fn program(&self) -> Command {
+        let script = "mount --bind \"$0\" /sys/fs/cgroup && exec \"$@\"";
+        let mut command = Command::new("unshare");
+        command
+            .args(["--mount", "sh", "-c", script])
+            .arg(self.0.path())
+            .arg(program().get_program());
+        command
+    }
+
+    /// Sets the use. The file is never empty meanwhile.
+    fn charge(&self, bytes: u64) {
+        let path = self.0.path().join("memory.current");
+        let mut file = File::options().write(true).open(path).unwrap();
+        file.write_all(format!("{bytes:012}").as_bytes()).unwrap();
+    }
+}
+
+/// A sizegate in a group, and a function that sets the group's use.
+fn in_container(more_flags: &[&str]) -> (Conversation, impl Fn(u64) + use<>) {
+    let (group, broker) = (Group::new(), FakeBroker::start());
     let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
-    let sidecar = Sidecar::start_by(command, &flags);
-    let charge = move |bytes: u64| {
-        std::fs::write(group.path().join("memory.stat"), format!("sock {bytes}")).unwrap();
-    };
+    let sidecar = Sidecar::start_by(group.program(), &[&flags, more_flags].concat());
+    let charge = move |bytes| group.charge(bytes);
     (Conversation { sidecar, broker }, charge)
 }
 
 #[test]
-fn new_clients_wait_while_memory_is_short() {
-    let (conversation, charge) = in_container(4_000_000_000);
-    let sidecar = &conversation.sidecar;
-    let (mut client, mut broker) = conversation.client(Version::V5, "connected");
-    charge(3_250_000_000);
-    sidecar.metric_becomes(PRESSURE, &[], 2.0);
-    // The listener was already waiting for one more client.
-    let _last = conversation.client(Version::V5, "last");
-    let mut waiting = conversation.connect();
-    let connect = Connect::new(Version::V5, "waiting").encode();
-    waiting.send(&connect);
-    for _ in 0..10 {
-        expect_quiet(&mut client, &mut broker);
-    }
-    let metrics = sidecar.metrics();
-    assert_eq!(metrics.value("sizegate_connections_active", &[]), 2.0);
-    charge(0);
-    conversation.broker.accept().expect(connect, "CONNECT");
+fn check_tells_how_many_clients_fit() {
+    let group = Group::new();
+    let flags = ["--listen=127.0.0.1:2", "--upstream=127.0.0.1:1", "--check"];
+    let output = group.program().args(flags).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.contains("about 228800 idle clients fit"), "{text}");
 }
 
 #[test]
-fn the_windows_of_all_admitted_clients_fit_into_the_limit() {
-    raise_descriptor_limit();
-    let (conversation, _charge) = in_container(64 << 20);
-    let mut devices = Vec::new();
-    while conversation.sidecar.metrics().value(PRESSURE, &[]) < 2.0 {
-        devices.push(conversation.client(Version::V5, "device"));
-    }
-    let listener = format!("sport = :{}", conversation.sidecar.listen().port());
-    let sockets = Command::new("ss").args(["-Htmn", &listener]).output();
-    let sockets = String::from_utf8(sockets.unwrap().stdout).unwrap();
-    let sizes = sockets.split(',').filter_map(|it| it.strip_prefix("rb"));
-    let sizes: Vec<usize> = sizes.map(|it| it.parse().unwrap()).collect();
-    assert!((500..2_500).contains(&sizes.len()), "{}", sizes.len());
-    assert!(sizes.iter().sum::<usize>() < 32 << 20, "{sizes:?}");
-    assert!(sizes.iter().any(|it| *it >= 64 << 10), "{sizes:?}");
+fn a_client_that_does_not_fit_is_closed_and_the_operator_is_told() {
+    let (conversation, charge) = in_container(&["--connect-timeout=1s"]);
+    let sidecar = &conversation.sidecar;
+    let (mut client, mut broker) = conversation.client(Version::V5, "connected");
+    charge(3_550_000_000);
+    sidecar.metric_becomes(PRESSURE, &[], 2.0);
+    sidecar.metric_becomes("sizegate_memory_fitting_clients", &[], 1.0);
+    let line = sidecar.nth_line("memory short", 1).to_string();
+    assert!(line.contains("memory.max"), "{line}");
+    let late = conversation.connect();
+    assert_eq!(late.socket().read(&mut [0]).unwrap(), 0);
+    let line = sidecar.nth_line("ceiling exceeded", 1).to_string();
+    assert!(line.contains("clients within the memory limit"), "{line}");
+    expect_quiet(&mut client, &mut broker);
+    charge(0);
+    conversation.client(Version::V5, "later");
+}
+
+#[test]
+fn a_broker_in_the_same_container_locks_nobody_out() {
+    let (group, broker) = (Group::new(), FakeBroker::start());
+    std::fs::write(group.0.path().join("memory.stat"), "anon 3900000000\n").unwrap();
+    group.charge(3_901_000_000);
+    let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
+    let sidecar = Sidecar::start_by(group.program(), &flags);
+    let conversation = Conversation { sidecar, broker };
+    let (mut client, mut broker) = conversation.client(Version::V5, "device");
+    let message = sized_publish(Version::V5, 0, "t", 1 << 20);
+    pass(&mut broker, &mut client, &message, "a large message");
+    assert_eq!(conversation.sidecar.metrics().value(PRESSURE, &[]), 0.0);
+}
+
+#[test]
+fn a_silent_socket_makes_room_for_a_client() {
+    let (conversation, charge) = in_container(&[]);
+    let silent = conversation.connect();
+    let _connected = conversation.client(Version::V5, "connected");
+    charge(3_550_000_000);
+    conversation.sidecar.metric_becomes(PRESSURE, &[], 2.0);
+    conversation.client(Version::V5, "honest");
+    assert_eq!(silent.socket().read(&mut [0]).unwrap(), 0);
 }
 
 #[test]
 fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
-    let (conversation, charge) = in_container(4_000_000_000);
+    let (conversation, charge) = in_container(&[]);
     let sidecar = &conversation.sidecar;
     let (mut client, mut broker) = conversation.client(Version::V5, "healthy");
     let (_device, its_broker) = conversation.client(Version::V5, "device");
     let message = sized_publish(Version::V5, 0, "t", 1 << 20);
-    charge(3_700_000_000);
+    charge(3_850_000_000);
     while its_broker.socket().write_all(&message).is_ok() {}
     sidecar.metric_becomes("sizegate_memory_evictions_total", &[], 1.0);
     sidecar.nth_line("memory short", 1);
@@ -88,13 +120,14 @@ fn stalled_connections_are_closed_before_the_limit_and_others_are_not() {
 
 #[test]
 fn at_the_limit_itself_even_a_slow_reader_is_closed() {
-    let (conversation, charge) = in_container(4_000_000_000);
+    let (conversation, charge) = in_container(&[]);
     let (device, broker) = conversation.client(Version::V5, "device");
-    charge(3_900_000_000);
     let sidecar = &conversation.sidecar;
-    sidecar.metric_becomes(PRESSURE, &[], 3.0);
     let message = sized_publish(Version::V5, 0, "t", 1 << 20);
     std::thread::spawn(move || while let Ok(1..) = device.socket().read(&mut [0; 8]) {});
+    broker.socket().write_all(&message[..100_000]).unwrap();
+    charge(3_950_000_000);
+    let _ = broker.socket().write_all(&message[100_000..]);
     assert!((0..50).any(|_| broker.socket().write_all(&message).is_err()));
     sidecar.nth_line("stalled connection closed", 1);
 }

@@ -167,6 +167,13 @@ def fleet(play: Play) -> None:
     end_with_a_large_message(play, client)
 
 
+def storm(play: Play) -> None:
+    """Thousands of slow devices reconnect at once, so all of them are in their handshake at the same time."""
+    client = play.connect(acknowledged=True)
+    client.call("storm", 3_000, 3, 4, play.outbox)
+    play.expect([f"device-{number}" for number in range(3_000)])
+
+
 def late_readers(play: Play) -> None:
     """Subscribers with a fixed receive buffer read large messages late. Their kernel drops many small segments."""
     client = play.connect(acknowledged=False)
@@ -183,6 +190,7 @@ SCENARIOS = [
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),
     Scenario(publish_with_acknowledgements, SENDERS),
     Scenario(publish_and_exit, SENDERS),

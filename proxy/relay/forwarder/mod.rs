@@ -29,6 +29,7 @@ pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
 use super::closing::{Closing, ClosingEvent, StreamState};
+use crate::memory::Allowance;
 use crate::transport::Socket;
 
 /// One direction of a connection.
@@ -58,14 +59,15 @@ pub(super) enum Awaited {
 }
 
 /// What the two directions share while their task runs.
-pub(super) struct Round<'a, 'b> {
+pub(super) struct Round<'a, 'b, 'm> {
     pub(super) cx: &'a mut Context<'b>,
     pub(super) gate: &'a mut dyn Gate,
     pub(super) meter: &'a mut Meter,
     pub(super) closing: &'a mut Closing,
+    pub(super) memory: &'a mut Allowance<'m>,
 }
 
-impl Round<'_, '_> {
+impl Round<'_, '_, '_> {
     fn report(&mut self, event: ClosingEvent) {
         self.closing.handle(event, self.gate);
     }
@@ -96,7 +98,7 @@ impl<S: Socket> Forwarder<S> {
     #[inline]
     pub(super) fn run(
         &mut self,
-        round: &mut Round<'_, '_>,
+        round: &mut Round<'_, '_, '_>,
         mut sender: Option<&mut S>,
         mut receiver: Option<&mut S>,
     ) -> bool {
@@ -130,7 +132,7 @@ impl<S: Socket> Forwarder<S> {
     #[inline(always)]
     fn poll_relay(
         &mut self,
-        round: &mut Round<'_, '_>,
+        round: &mut Round<'_, '_, '_>,
         sender: Option<&mut S>,
         mut receiver: Option<&mut S>,
     ) -> Poll<()> {
@@ -194,10 +196,11 @@ impl<S: Socket> Forwarder<S> {
             return Poll::Pending;
         };
         let sink = &mut self.sink;
-        let arrival = ready!(
-            self.source
-                .poll_receive(round.cx, need, sender, sink, receiver)
-        );
+        let arrival =
+            ready!(
+                self.source
+                    .poll_receive(round.cx, need, sender, sink, receiver, round.memory)
+            );
         if let (Need::Drop(_), Arrival::Passed(len)) = (need, arrival) {
             sink.lose(round.lost_of(&[], len));
         }
@@ -226,7 +229,7 @@ impl<S: Socket> Forwarder<S> {
     #[cold]
     fn poll_delayed(
         &mut self,
-        round: &mut Round<'_, '_>,
+        round: &mut Round<'_, '_, '_>,
         sender: Option<&mut S>,
         receiver: Option<&mut S>,
     ) -> Poll<()> {
@@ -234,9 +237,13 @@ impl<S: Socket> Forwarder<S> {
             unreachable!("only a client with a pacer is delayed");
         };
         self.source.answered(Step::Wait);
-        let lookout =
-            self.source
-                .read_ahead(round.cx, sender, receiver.as_deref(), paced(round.gate));
+        let lookout = self.source.read_ahead(
+            round.cx,
+            sender,
+            receiver.as_deref(),
+            paced(round.gate),
+            round.memory.budget(),
+        );
         if pacer.looked_ahead(lookout, paced(round.gate)) {
             return Poll::Ready(());
         }
@@ -252,7 +259,7 @@ impl<S: Socket> Forwarder<S> {
     /// Sends the last output, shuts the sink, and discards input.
     fn poll_end(
         &mut self,
-        round: &mut Round<'_, '_>,
+        round: &mut Round<'_, '_, '_>,
         sender: Option<&mut S>,
         mut receiver: Option<&mut S>,
     ) -> Poll<()> {
@@ -372,6 +379,18 @@ impl<S: Socket> Forwarder<S> {
 
     pub(super) fn discarded(&self) -> u64 {
         self.discarded
+    }
+
+    /// The bytes in its own buffers.
+    pub(super) fn held(&self) -> usize {
+        self.source.held() + self.sink.held()
+    }
+
+    /// Frees its own buffers, because the connection is reset. Their bytes count as lost.
+    pub(super) fn free(&mut self) {
+        self.discard();
+        self.source.shrink();
+        self.sink.fail();
     }
 
     /// The received bytes that will not reach the receiver's socket if the connection ends now.

@@ -34,6 +34,8 @@ pub(in crate::relay) struct Pacer {
     has_overflowed: bool,
     /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
+    /// The most that the client could read ahead, for the forecast of a dry run.
+    max_ahead: usize,
 }
 
 /// What the gate may be shown.
@@ -84,6 +86,7 @@ impl Pacer {
                     lag: None,
                     has_overflowed: false,
                     received: 0,
+                    max_ahead: ReadAhead::max_len(shared.memory().budget()),
                 })
             };
             let pacer = pacer.get_or_insert_with(new);
@@ -149,7 +152,7 @@ impl Pacer {
             if self.tenant.awaits_acceptance() {
                 return Permit::Await;
             }
-            if let Some(rule) = self.tenant.poll_delay(cx, now, ReadAhead::max_len()) {
+            if let Some(rule) = self.tenant.poll_delay(cx, now, self.max_ahead) {
                 self.lag = Some(rule);
                 gate.message_waits();
                 return Permit::Delay;

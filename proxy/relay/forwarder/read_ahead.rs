@@ -11,7 +11,7 @@ use std::task::{Context, Poll};
 use gate::contract::{FrameKind, FrameRole, Outline, Paced};
 use tokio::io::AsyncRead;
 
-use crate::memory::{Loan, Priority, budget};
+use crate::memory::{Budget, Loan, Priority};
 use crate::relay::buffers::Buffer;
 
 /// The bytes that were read ahead.
@@ -37,8 +37,8 @@ pub(super) struct Lookout {
 
 impl ReadAhead {
     /// The most that one connection can read ahead.
-    pub(super) fn max_len() -> usize {
-        max_len(MIN_CAPACITY + budget().size() * 3 / 8)
+    pub(super) fn max_len(budget: &Budget) -> usize {
+        max_len(MIN_CAPACITY + budget.size() / 8 * 3)
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
@@ -54,7 +54,7 @@ impl ReadAhead {
     }
 
     /// Moves the first waiting message and the bytes after it here.
-    pub(super) fn adopt(&mut self, first: &mut Buffer) {
+    pub(super) fn adopt(&mut self, first: &mut Buffer, budget: &Budget) {
         if !first.is_empty() {
             assert!(
                 self.buffer.is_empty(),
@@ -63,6 +63,7 @@ impl ReadAhead {
             first.shrink();
             self.buffer = std::mem::take(first);
             self.loan.raise(
+                budget,
                 self.buffer.capacity().saturating_sub(MIN_CAPACITY),
                 Priority::High,
             );
@@ -74,9 +75,10 @@ impl ReadAhead {
         &mut self,
         cx: &mut Context<'_>,
         source: &mut (impl AsyncRead + Unpin),
+        budget: &Budget,
     ) -> Poll<io::Result<usize>> {
         if self.room() == 0 {
-            self.grow();
+            self.grow(budget);
         }
         let most = self.room();
         if most == 0 {
@@ -119,12 +121,15 @@ impl ReadAhead {
     }
 
     /// Growing copies all bytes, so it has to be worthwhile.
-    fn grow(&mut self) {
+    fn grow(&mut self, budget: &Budget) {
         let capacity = self.buffer.capacity();
         let more = (capacity / 4).max(MIN_STEP.min(capacity + 512));
         let wanted = MAX_CAPACITY.min(capacity + more);
-        self.loan
-            .raise(wanted.saturating_sub(MIN_CAPACITY), Priority::Normal);
+        self.loan.raise(
+            budget,
+            wanted.saturating_sub(MIN_CAPACITY),
+            Priority::Normal,
+        );
         match wanted.min(MIN_CAPACITY + self.loan.bytes()) {
             granted if granted >= capacity + (more / 4).max(more.min(MIN_STEP)) => {
                 self.resize(granted)

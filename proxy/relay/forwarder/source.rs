@@ -20,7 +20,7 @@ use tokio::task::coop;
 
 use super::read_ahead::{Lookout, ReadAhead};
 use super::sink::Sink;
-use crate::memory::BufferSizes;
+use crate::memory::{Allowance, Budget, BufferSizes};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Socket, SocketOption};
@@ -178,7 +178,8 @@ impl Source {
         }
     }
 
-    /// Takes further bytes from the socket, and no more than the sink has room for.
+    /// Takes further bytes from the socket, and no more than the sink has room for. While memory is short, this is
+    /// pending without a wake-up.
     #[inline]
     pub(super) fn poll_receive<S: Socket>(
         &mut self,
@@ -187,6 +188,7 @@ impl Source {
         socket: &mut S,
         sink: &mut Sink<S>,
         mut receiver: Option<&mut S>,
+        memory: &mut Allowance<'_>,
     ) -> Poll<Arrival> {
         if let Some(ahead) = self.ahead.take() {
             self.buffer.append(ahead.bytes());
@@ -210,7 +212,12 @@ impl Source {
                 self.sizes.limit(socket, receiver);
                 ready!(sink.poll_room(cx, receiver));
             }
-            self.sizes.next_batch(socket, receiver.as_deref());
+            self.sizes
+                .next_batch(socket, receiver.as_deref(), memory.budget());
+        }
+        // This comes after the wait for the sink, so that a stalled direction is still seen as one.
+        if !memory.may_read() {
+            return Poll::Pending;
         }
         if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref()) {
             return arrival;
@@ -332,18 +339,19 @@ impl Source {
         socket: &mut S,
         receiver: Option<&S>,
         gate: &dyn Paced,
+        budget: &Budget,
     ) -> Lookout {
         let mut ahead = self.ahead.take().unwrap_or_default();
-        ahead.adopt(&mut self.buffer);
+        ahead.adopt(&mut self.buffer, budget);
         while self.end.is_none()
-            && let Poll::Ready(read) = ahead.poll_read(cx, socket)
+            && let Poll::Ready(read) = ahead.poll_read(cx, socket, budget)
         {
             charge_time_slice(cx, self.count(read).unwrap_or(0));
         }
         if let Some(receiver) = receiver.filter(|_| self.sizes.left() == 0) {
             // A large window would hide the end of the client, and would stay closed for long.
             self.sizes.limit(socket, receiver);
-            self.sizes.next_batch(socket, None);
+            self.sizes.next_batch(socket, None, budget);
         }
         let mut lookout = ahead.scan(gate, &mut self.buffer);
         lookout.has_left |= self.end.is_some();

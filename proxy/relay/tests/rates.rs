@@ -3,6 +3,7 @@
 use gate::policy::{Quota, QuotaKind, Quotas};
 
 use super::*;
+use crate::memory::Memory;
 
 /// A sizegate whose clients share this amount in a period.
 fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<RelayContext> {
@@ -20,6 +21,13 @@ fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<
         policy.with_quotas(Quotas::new(vec![quota], &[])),
     ));
     shared
+}
+
+fn with_budget(shared: Arc<RelayContext>, budget: usize) -> Arc<RelayContext> {
+    Arc::new(RelayContext {
+        client_counts: Arc::new(ClientCounts::within(Memory::unlimited(Some(budget)))),
+        ..Arc::into_inner(shared).unwrap()
+    })
 }
 
 /// A client with a Keep Alive of 60 s, and the end of its broker.
@@ -76,8 +84,8 @@ async fn ten_connections_share_one_rate_evenly() {
 #[tokio::test(start_paused = true)]
 async fn both_sides_get_signs_of_life_when_the_read_ahead_is_full() {
     let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
+    let shared = with_budget(shared, 2 << 20);
     let (bench, mut broker) = tenant(&shared).await;
-    crate::memory::budget().set_size(2 << 20);
     let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
     tokio::spawn(async move { to_relay.write_all(&large().repeat(4_000)).await });
     expect(&mut broker, &large()).await;
@@ -130,8 +138,8 @@ async fn only_the_bytes_of_messages_that_have_passed_are_charged() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
-    crate::memory::budget().set_size(1 << 20);
     let shared = with_rate(QuotaKind::Messages, 20, SECOND, Mode::Enforce);
+    let shared = with_budget(shared, 1 << 20);
     let (mut bench, mut broker) = tenant(&shared).await;
     tokio::spawn(async move { rest(&mut broker).await });
     let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
@@ -152,8 +160,8 @@ async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
 /// The message of 80 kB would take 80 s.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_a_full_read_ahead_cuts_off_only_holds_logins() {
-    crate::memory::budget().set_size(0);
     let shared = with_rate(QuotaKind::Bytes, 1_000, SECOND, Mode::Enforce);
+    let shared = with_budget(shared, 0);
     let (mut bench, mut broker) = tenant(&shared).await;
     let input = [&large()[..], b"\x30\x80\x80\x7F\0\x01t", &[0; 80_000]].concat();
     tokio::spawn(async move { bench.client.write_all(&input).await });

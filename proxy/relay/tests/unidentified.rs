@@ -4,8 +4,8 @@ use gate::contract::Ceiling;
 use gate::protocols::Opaque;
 
 use super::*;
-use crate::relay::handshake::MOST_UNIDENTIFIED;
 use crate::relay::handshake::SMALL;
+use crate::relay::unidentified::Silence;
 
 /// The first part of a CONNECT of 100,000 bytes, which is more than a small buffer holds.
 fn unfinished_connect() -> Vec<u8> {
@@ -71,46 +71,63 @@ async fn an_accepted_client_does_not_use_the_budget() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_client_replaces_the_oldest_unidentified_one() {
+async fn only_a_long_silence_makes_room_and_the_longest_first() {
     let clients = Arc::new(UnidentifiedClients::default());
-    let enter = |number| {
-        let slot = UnidentifiedSlot::new(&clients, number);
-        Handshake::until(Instant::now() + HANDSHAKE, Some(slot))
+    let [mut talking, mut oldest, leaving, mut newest] = [0, 1, 2, 3].map(|it| enter(&clients, it));
+    let silence = Silence {
+        from_the_start: Duration::from_secs(3),
+        after_input: Duration::from_secs(15),
     };
-    let [mut oldest, leaving, mut newest] = [0, 1, 2].map(enter);
-    let mut cx = Context::from_waker(std::task::Waker::noop());
-    assert!(clients.evict_oldest(FULL));
-    let ending = Ending::ours(Reason::TooManyConnections);
-    assert_eq!(oldest.poll(&mut cx), Poll::Ready(ending));
-    assert!(newest.poll(&mut cx).is_pending());
+    sleep(Duration::from_secs(2)).await;
+    // A second run of the task means that bytes have arrived.
+    assert!(!is_closed(&mut talking));
+    assert!(!clients.close_silent(silence, FULL));
+    sleep(Duration::from_secs(1)).await;
+    assert!(clients.close_silent(silence, FULL));
+    assert!(is_closed(&mut oldest));
     drop(leaving);
-    assert!(clients.evict_oldest(FULL));
-    assert!(newest.poll(&mut cx).is_ready());
-    assert!(!clients.evict_oldest(FULL), "no other client is left");
+    assert!(clients.close_silent(silence, FULL));
+    assert!(is_closed(&mut newest));
+    sleep(Duration::from_secs(13)).await;
+    assert!(!clients.close_silent(silence, FULL));
+    sleep(Duration::from_secs(1)).await;
+    assert!(clients.close_silent(silence, FULL));
+    assert!(is_closed(&mut talking));
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_number_of_unidentified_clients_is_limited() {
+async fn a_stale_handshake_is_closed_before_a_client_that_has_just_connected() {
     let clients = Arc::new(UnidentifiedClients::default());
-    let mut cx = Context::from_waker(std::task::Waker::noop());
-    let mut enter = |number| {
-        let slot = UnidentifiedSlot::new(&clients, number);
-        let mut client = Handshake::until(Instant::now() + HANDSHAKE, Some(slot));
-        assert!(client.poll(&mut cx).is_pending());
-        client
-    };
-    let mut waiting = enter(0);
+    let mut stale = enter(&clients, 0);
+    assert!(!is_closed(&mut stale));
+    sleep(Duration::from_secs(1)).await;
+    let _new = enter(&clients, 1);
+    assert!(clients.close_silent(Silence::default(), FULL));
+    assert!(is_closed(&mut stale));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_waits_for_its_broker_is_not_closed_until_it_ends() {
+    let clients = Arc::new(UnidentifiedClients::default());
+    let mut waiting = enter(&clients, 0);
     waiting.pause();
-    let mut silent: Vec<_> = (1..=MOST_UNIDENTIFIED as u64).map(&mut enter).collect();
-    let _newcomer = enter(u64::MAX);
-    let mut is_over = |client: &mut Handshake| client.poll(&mut cx).is_ready();
-    assert!(is_over(&mut silent[0]));
-    assert!(!is_over(&mut silent[1]));
-    assert!(!is_over(&mut waiting));
-    // The connection is ending, so its slot counts again.
+    assert!(!clients.close_silent(Silence::default(), FULL));
     waiting.update(&Opaque::default(), false, true);
-    assert!(is_over(&mut silent[1]));
-    assert!(!is_over(&mut waiting));
+    assert!(clients.close_silent(Silence::default(), FULL));
+    assert!(is_closed(&mut waiting));
+}
+
+/// A new client whose task has run once.
+fn enter(clients: &Arc<UnidentifiedClients>, number: u64) -> Handshake {
+    let slot = UnidentifiedSlot::new(clients, number);
+    let mut client = Handshake::until(Instant::now() + Duration::from_secs(60), Some(slot));
+    assert!(!is_closed(&mut client));
+    client
+}
+
+fn is_closed(client: &mut Handshake) -> bool {
+    let polled = client.poll(&mut Context::from_waker(std::task::Waker::noop()));
+    polled == Poll::Ready(Ending::ours(Reason::TooManyConnections))
 }
 
 const FULL: Ceiling = Ceiling::new("--max-connections", 2);

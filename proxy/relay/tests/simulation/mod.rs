@@ -7,6 +7,7 @@ mod actor;
 mod network;
 mod play;
 mod scene;
+mod shortage;
 mod speakers;
 mod stream;
 
@@ -19,6 +20,7 @@ use gate::policy::{Mode, QuotaKind};
 use self::network::TCP_TIMEOUT;
 use self::play::{Played, play};
 use self::scene::{MAX_HOLD, Scene, SceneEnd, Transport};
+use self::shortage::Shortage;
 pub(super) use self::stream::{TestStream, WRITES};
 use super::LINGER;
 
@@ -36,6 +38,36 @@ fn every_seed_keeps_the_laws() {
         .take(5)
         .collect();
     assert!(failed.is_empty(), "seeds {failed:?}");
+}
+
+#[test]
+fn a_shortage_of_memory_delays_or_resets_and_never_loses_in_silence() {
+    let is_calm = |it: &Scene| it.end == SceneEnd::Calm && !it.closes();
+    let scenes = (0..1_500).map(Scene::new).filter(is_calm);
+    let mut evictions = 0;
+    for scene in scenes {
+        let shortage = Shortage::new(scene.seed);
+        let scene = Scene {
+            shortage: Some(shortage),
+            rules: Vec::new(),
+            rival: Duration::ZERO,
+            ..scene
+        };
+        println!("{scene:?}");
+        run(&scene, |played| {
+            if played.metric("sizegate_memory_evictions_total", &[]) == 0 {
+                played.only_permitted_messages_arrive_once_and_in_order();
+                played.the_counts_equal_what_the_peers_saw();
+            } else {
+                assert!(shortage.may_evict());
+                evictions += 1;
+            }
+            played.a_message_that_was_read_is_counted_or_reported();
+            played.the_end_of_one_peer_soon_reaches_the_other();
+            played.everything_is_free();
+        });
+    }
+    assert!(evictions > 0, "no scene plays an eviction");
 }
 
 #[test]
@@ -377,7 +409,7 @@ impl Played<'_> {
     }
 
     fn everything_is_free(&self) {
-        assert_eq!(crate::memory::budget().used(), 0);
+        assert_eq!(self.shared.memory().budget().used(), 0);
         assert!(self.shared.client_counts.usage.has_no_places());
         assert!(self.sockets.iter().all(|it| it.with(|it| it.is_closed)));
         assert_eq!(

@@ -25,10 +25,10 @@ use super::actor::Actor;
 use super::network::{SimSocket, TCP_TIMEOUT};
 use super::scene::{Dice, MAX_HOLD, Scene, SceneEnd, Transport};
 use super::stream::{Io, TestStream};
-use crate::memory::budget;
+use crate::memory::Memory;
 use crate::relay::handshake::Handshake;
 use crate::relay::record::ConnectionRecord;
-use crate::relay::{BrokerConnection, RelayContext};
+use crate::relay::{BrokerConnection, ClientCounts, RelayContext};
 use crate::transport::{TlsSocket, WebSocket};
 
 /// A scene and its results. Arrays have the client's entry first.
@@ -63,9 +63,13 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
     let (client_io, to_client) = streams(scene, Client, &client, &near_client).await;
     let (broker_io, to_broker) = streams(scene, Broker, &broker, &near_broker).await;
     near_client.with(|it| it.round_trip = Duration::from_millis(scene.seed % 2));
-    budget().set_size(scene.budget);
+    let memory = match scene.shortage {
+        Some(shortage) => shortage.memory(scene.budget),
+        None => Memory::unlimited(Some(scene.budget)),
+    };
     let shared = Arc::new(RelayContext {
         connect_timeout: MAX_HOLD,
+        client_counts: Arc::new(ClientCounts::within(memory)),
         ..Arc::into_inner(Setting::default().shared()).unwrap()
     });
     shared.settings.replace(scene.settings(true));
@@ -176,11 +180,21 @@ impl Played<'_> {
                 polls += 1;
                 assert!(polls < 10, "the task wakes itself without end");
                 self.over = poll().then(Instant::now);
+                if self.over.is_none() && self.shared.memory().emergency().is_some() {
+                    // A task wakes itself until the emergency is over, and moves no byte meanwhile.
+                    let carried = self.carried();
+                    sleep(10 * MILLISECOND).await;
+                    polls = 0;
+                    if self.shared.memory().emergency().is_some() {
+                        assert!(!poll() && self.carried() == carried, "work in an emergency");
+                    }
+                }
             }
             // A held client is not woken for its login, but asks again after 50 ms.
             let since_hold = self.start.elapsed().checked_sub(self.scene.hold());
             let may_ask = !self.scene.hold().is_zero() && since_hold.is_some_and(|it| it <= RETRY);
-            if self.over.is_none() && !may_ask {
+            // The end of a shortage wakes nobody either: a rest ends with its timer.
+            if self.over.is_none() && !may_ask && self.scene.shortage.is_none() {
                 let calls = self.calls();
                 assert!(!poll() && self.calls() == calls, "a wake-up was lost");
             }
@@ -202,6 +216,12 @@ impl Played<'_> {
             );
             let _ = timeout(pause, alarm.rung()).await;
         }
+    }
+
+    /// The bytes that wait in the relay's sockets.
+    fn carried(&self) -> [(usize, usize); 2] {
+        let sockets = self.sockets.each_ref();
+        sockets.map(|it| it.with(|it| (it.unread.len(), it.unsent.len())))
     }
 
     fn calls(&self) -> u64 {

@@ -19,6 +19,8 @@ pub(super) struct Scene {
     pub(super) windows: [usize; 3],
     pub(super) splicing: Splicing,
     pub(super) budget: usize,
+    /// None without a memory limit.
+    pub(super) shortage: Option<super::shortage::Shortage>,
     /// For both directions. Each message is at most half or at least twice as large.
     pub(super) limit: usize,
     pub(super) on_oversize: OnOversize,
@@ -133,6 +135,7 @@ impl Scene {
                 Splicing::Forbidden,
             ]),
             budget: dice.pick(&[0, 200_000, 24 << 20]),
+            shortage: None,
             limit,
             on_oversize: dice.pick(&[OnOversize::Reject, OnOversize::Reject, OnOversize::Close]),
             mode: dice.pick(&[Mode::Enforce, Mode::Enforce, Mode::Enforce, Mode::DryRun]),

@@ -127,6 +127,12 @@ impl Socket for TestStream {
             })
     }
 
+    fn memory(&self) -> usize {
+        self.socket.as_ref().map_or(0, |socket| {
+            socket.with(|it| it.unread.len() + it.unsent.len())
+        })
+    }
+
     fn fix_receive_size(&self) -> Option<usize> {
         Some(self.socket.as_ref()?.with(|it| it.window))
     }

@@ -1,0 +1,216 @@
+//! Accepts clients, as long as there are descriptors and memory for them.
+//!
+//! When memory is short, new clients wait in the kernel's queue, where they cost least. They are closed after a few
+//! seconds, so that they can try another broker, and so that the queue has room for health checks.
+
+use std::future::poll_fn;
+use std::io;
+use std::mem::MaybeUninit;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use socket2::SockRef;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::coop::has_budget_remaining;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use tracing::warn;
+
+use crate::transport::canonical;
+use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
+
+/// What a listener asks about its clients. The defaults are for a process without a memory limit.
+pub(crate) trait Reception {
+    /// The accepted clients that will need a descriptor for their broker.
+    fn without_broker(&self) -> u64;
+
+    /// Serves a client.
+    fn serve(&mut self, client: TcpStream, peer: SocketAddr);
+
+    /// Whether another client fits into the memory.
+    fn has_memory(&self) -> bool {
+        true
+    }
+
+    /// How long a client may wait for that.
+    fn max_wait(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Closes a client that has not identified itself and has been silent for long. Returns whether there was one.
+    fn close_silent_client(&self, _in_favour_of: Newcomer) -> bool {
+        false
+    }
+
+    /// Reports a client that is closed for lack of memory.
+    fn turn_away(&self, _peer: SocketAddr) {}
+}
+
+/// What is known about a client that waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Newcomer {
+    Silent,
+    /// Its first bytes have arrived, so it is likely to identify itself at once.
+    Ready,
+    /// There is no descriptor to accept it and look.
+    Unseen,
+}
+
+/// Accepts clients and passes them to `take` until `stop` is cancelled.
+///
+/// Each client also needs a descriptor for its broker connection; `expected` returns how many clients
+/// have none yet. If the process is short of descriptors, clients wait in the kernel's queue.
+pub async fn accept(
+    listener: TcpListener,
+    stop: CancellationToken,
+    expected: impl Fn() -> u64,
+    take: impl FnMut(TcpStream, SocketAddr),
+) {
+    struct Closures<E, T>(E, T);
+
+    impl<E: Fn() -> u64, T: FnMut(TcpStream, SocketAddr)> Reception for Closures<E, T> {
+        fn without_broker(&self) -> u64 {
+            self.0()
+        }
+
+        fn serve(&mut self, client: TcpStream, peer: SocketAddr) {
+            self.1(client, peer);
+        }
+    }
+
+    accept_for(listener, stop, Closures(expected, take)).await;
+}
+
+/// The same for a reception.
+pub(crate) async fn accept_for(
+    listener: TcpListener,
+    stop: CancellationToken,
+    reception: impl Reception,
+) {
+    let mut acceptor = Acceptor {
+        listener,
+        reception,
+        reserve: DescriptorReserve::read(),
+        lacks_descriptors: false,
+        waiting_since: None,
+        warned_at: None,
+    };
+    loop {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            () = acceptor.accept_one() => {}
+        }
+    }
+}
+
+struct Acceptor<R> {
+    listener: TcpListener,
+    reception: R,
+    reserve: DescriptorReserve,
+    /// Whether the last client took a reserved descriptor.
+    lacks_descriptors: bool,
+    /// Since when clients have waited for memory. No client in the queue has waited longer.
+    waiting_since: Option<Instant>,
+    warned_at: Option<Instant>,
+}
+
+impl<R: Reception> Acceptor<R> {
+    async fn accept_one(&mut self) {
+        self.wait_for_a_descriptor().await;
+        let (client, peer) = match self.next_client().await {
+            Ok((client, peer)) => (client, canonical(peer)),
+            // The client closed the connection before it was accepted.
+            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => return,
+            Err(error) => {
+                self.warn(&error);
+                return sleep(BACK_OFF).await;
+            }
+        };
+        self.lacks_descriptors = self.reserve.includes(&client, self.client_use());
+        if self.lacks_descriptors {
+            self.warn(&Errno::MFILE.into());
+            // One client above the reserve is accepted for each listener, but the reserve for brokers stays free.
+            if self.reserve.includes(&client, DescriptorUse::Broker) {
+                return;
+            }
+        }
+        if self.wait_for_memory(&client).await {
+            self.reception.serve(client, peer);
+        } else {
+            self.reception.turn_away(peer);
+        }
+    }
+
+    async fn next_client(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
+        poll_fn(|cx| {
+            let accepted = self.listener.poll_accept(cx);
+            // At the end of a time slice, the listener is pending although clients wait.
+            if accepted.is_pending() && has_budget_remaining() {
+                self.waiting_since = None;
+            }
+            accepted
+        })
+        .await
+    }
+
+    async fn wait_for_a_descriptor(&mut self) {
+        while self.lacks_descriptors
+            && self
+                .reserve
+                .includes_next(&self.listener, self.client_use())
+        {
+            if self.has_waiting_client() && self.reception.close_silent_client(Newcomer::Unseen) {
+                yield_now().await;
+            } else {
+                sleep(BACK_OFF).await;
+            }
+        }
+    }
+
+    /// Returns whether the client fits, or has taken the place of a silent one.
+    async fn wait_for_memory(&mut self, client: &TcpStream) -> bool {
+        while !self.reception.has_memory() && !self.reception.close_silent_client(newcomer(client))
+        {
+            let since = *self.waiting_since.get_or_insert_with(Instant::now);
+            let left = self.reception.max_wait().saturating_sub(since.elapsed());
+            if left.is_zero() {
+                return false;
+            }
+            sleep(left.min(BACK_OFF)).await;
+        }
+        true
+    }
+
+    fn client_use(&self) -> DescriptorUse {
+        let expected = 1 + self.reception.without_broker();
+        DescriptorUse::Client { expected }
+    }
+
+    fn has_waiting_client(&self) -> bool {
+        let mut listeners = [PollFd::new(&self.listener, PollFlags::IN)];
+        poll(&mut listeners, Some(&Timespec::default())) == Ok(1)
+    }
+
+    fn warn(&mut self, error: &io::Error) {
+        if self.warned_at.is_none_or(|at| at.elapsed() >= QUIET) {
+            warn!(%error, "cannot accept clients");
+            self.warned_at = Some(Instant::now());
+        }
+    }
+}
+
+fn newcomer(client: &TcpStream) -> Newcomer {
+    match SockRef::from(client).peek(&mut [MaybeUninit::uninit()]) {
+        Ok(1..) => Newcomer::Ready,
+        _ => Newcomer::Silent,
+    }
+}
+
+/// The shortest time between two warnings.
+const QUIET: Duration = Duration::from_secs(10);
+/// The pause before the next check for free descriptors or memory.
+const BACK_OFF: Duration = Duration::from_millis(100);

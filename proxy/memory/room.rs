@@ -1,0 +1,112 @@
+//! Whether another client fits into the memory limit.
+//!
+//! Clients are admitted by the measured use, and not by what they could fill at worst, which would lock out an idle
+//! fleet at a third of the limit. Two things are added to that use. Each client keeps one free page, because any waiting
+//! byte takes a page, and a message to all clients must not cause a shortage. And a client that is still connecting has
+//! reserved what it will need, because thousands may be accepted before the first one has used anything.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// What an idle client takes, by the kind of its two connections.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ClientCost {
+    pub(crate) has_client_tls: bool,
+    pub(crate) has_broker_tls: bool,
+}
+
+impl ClientCost {
+    /// The bytes to reserve until the client's own handshake is over.
+    pub(crate) fn of_handshake(self) -> usize {
+        TLS_HANDSHAKE * usize::from(self.has_client_tls)
+    }
+
+    /// The bytes to reserve until its broker is connected.
+    pub(crate) fn of_dial(self) -> usize {
+        IDLE_CLIENT / 2 + TLS_HANDSHAKE * usize::from(self.has_broker_tls)
+    }
+
+    /// The bytes of the idle client, with its free page.
+    fn idle(self) -> usize {
+        let streams = usize::from(self.has_client_tls) + usize::from(self.has_broker_tls);
+        IDLE_CLIENT + streams * IDLE_TLS + PAGE
+    }
+}
+
+/// The memory that is left for further clients.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    connected: usize,
+    free: usize,
+}
+
+impl Room {
+    /// `used` includes the reservations.
+    pub(super) fn new(limit: usize, used: usize, connected: usize) -> Self {
+        let taken = used.saturating_add(connected * PAGE);
+        let free = (limit / 100 * MAX_PERCENT).saturating_sub(taken);
+        Self { connected, free }
+    }
+
+    /// The room in a process that has just started.
+    pub(crate) fn at_start(limit: usize) -> Self {
+        Self::new(limit, PROGRAM, 0)
+    }
+
+    pub(crate) fn is_full(self, cost: ClientCost) -> bool {
+        self.free < cost.idle()
+    }
+
+    /// The connected clients, and the further ones of this kind that fit.
+    pub(crate) fn fitting_clients(self, cost: ClientCost) -> usize {
+        self.connected + self.free / cost.idle()
+    }
+}
+
+/// Memory that a client will need soon. It counts as used until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    total: Arc<AtomicUsize>,
+    bytes: usize,
+}
+
+impl Reservation {
+    pub(super) fn new(total: &Arc<AtomicUsize>, bytes: usize) -> Self {
+        total.fetch_add(bytes, Relaxed);
+        let total = Arc::clone(total);
+        Self { total, bytes }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.total.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+/// The part of the limit that clients may take. It is just below the level at which connections rest.
+const MAX_PERCENT: usize = 88;
+/// The unit in which the kernel charges socket buffers on most systems.
+pub(super) const PAGE: usize = 4 << 10;
+/// An idle connection with its two sockets, on Linux 6.12. Linux 6.1 charges 2 KiB less.
+pub(super) const IDLE_CLIENT: usize = 11 << 10;
+/// What TLS adds to that, for each side that has it.
+const IDLE_TLS: usize = 8 << 10;
+/// TLS also holds certificates and keys until its handshake is over.
+const TLS_HANDSHAKE: usize = 20 << 10;
+/// The process without clients and with few rules.
+const PROGRAM: usize = 4 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_client_keeps_a_free_page() {
+        let (limit, plain) = (100 << 20, ClientCost::default());
+        assert!(!Room::new(limit, 48 << 20, 10_000).is_full(plain));
+        let full = Room::new(limit, 48 << 20, 10_240);
+        assert!(full.is_full(plain));
+        assert_eq!(full.fitting_clients(plain), 10_240);
+    }
+}

@@ -1,0 +1,258 @@
+//! The state of the memory that all connections share.
+//!
+//! There is no thread that watches the memory. It would learn of a shortage only after a serving thread had sent more,
+//! and had been killed for that. Instead, whoever asks for the pressure measures it again if it could have changed much.
+
+use std::future::poll_fn;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::room::PAGE;
+use super::stalls::Stalls;
+use super::{Budget, Gauge, Pressure, Reservation, Room, Stall, Usage};
+
+/// The budget of a process, and its use of a memory limit if it has one.
+#[derive(Debug)]
+pub(crate) struct Memory {
+    budget: Budget,
+    limited: Option<Limited>,
+    stalls: Stalls,
+    /// The sum of all reservations.
+    reserved: Arc<AtomicUsize>,
+}
+
+#[derive(Debug)]
+struct Limited {
+    limit: usize,
+    gauge: Box<dyn Gauge>,
+    /// The last measurement: what sizegate uses, and what other programs leave of the limit.
+    used: AtomicUsize,
+    available: AtomicUsize,
+    start: Instant,
+    /// When that measurement is outdated, in microseconds since `start`.
+    outdated_at: AtomicU64,
+    shortage: Mutex<Shortage>,
+}
+
+/// How long memory has been short.
+#[derive(Debug, Default)]
+struct Shortage {
+    /// Since when connections have rested without a break.
+    resting_since: Option<Instant>,
+    /// At the critical level: when the use last changed notably, and to what.
+    last_change: Option<(Instant, usize)>,
+}
+
+impl Default for Memory {
+    fn default() -> Self {
+        Self::unlimited(None)
+    }
+}
+
+impl Memory {
+    /// The memory of a process without a limit. `budget` is `--buffer-memory`.
+    pub(crate) fn unlimited(budget: Option<usize>) -> Self {
+        Self {
+            budget: budget.map(Budget::new).unwrap_or_default(),
+            limited: None,
+            stalls: Stalls::default(),
+            reserved: Arc::default(),
+        }
+    }
+
+    /// The same under a limit.
+    pub(crate) fn limited(budget: Option<usize>, limit: usize, gauge: Box<dyn Gauge>) -> Self {
+        // The first reading of a file allocates its buffer, so it must not be left to an emergency.
+        let usage = gauge.usage().unwrap_or_default();
+        let limited = Limited {
+            limit,
+            used: AtomicUsize::new(usage.own),
+            available: AtomicUsize::new(limit.saturating_sub(usage.others)),
+            gauge,
+            start: Instant::now(),
+            outdated_at: AtomicU64::new(0),
+            shortage: Mutex::default(),
+        };
+        // Loans stop at 70 % of the limit, so all of them can be filled below the critical level.
+        let budget = budget.unwrap_or((limit / 4).min(MAX_BUDGET));
+        Self {
+            limited: Some(limited),
+            ..Self::unlimited(Some(budget))
+        }
+    }
+
+    #[inline]
+    pub(crate) fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    pub(crate) fn is_limited(&self) -> bool {
+        self.limited.is_some()
+    }
+
+    /// The current level. This allocates nothing, and takes a lock only during a shortage.
+    #[inline]
+    pub(crate) fn pressure(&self) -> Pressure {
+        match &self.limited {
+            None => Pressure::None,
+            Some(limited) => Pressure::at(self.used_of(limited), limited.available()),
+        }
+    }
+
+    /// The bytes that sizegate uses; 0 without a limit.
+    pub(crate) fn used(&self) -> usize {
+        self.limited.as_ref().map_or(0, |it| self.used_of(it))
+    }
+
+    /// What is left beside these clients; none without a limit.
+    pub(crate) fn room(&self, connected: usize) -> Option<Room> {
+        let limited = self.limited.as_ref()?;
+        let used = self
+            .used_of(limited)
+            .saturating_add(self.reserved.load(Relaxed));
+        Some(Room::new(limited.available(), used, connected))
+    }
+
+    pub(crate) fn reserve(&self, bytes: usize) -> Reservation {
+        Reservation::new(&self.reserved, bytes)
+    }
+
+    /// Whether so many clients are connected that each further one gets only its page for the broker's bytes.
+    pub(crate) fn is_crowded(&self, connected: usize) -> bool {
+        let limited = self.limited.as_ref();
+        limited.is_some_and(|it| connected > it.limit / LIMIT_FOR_EACH_EARLY_CLIENT)
+    }
+
+    /// Lists a stalled connection whose buffers may hold this many bytes.
+    pub(crate) fn stall(&self, bytes: usize) -> Stall {
+        self.stalls.add(bytes)
+    }
+
+    /// During an emergency, the bytes in its buffers from which a connection has to reset itself.
+    ///
+    /// An emergency is the start of the critical level. The use may be over the limit, so no task may allocate
+    /// anything, not even a log line, until the resets have freed enough. It ends when they no longer make a difference.
+    #[inline]
+    pub(crate) fn emergency(&self) -> Option<usize> {
+        if self.pressure() < Pressure::Critical {
+            return None;
+        }
+        let (changed_at, _) = self.limited.as_ref()?.shortage().last_change?;
+        match changed_at.elapsed() {
+            age if age < EMERGENCY_STAGE => Some(FULL_SOCKETS),
+            // Admission has left one page for each client, so somebody must hold more than that.
+            age if age < 2 * EMERGENCY_STAGE => Some(PAGE),
+            _ => None,
+        }
+    }
+
+    /// Runs a task, but not during an emergency.
+    pub(crate) fn outside_emergencies<T>(
+        self: Arc<Self>,
+        task: impl Future<Output = T>,
+    ) -> impl Future<Output = T> {
+        // An `async fn` would reserve space for the task twice.
+        let mut task = Box::pin(task);
+        poll_fn(move |cx| {
+            if self.emergency().is_some() {
+                // A timer would have to be allocated.
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            task.as_mut().poll(cx)
+        })
+    }
+
+    #[inline]
+    fn used_of(&self, limited: &Limited) -> usize {
+        let now = Instant::now();
+        if microseconds(now - limited.start) >= limited.outdated_at.load(Relaxed) {
+            self.measure(limited, now);
+        }
+        limited.used.load(Relaxed)
+    }
+
+    /// Measures the use, and takes the measures that need no connection's task.
+    #[cold]
+    fn measure(&self, limited: &Limited, now: Instant) {
+        let before = (limited.used.load(Relaxed), limited.available());
+        let (used, limit) = match limited.gauge.usage() {
+            Some(Usage { own, others }) => (own, limited.limit.saturating_sub(others)),
+            None => before,
+        };
+        let headroom = limit.saturating_sub(used) as u64;
+        let valid_for = (headroom / BYTES_PER_MICROSECOND).clamp(MIN_VALIDITY, MAX_VALIDITY);
+        limited.used.store(used, Relaxed);
+        limited.available.store(limit, Relaxed);
+        limited
+            .outdated_at
+            .store(microseconds(now - limited.start) + valid_for, Relaxed);
+
+        let level = Pressure::at(used, limit);
+        self.budget.set_lending(level < Pressure::NoLoans);
+        if level.max(Pressure::at(before.0, before.1)) < Pressure::Resting {
+            return;
+        }
+        let rested = limited.shortage().update(level, used, limit, now);
+        // If resting does not help, stalled connections would slow all others down for as long as they stay.
+        let target = if rested < MAX_RESTING {
+            Pressure::Closing
+        } else {
+            Pressure::Resting
+        };
+        if level >= target {
+            self.stalls.close(used - target.begins_at(limit) + 1);
+        }
+    }
+}
+
+impl Limited {
+    #[inline]
+    fn available(&self) -> usize {
+        self.available.load(Relaxed)
+    }
+
+    fn shortage(&self) -> MutexGuard<'_, Shortage> {
+        self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Shortage {
+    /// Records a measurement. Returns how long connections have been resting.
+    fn update(&mut self, level: Pressure, used: usize, limit: usize, now: Instant) -> Duration {
+        let has_changed = |(_, earlier): (Instant, usize)| used.abs_diff(earlier) > limit / 100;
+        if level < Pressure::Critical {
+            self.last_change = None;
+        } else if self.last_change.is_none_or(has_changed) {
+            self.last_change = Some((now, used));
+        }
+        if level < Pressure::Resting {
+            self.resting_since = None;
+            return Duration::ZERO;
+        }
+        now.saturating_duration_since(*self.resting_since.get_or_insert(now))
+    }
+}
+
+fn microseconds(duration: Duration) -> u64 {
+    duration.as_micros() as u64
+}
+
+/// A limit of many GiB is usually meant for other programs too.
+const MAX_BUDGET: usize = 512 << 20;
+/// The larger buffers of the early clients then take less than a hundredth of the limit.
+const LIMIT_FOR_EACH_EARLY_CLIENT: usize = 512 << 10;
+/// 10 GB/s is more than peers can send. A measurement is valid until they could have filled the rest of the limit.
+const BYTES_PER_MICROSECOND: u64 = 10_000;
+/// In microseconds. Measuring takes about a tenth of the shortest time.
+const MIN_VALIDITY: u64 = 200;
+const MAX_VALIDITY: u64 = 100_000;
+const MAX_RESTING: Duration = Duration::from_secs(10);
+/// Longer than a rest, so that each connection with waiting bytes has a turn in each stage.
+const EMERGENCY_STAGE: Duration = Duration::from_millis(600);
+/// More than a connection holds unless it was fast, or its client uploads.
+const FULL_SOCKETS: usize = 24 << 10;

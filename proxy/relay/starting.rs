@@ -1,0 +1,50 @@
+//! Keeps connections that are still starting from exhausting the memory.
+//!
+//! Such a connection has no pump that could reset it, but its TLS state and its unread bytes take memory like any other.
+
+use std::future::poll_fn;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::task::Poll;
+
+use gate::{Ending, Reason};
+
+use super::RelayContext;
+use super::record::ConnectionRecord;
+use crate::telemetry::Incident;
+
+/// Runs the start of a connection, but not during an emergency. Returns `None` if it is closed for lack of memory.
+///
+/// It is listed as the smallest of all stalls, so it is closed when no stalled connection is left.
+pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
+    shared: &Arc<RelayContext>,
+    (connection, peer): (u64, SocketAddr),
+    start: F,
+) -> impl Future<Output = Option<T>> + use<T, F> {
+    let shared = Arc::clone(shared);
+    let stall = shared
+        .memory()
+        .is_limited()
+        .then(|| shared.memory().stall(0));
+    let mut running = Some((Box::pin(start), stall));
+    poll_fn(move |cx| {
+        if let Some((_, Some(stall))) = &mut running
+            && stall.poll_closed(cx).is_ready()
+        {
+            // This closes the sockets.
+            running = None;
+        }
+        if shared.memory().emergency().is_some() {
+            // A timer would have to be allocated.
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        if let Some((start, _)) = &mut running {
+            return start.as_mut().poll(cx);
+        }
+        let record = ConnectionRecord::new(&shared.metrics, connection, peer);
+        record.incident(Incident::Evicted, None);
+        record.close_early(Ending::ours(Reason::TooManyConnections), None);
+        Poll::Ready(None)
+    })
+}
