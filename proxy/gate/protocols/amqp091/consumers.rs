@@ -86,6 +86,10 @@ impl Consumers {
         Prefetch::new(self.prefetch_count)
     }
 
+    pub(super) fn are_several(&self) -> bool {
+        self.known.len() > 1
+    }
+
     /// Counts a delivery to a consumer in the transaction with this number.
     pub(super) fn fill(
         &mut self,

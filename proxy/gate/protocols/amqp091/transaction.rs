@@ -26,6 +26,8 @@ pub(super) struct Transaction {
     settled: Vec<u8>,
     /// Whether the client has received or sent a message, and so has a reason of its own to commit.
     has_work: bool,
+    /// Whether it has ever committed without such a reason, as a timer does.
+    commits_by_itself: bool,
     /// Why the latest delivery was refused.
     refusal: Option<Refused>,
     /// Whether a prefetch is full, and holds a refused delivery.
@@ -46,6 +48,7 @@ impl Transaction {
     pub(super) fn commit(&mut self) {
         *self = Self {
             number: self.number + 1,
+            commits_by_itself: self.commits_by_itself || !self.has_work,
             ..Self::default()
         };
     }
@@ -89,8 +92,12 @@ impl Transaction {
     }
 
     /// How long a blocked client may take to commit by itself.
-    fn patience(&self) -> Duration {
-        if self.has_work { BATCH_WAIT } else { IDLE_WAIT }
+    fn patience(&self, has_other_consumers: bool) -> Duration {
+        if self.has_work || self.commits_by_itself || has_other_consumers {
+            BATCH_WAIT
+        } else {
+            IDLE_WAIT
+        }
     }
 }
 
@@ -128,7 +135,7 @@ impl Connection {
             }
             // A client that holds a job commits when it is done, however long that takes.
             let waits = transaction.is_blocked && state.jobs.is_empty();
-            let wait = waits.then(|| transaction.patience());
+            let wait = waits.then(|| transaction.patience(state.consumers.are_several()));
             next = earliest(next, transaction.timer.set(wait, now));
             true
         });
@@ -152,6 +159,6 @@ impl Connection {
 
 /// The wait for a client that has nothing to commit. Some commit every second all the same.
 const IDLE_WAIT: Duration = Duration::from_secs(3);
-/// The wait for a client whose batch is one message short. It usually has a timer for incomplete batches, and a close
-/// before that timer would undo its work again and again.
+/// The wait for a client that is likely to commit: after a message for another consumer, or with a timer, as for a batch
+/// that is one message short. A close before that commit would undo the reject again and again.
 const BATCH_WAIT: Duration = Duration::from_secs(60);
