@@ -40,11 +40,18 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
+const RELEASES: [&str; 5] = [
+    "commit_d762efa",
+    "commit_cb43c04",
+    "commit_458c18b",
+    "commit_9290d24",
+    "version_0_1_2",
+];
 
 /// The lines of a fixture of all releases, without comments.
 fn lines(file: &str) -> Vec<String> {
-    let read = |commit| fs::read_to_string(format!("{FOLDER}/commit_{commit}/{file}")).unwrap();
-    let text = ["d762efa", "cb43c04", "458c18b"].map(read).concat();
+    let read = |release| fs::read_to_string(format!("{FOLDER}/{release}/{file}")).unwrap();
+    let text = RELEASES.map(read).concat();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.map(str::to_owned).collect()
 }
@@ -56,6 +63,7 @@ fn released_command_lines_and_limits_files_are_accepted() {
     for line in lines("command-lines.txt") {
         let words = line.split(' ').map(|word| {
             let word = word.replace("/tls/", &certificates.file(""));
+            let word = word.replace("/released/", &format!("{FOLDER}/"));
             word.replace("/limits/", &format!("{FOLDER}/commit_cb43c04/"))
         });
         let output = program().args(words).arg("--check").output().unwrap();
