@@ -1,4 +1,4 @@
-# Makes prometheus-operator scrape all sizegate pods in this namespace.
+# Makes prometheus-operator scrape sizegate in this namespace. Set the selector to your broker's labels.
 #
 # The port is selected by its name, which also works for native sidecars. Remove the annotations
 # prometheus.io/* from the pods, or each pod is scraped twice.
