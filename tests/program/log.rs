@@ -113,7 +113,7 @@ fn thousands_of_clients_may_be_unidentified_at_once() {
         .map(|_| std::net::TcpStream::connect(conversation.sidecar.listen()).unwrap())
         .collect();
     let _last = conversation.client(Version::V311, "last");
-    let connect = crate::support::mqtt::Connect::new(Version::V311, "first").encode();
+    let connect = Connect::new(Version::V311, "first").encode();
     first.send(&connect);
     conversation.broker.accept().expect(connect, "CONNECT");
 }

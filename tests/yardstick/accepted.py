@@ -23,11 +23,16 @@ def waits_for_no_answer(case: Case) -> bool:
     return case.is_oversized and case.scenario not in ACKNOWLEDGED
 
 
+def gets_a_nack(case: Case) -> bool:
+    is_on_py_amqp = case.library.name in ("py-amqp", "kombu", "Celery")
+    return case.library.protocol == AMQP_091 and case.scenario in ACKNOWLEDGED and not is_on_py_amqp
+
+
 ACKNOWLEDGED = (scenarios.publish_with_acknowledgements, scenarios.idle, scenarios.fleet)
 ACCEPTED = [
     Difference(
         {NO_REASON},
-        lambda case, _way, _faults: case.library.protocol == AMQP_091 and case.scenario in ACKNOWLEDGED,
+        lambda case, _way, _faults: gets_a_nack(case),
         "A basic.nack has no text, so its sender learns the sizes only from sizegate's log.",
     ),
     Difference(

@@ -104,8 +104,9 @@ impl<Source: Copy + PartialEq> Jobs<Source> {
         self.runs.insert(at, run);
         if self.runs.len() == MAX_RUNS
             && let Some(oldest) = self.runs.pop_front()
+            && let Some(next) = self.runs.front_mut()
         {
-            self.runs[0].first = oldest.first;
+            next.first = oldest.first;
         }
     }
 }
