@@ -19,7 +19,7 @@ from pathlib import Path
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
 from libraries import LIBRARIES, MQTT
 from play import HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS
+from scenarios import SCENARIOS, storm
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -59,8 +59,14 @@ def play_all(site: Site, ways: dict[str, dict[str, Entrance]], chosen: list[Case
     plays = {}
     with ThreadPoolExecutor(MAX_PLAYS) as pool:
         for case in chosen:
-            wait_for_a_processor()
-            plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
+            if case.scenario is not storm:
+                wait_for_a_processor()
+                plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
+    # A storm overflows the broker's queue of new connections, so nothing runs beside it.
+    with ThreadPoolExecutor(1) as pool:
+        for case in chosen:
+            if case.scenario is storm:
+                plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
     return {case: {way: it.result() for way, it in results.items()} for case, results in plays.items()}
 
 

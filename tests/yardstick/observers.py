@@ -2,6 +2,7 @@
 
 import contextlib
 import queue
+import select
 import re
 import threading
 import time
@@ -65,8 +66,21 @@ class MqttObserver:
         self.client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2)
         self.client.on_message = lambda _client, _data, message: self.bodies.put(message.payload)
         self.client.on_subscribe = lambda *_: self.subscribed.set()
+        # With this callback, paho leaves all writing to the thread.
+        self.client.on_socket_register_write = lambda *_: None
         self.client.connect("127.0.0.1", port)
-        self.client.loop_start()
+        self.thread = threading.Thread(target=self.serve, daemon=True)
+        self.thread.start()
+
+    def serve(self) -> None:
+        """paho's own loop uses select(), which fails for descriptors above 1,023."""
+        poller = select.poll()
+        while connection := self.client.socket():
+            poller.register(connection, select.POLLIN | select.POLLOUT * self.client.want_write())
+            if poller.poll(100):
+                self.client.loop_read()
+                self.client.loop_write()
+            self.client.loop_misc()
 
     def create(self, address: str) -> None:
         """A topic needs no declaration."""
@@ -88,4 +102,4 @@ class MqttObserver:
 
     def close(self) -> None:
         self.client.disconnect()
-        self.client.loop_stop()
+        self.thread.join()
