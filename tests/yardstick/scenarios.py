@@ -110,7 +110,8 @@ def poll_a_queue(play: Play) -> None:
 
 def subscriber_pauses(play: Play) -> None:
     """The readings fit into the buffers of a direct connection, which are much larger on the broker's host."""
-    count = 7_000 if play.case.library.protocol == MQTT and not play.case.is_remote else 1_500
+    # Beyond mosquitto's queue of 1,000, a remote burst has to fit into its send buffer, however late sizegate runs.
+    count = 7_000 if play.case.library.protocol == MQTT and not play.case.is_remote else 1_250
     readings = [f"reading-{number}" for number in range(count)]
     client = play.connect(acknowledged=False)
     client.call("subscribe", play.inbox, 0)
