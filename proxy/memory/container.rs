@@ -7,10 +7,11 @@
 use std::fmt::Debug;
 use std::fs::{File, read_to_string};
 use std::os::unix::fs::FileExt;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::{Path, PathBuf};
 
 /// Measures the use of memory. The simulation has one of its own.
-pub(crate) trait Gauge: Debug + Send + Sync {
+pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// None if it cannot be read now. This must not allocate.
     fn usage(&self) -> Option<Usage>;
 }

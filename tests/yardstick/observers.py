@@ -2,8 +2,8 @@
 
 import contextlib
 import queue
-import select
 import re
+import select
 import threading
 import time
 from collections.abc import Iterator

@@ -1,6 +1,7 @@
 """What ordinary applications do. Each scenario is played within the limit, and with one oversized message."""
 
 import dataclasses
+import threading
 import time
 from collections.abc import Callable
 
@@ -108,15 +109,20 @@ def poll_a_queue(play: Play) -> None:
     end_with_a_large_message(play, client)
 
 
+few_senders = threading.Semaphore(4)
+"""If all observers sent at once, each would take so long that the pause outlasts the shortened heartbeats."""
+
+
 def subscriber_pauses(play: Play) -> None:
     """The readings fit into the buffers of a direct connection, which are much larger on the broker's host."""
     # Beyond mosquitto's queue of 1,000, a remote burst has to fit into its send buffer, however late sizegate runs.
     count = 7_000 if play.case.library.protocol == MQTT and not play.case.is_remote else 1_250
     readings = [f"reading-{number}" for number in range(count)]
-    client = play.connect(acknowledged=False)
-    client.call("subscribe", play.inbox, 0)
-    client.call("sync")
-    play.observer.send(play.inbox, readings, 200)
+    with few_senders:
+        client = play.connect(acknowledged=False)
+        client.call("subscribe", play.inbox, 0)
+        client.call("sync")
+        play.observer.send(play.inbox, readings, 200)
     time.sleep(2)
     play.add(LOST, len(set(readings) - set(play.receive(client, count))))
     end_with_a_large_message(play, client)

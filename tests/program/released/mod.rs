@@ -260,3 +260,9 @@ fn a_certificate_is_for_all_listeners_unless_one_has_a_scheme() {
         assert_eq!(serve_tls, expected, "{second}");
     }
 }
+
+/// This only has to compile.
+const _: fn() = || {
+    fn is_unwind_safe<T: std::panic::UnwindSafe + std::panic::RefUnwindSafe>() {}
+    is_unwind_safe::<sizegate::relay::ClientCounts>();
+};
