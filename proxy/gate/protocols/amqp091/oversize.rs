@@ -86,6 +86,7 @@ impl Connection {
                     replies.in_transaction = Some(RefusedDelivery {
                         consumer: deliver.consumer_tag.into(),
                         why: Refused { text, failed },
+                        is_redelivered: deliver.redelivered,
                     });
                 }
             }

@@ -26,8 +26,9 @@ pub(super) struct Transaction {
     settled: Vec<u8>,
     /// Whether the client has received or sent a message, and so has a reason of its own to commit.
     has_work: bool,
-    /// Whether it has ever committed without such a reason, as a timer does.
-    commits_by_itself: bool,
+    /// Whether it may commit without such a reason, as a timer does. It has done so before, or the refused message has
+    /// come back, perhaps because an earlier channel was closed before its timer.
+    may_commit_by_itself: bool,
     /// Why the latest delivery was refused.
     refusal: Option<Refused>,
     /// Whether a prefetch is full, and holds a refused delivery.
@@ -41,6 +42,7 @@ pub(super) struct Transaction {
 pub(super) struct RefusedDelivery {
     pub(super) consumer: Box<[u8]>,
     pub(super) why: Refused,
+    pub(super) is_redelivered: bool,
 }
 
 impl Transaction {
@@ -48,7 +50,7 @@ impl Transaction {
     pub(super) fn commit(&mut self) {
         *self = Self {
             number: self.number + 1,
-            commits_by_itself: self.commits_by_itself || !self.has_work,
+            may_commit_by_itself: self.may_commit_by_itself || !self.has_work,
             ..Self::default()
         };
     }
@@ -93,7 +95,7 @@ impl Transaction {
 
     /// How long a blocked client may take to commit by itself.
     fn patience(&self, has_other_consumers: bool) -> Duration {
-        if self.has_work || self.commits_by_itself || has_other_consumers {
+        if self.has_work || self.may_commit_by_itself || has_other_consumers {
             BATCH_WAIT
         } else {
             IDLE_WAIT
@@ -115,6 +117,7 @@ impl Connection {
             let (consumer, number) = (&delivery.consumer, transaction.number);
             transaction.record_fill(state.consumers.fill(consumer, number, Delivered::Refused));
             transaction.refusal = Some(delivery.why);
+            transaction.may_commit_by_itself |= delivery.is_redelivered;
             self.uncommitted.insert(channel);
         }
     }

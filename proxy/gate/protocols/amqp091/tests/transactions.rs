@@ -8,9 +8,11 @@ use super::*;
 const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
 const IDLE: Option<Duration> = Some(Duration::from_secs(3));
 const BATCH: Option<Duration> = Some(Duration::from_secs(60));
+/// The place of that flag in a basic.deliver to a consumer with a name of one letter.
+const REDELIVERED_AT: usize = 21;
 
 /// Plays steps on channel 1, in a transaction. `a` and `b` start these consumers. `small:a` and `large:a` are
-/// deliveries, and `ack` acknowledges the latest small one.
+/// deliveries, `again:a` is a large redelivery, and `ack` acknowledges the latest small one.
 fn play(terms: Terms, steps: &str) -> TestGate {
     let mut gate = opened(terms);
     gate.forwards(Client, tx(1, 10));
@@ -33,9 +35,11 @@ fn play(terms: Terms, steps: &str) -> TestGate {
                 job = tag;
                 gate.forwards(Broker, deliver(100, object, tag));
             }
-            "large" => {
+            "large" | "again" => {
                 tag += 1;
-                gate.drops(Broker, deliver(101, object, tag));
+                let mut frames = deliver(101, object, tag);
+                frames[REDELIVERED_AT] = u8::from(verb == "again");
+                gate.drops(Broker, frames);
                 gate.sends(Broker, reject(1, tag));
             }
             "ack" => gate.forwards(Client, ack(1, job, true)),
@@ -57,6 +61,7 @@ fn a_channel_is_closed_only_if_a_refused_delivery_blocks_a_consumer_that_holds_n
         ("prefetch:1 a prefetch:9 b large:a", BATCH),
         ("global:2 a b large:a large:b", IDLE),
         ("prefetch:1 a commit large:a", BATCH),
+        ("prefetch:1 a again:a", BATCH),
         ("prefetch:2 a large:a small:a ack", BATCH),
         ("prefetch:1 a large:a publish", BATCH),
         ("prefetch:1 a b large:a small:b ack", BATCH),
