@@ -104,21 +104,6 @@ fn a_setting_with_side_effects_is_a_warning_at_the_start() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
-fn thousands_of_clients_may_be_unidentified_at_once() {
-    sizegate::transport::descriptors::raise_limit();
-    let conversation = Conversation::start(&["--handshake-timeout=10m"]);
-    let mut first = conversation.connect();
-    let _storm: Vec<_> = (0..3_000)
-        .map(|_| std::net::TcpStream::connect(conversation.sidecar.listen()).unwrap())
-        .collect();
-    let _last = conversation.client(Version::V311, "last");
-    let connect = Connect::new(Version::V311, "first").encode();
-    first.send(&connect);
-    conversation.broker.accept().expect(connect, "CONNECT");
-}
-
-#[test]
 fn the_ceiling_of_discarded_bytes_is_named() {
     let conversation = Conversation::start(&[
         "--max-message-size=16",

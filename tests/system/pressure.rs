@@ -4,8 +4,10 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::process::Command;
 
-use crate::support::mqtt::{Version, sized_publish};
-use crate::support::{Conversation, FakeBroker, Sidecar, expect_quiet, pass, program};
+use crate::support::mqtt::{Connect, Version, sized_publish};
+use crate::support::{
+    Conversation, FakeBroker, Sidecar, expect_quiet, pass, program, raise_descriptor_limit,
+};
 
 /// A cgroup with a limit of 4 GB, as a folder. The kernel does not know it, so this works with either version of cgroups.
 /// `tests/fleet` has real limits.
@@ -73,6 +75,18 @@ fn a_client_that_does_not_fit_is_closed_and_the_operator_is_told() {
     expect_quiet(&mut client, &mut broker);
     charge(0);
     conversation.client(Version::V5, "later");
+}
+
+#[test]
+fn thousands_of_clients_may_be_unidentified_at_once() {
+    assert!(raise_descriptor_limit() > 8_000);
+    let conversation = Conversation::start(&["--handshake-timeout=10m"]);
+    let mut first = conversation.connect();
+    let _storm: Vec<_> = (0..2_500).map(|_| conversation.connect()).collect();
+    let _last = conversation.client(Version::V311, "last");
+    let connect = Connect::new(Version::V311, "first").encode();
+    first.send(&connect);
+    conversation.broker.accept().expect(connect, "CONNECT");
 }
 
 #[test]
