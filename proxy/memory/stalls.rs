@@ -1,4 +1,4 @@
-//! The connections whose receiver does not read, so that the ones that hold most memory can be closed first.
+//! The list of stalled connections. It is sorted by their memory, so that the largest can be closed first.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;

@@ -25,7 +25,7 @@ pub(crate) struct Circumstances {
     pub(crate) blocks_its_consumer: bool,
 }
 
-/// What sizegate does in addition to dropping the message.
+/// The measure that sizegate takes in addition to dropping the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Escalation {
     /// The transaction is rolled back. AMQP 0-9-1 closes the channel for that.
