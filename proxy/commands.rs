@@ -4,20 +4,10 @@ use std::ffi::OsString;
 
 use argh::{FromArgs, SubCommands};
 
-use crate::cli::{self, EarlyExit};
+use crate::cli::{self, Command, EarlyExit};
 use crate::config::{self, Config};
-use crate::live::suggest::SuggestArgs;
-use crate::live::top::TopArgs;
 use crate::memory::Container;
 use crate::telemetry::MemoryLimit;
-
-/// The subcommands.
-#[derive(Debug, FromArgs)]
-#[argh(subcommand)]
-enum Command {
-    Top(TopArgs),
-    Suggest(SuggestArgs),
-}
 
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
 pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use super::TypedFlag;
+use super::{TypedFlag, without_password};
 
 /// The address of the admin port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -213,17 +213,6 @@ pub(super) fn imply_tls(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
         line: None,
     });
     Ok(())
-}
-
-/// A word without the credentials and the query that it has if it is a URL.
-pub(super) fn without_password(word: &str) -> String {
-    let (scheme, rest) = word.split_at(word.find("://").map_or(0, |at| at + 3));
-    let (mask, rest) = match rest.rsplit_once('@') {
-        Some((login, rest)) if login.contains(':') || !scheme.is_empty() => ("***@", rest),
-        _ => ("", rest),
-    };
-    let query = rest.split_once('?').filter(|_| !scheme.is_empty());
-    format!("{scheme}{mask}{}", query.map_or(rest, |(rest, _)| rest))
 }
 
 /// A host: a name, an IPv4 address, or an IPv6 address without its brackets.

@@ -1,8 +1,13 @@
-//! All flags. The comment of a flag is its text in the help and the man page.
+//! The flags that are public fields. The file is long because it is one list, in the order of the help.
+//!
+//! The comment of a field is its text in the help, the man page and the completions, and ends with its default
+//! as a user would type it. A new field would break programs that build or match [`Args`], so new flags belong
+//! in `later.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
+use argh::{ArgsInfo, FromArgs};
 use certs::MinVersion;
 use gate::policy::{ByteSize, OnOversize};
 use gate::protocols::amqp10::Presettled;
@@ -12,218 +17,391 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::table::{Arity, Definition, FlagPlace, Once, Optional, Repeated, Switch, define_flags};
-use super::{AdminAddress, Flag, ForListener, ListenAddress, Shell, Upstream, values};
+use super::{AdminAddress, ForListener, ListenAddress, Shell, Upstream, values};
 use crate::telemetry::LogFormat;
 
-define_flags! {
-    "connections" in CommandLine {
-        /// where clients connect, and how: by tcp:// (the default), tls://, ws:// or wss://; port 0 picks a
-        /// free one. Repeatable, required
-        "--listen [SCHEME://]ADDR:PORT" => listen: Vec<ListenAddress> = Repeated(values::listen);
+/// A transparent proxy that keeps oversized messages away from a broker.
+#[derive(Clone, Debug, PartialEq, Eq, FromArgs, ArgsInfo)]
+#[argh(help_triggers("--help"))]
+pub struct Args {
+    // Section "connections".
+    //
+    /// where clients connect, and how: by tcp:// (the default), tls://, ws:// or wss://; port 0 picks a free
+    /// one. Repeatable, required
+    #[argh(option, arg_name = "[SCHEME://]ADDR:PORT", from_str_fn(values::listen))]
+    pub listen: Vec<ListenAddress>,
 
-        /// the broker: one for all listeners, or one for each listener in the same order. Repeatable; without
-        /// --original-destination, required
-        "--upstream HOST:PORT" => upstream: Vec<Upstream> = Repeated(values::upstream);
+    /// the broker: one for all listeners, or one for each listener in the same order. Repeatable; without
+    /// --original-destination, required
+    #[argh(option, arg_name = "HOST:PORT", from_str_fn(values::upstream))]
+    pub upstream: Vec<Upstream>,
 
-        /// for listeners without an --upstream: connect each client to the destination it had before the packet
-        /// filter redirected it
-        "--original-destination" => original_destination: bool = Switch;
+    /// for listeners without an --upstream: connect each client to the destination it had before the packet
+    /// filter redirected it
+    #[argh(switch)]
+    pub original_destination: bool,
 
-        /// the protocols that clients may speak; auto detects the protocol by the first bytes
-        "--protocol auto|amqp10|amqp091|mqtt" => protocol: ProtocolChoice = Once(values::protocol, "auto");
+    /// the protocols that clients may speak; auto detects the protocol by the first bytes [default: auto]
+    #[argh(
+        option,
+        arg_name = "auto|amqp10|amqp091|mqtt",
+        default = "ProtocolChoice::Auto",
+        from_str_fn(values::protocol)
+    )]
+    pub protocol: ProtocolChoice,
 
-        /// what to do with a client whose first bytes belong to none of these protocols
-        "--on-unknown close|forward" => on_unknown: OnUnknown = Once(values::on_unknown, "close");
+    /// what to do with a client whose first bytes belong to none of these protocols [default: close]
+    #[argh(
+        option,
+        arg_name = "close|forward",
+        default = "OnUnknown::Close",
+        from_str_fn(values::on_unknown)
+    )]
+    pub on_unknown: OnUnknown,
 
-        /// the maximum number of connected clients. Above it, a new client replaces the unidentified one that has
-        /// been silent for longest, or is rejected. 0 is no maximum
-        "--max-connections N" => max_connections: usize = Once(values::count, "0");
+    /// the maximum number of connected clients. Above it, a new client replaces the unidentified one that has
+    /// been silent for longest, or is rejected. 0 is no maximum [default: 0]
+    #[argh(option, arg_name = "N", default = "0", from_str_fn(values::count))]
+    pub max_connections: usize,
 
-        /// clients from this network must send a PROXY header, version 1 or 2; all other clients must not. A
-        /// listener before the network limits the flag to this listener. Repeatable
-        "--proxy-protocol-from [ADDR:PORT=]CIDR" =>
-            proxy_protocol_from: Vec<ForListener<IpNet>> = Repeated(values::proxies);
+    /// clients from this network must send a PROXY header, version 1 or 2; all other clients must not. A
+    /// listener before the network limits the flag to this listener. Repeatable
+    #[argh(option, arg_name = "[ADDR:PORT=]CIDR", from_str_fn(values::proxies))]
+    pub proxy_protocol_from: Vec<ForListener<IpNet>>,
 
-        /// on WebSocket listeners, take the client's address from the X-Forwarded-For header of proxies in this
-        /// network. Repeatable
-        "--forwarded-for-from CIDR" => forwarded_for_from: Vec<IpNet> = Repeated(values::network);
+    /// on WebSocket listeners, take the client's address from the X-Forwarded-For header of proxies in this
+    /// network. Repeatable
+    #[argh(option, arg_name = "CIDR", from_str_fn(values::network))]
+    pub forwarded_for_from: Vec<IpNet>,
 
-        /// the version of the PROXY header that sends the client's address to the broker
-        "--send-proxy-protocol none|v1|v2" =>
-            send_proxy_protocol: Option<Version> = Once(values::send_proxy_protocol, "none");
+    /// the version of the PROXY header that sends the client's address to the broker [default: none]
+    #[argh(
+        option,
+        arg_name = "none|v1|v2",
+        default = "None",
+        from_str_fn(values::send_proxy_protocol)
+    )]
+    pub send_proxy_protocol: Option<Version>,
 
-        /// pages of this origin may connect by WebSocket; without it, all pages may. Repeatable
-        "--websocket-origin ORIGIN" => websocket_origin: Vec<String> = Repeated(values::origin);
+    /// pages of this origin may connect by WebSocket; without it, all pages may. Repeatable
+    #[argh(option, arg_name = "ORIGIN", from_str_fn(values::origin))]
+    pub websocket_origin: Vec<String>,
 
-        /// a user that may only log in from a loopback address, such as RabbitMQ's guest. All other clients
-        /// must then log in with a readable user name. Repeatable
-        "--local-user NAME" => local_user: Vec<String> = Repeated(values::user);
-    }
+    /// a user that may only log in from a loopback address, such as RabbitMQ's guest. All other clients must
+    /// then log in with a readable user name. Repeatable
+    #[argh(option, arg_name = "NAME", from_str_fn(values::user))]
+    pub local_user: Vec<String>,
 
-    "limits" in LimitsFile {
-        /// the largest message that a client may send, inclusive; 0 is no limit
-        "--max-message-size SIZE" => max_message_size: ByteSize = Once(values::size, "0");
+    // Section "limits".
+    //
+    /// the largest message that a client may send, inclusive; 0 is no limit [default: 0]
+    #[argh(
+        option,
+        arg_name = "SIZE",
+        default = "ByteSize(0)",
+        from_str_fn(values::size)
+    )]
+    pub max_message_size: ByteSize,
 
-        /// the largest message that a client may receive, inclusive; 0 is no limit
-        "--max-receive-size SIZE" => max_receive_size: ByteSize = Once(values::size, "0");
+    /// the largest message that a client may receive, inclusive; 0 is no limit [default: 0]
+    #[argh(
+        option,
+        arg_name = "SIZE",
+        default = "ByteSize(0)",
+        from_str_fn(values::size)
+    )]
+    pub max_receive_size: ByteSize,
 
-        /// a limit for messages from certain clients or to certain addresses: SELECTOR[,SELECTOR...]=SIZE,
-        /// such as user:camera,address:images/#=2Mi. The selectors are peer:, address:, client:, user:, group: and
-        /// vhost:. Repeatable
-        "--limit RULE" => limit: Vec<String> = Repeated(values::text);
+    /// a limit for messages from certain clients or to certain addresses: SELECTOR[,SELECTOR...]=SIZE, such as
+    /// user:camera,address:images/#=2Mi. The selectors are peer:, address:, client:, user:, group: and vhost:.
+    /// Repeatable
+    #[argh(option, arg_name = "RULE")]
+    pub limit: Vec<String>,
 
-        /// the same for messages that clients receive. Repeatable
-        "--receive-limit RULE" => receive_limit: Vec<String> = Repeated(values::text);
+    /// the same for messages that clients receive. Repeatable
+    #[argh(option, arg_name = "RULE")]
+    pub receive_limit: Vec<String>,
 
-        /// a rate above which the messages of certain clients are delayed, such as user:*=1Mi/s or
-        /// client:sensor-*=20msg/s; 0 is no limit. Repeatable
-        "--rate RULE" => rate: Vec<String> = Repeated(values::text);
+    /// a rate above which the messages of certain clients are delayed, such as user:*=1Mi/s or
+    /// client:sensor-*=20msg/s; 0 is no limit. Repeatable
+    #[argh(option, arg_name = "RULE")]
+    pub rate: Vec<String>,
 
-        /// the most connections of certain clients, such as user:*=100; 0 is no limit. Repeatable
-        "--connections RULE" => connections: Vec<String> = Repeated(values::text);
+    /// the most connections of certain clients, such as user:*=100; 0 is no limit. Repeatable
+    #[argh(option, arg_name = "RULE")]
+    pub connections: Vec<String>,
 
-        /// the users in a group, for rules: VHOST/NAME=USER[,USER...]. Repeatable
-        "--group GROUP" => group: Vec<String> = Repeated(values::text);
+    /// the users in a group, for rules: VHOST/NAME=USER[,USER...]. Repeatable
+    #[argh(option, arg_name = "GROUP")]
+    pub group: Vec<String>,
 
-        /// where to find the vhost of an MQTT client: in the server name of TLS, before the colon of the user
-        /// name, or nowhere
-        "--mqtt-vhost sni|username|none" => mqtt_vhost: VhostSource = Once(values::mqtt_vhost, "sni");
+    /// where to find the vhost of an MQTT client: in the server name of TLS, before the colon of the user name,
+    /// or nowhere [default: sni]
+    #[argh(
+        option,
+        arg_name = "sni|username|none",
+        default = "VhostSource::ServerName",
+        from_str_fn(values::mqtt_vhost)
+    )]
+    pub mqtt_vhost: VhostSource,
 
-        /// the largest packet that is not a message (CONNECT, SUBSCRIBE and the like); auto is 128Ki, and lets
-        /// an accepted client's SUBSCRIBE and the like be as large as its messages
-        "--max-control-size SIZE|auto" => max_control_size: ByteSize = Once(values::control_size, "auto");
+    /// the largest packet that is not a message (CONNECT, SUBSCRIBE and the like); auto is 128Ki, and lets an
+    /// accepted client's SUBSCRIBE and the like be as large as its messages [default: auto]
+    #[argh(
+        option,
+        arg_name = "SIZE|auto",
+        default = "values::AUTO_CONTROL_SIZE",
+        from_str_fn(values::control_size)
+    )]
+    pub max_control_size: ByteSize,
 
-        /// which bytes of an MQTT PUBLISH count as its size
-        "--mqtt-size packet|remaining-length|payload" => mqtt_size: MessageSize = Once(values::mqtt_size, "packet");
-    }
+    /// which bytes of an MQTT PUBLISH count as its size [default: packet]
+    #[argh(
+        option,
+        arg_name = "packet|remaining-length|payload",
+        default = "MessageSize::Packet",
+        from_str_fn(values::mqtt_size)
+    )]
+    pub mqtt_size: MessageSize,
 
-    "refusals" in LimitsFile {
-        /// what to do with a message over its limit: reject only the message, close its link or channel, or
-        /// close the connection
-        "--on-oversize reject|detach|close" => on_oversize: OnOversize = Once(values::on_oversize, "reject");
+    // Section "refusals".
+    //
+    /// what to do with a message over its limit: reject only the message, close its link or channel, or close
+    /// the connection [default: reject]
+    #[argh(
+        option,
+        arg_name = "reject|detach|close",
+        default = "OnOversize::Reject",
+        from_str_fn(values::on_oversize)
+    )]
+    pub on_oversize: OnOversize,
 
-        /// how to forward AMQP 1.0 messages that clients send settled: unchanged, or unsettled, so that the
-        /// client sends no faster than the broker settles
-        "--presettled forward|unsettled" => presettled: Presettled = Once(values::presettled, "forward");
+    /// how to forward AMQP 1.0 messages that clients send settled: unchanged, or unsettled, so that the client
+    /// sends no faster than the broker settles [default: forward]
+    #[argh(
+        option,
+        arg_name = "forward|unsettled",
+        default = "Presettled::Forward",
+        from_str_fn(values::presettled)
+    )]
+    pub presettled: Presettled,
 
-        /// forward everything, and only count and log what would have been refused
-        "--dry-run" => dry_run: bool = Switch;
+    /// forward everything, and only count and log what would have been refused
+    #[argh(switch)]
+    pub dry_run: bool,
 
-        /// do not advertise limits to clients
-        "--no-advertise" => no_advertise: bool = Switch;
+    /// do not advertise limits to clients
+    #[argh(switch)]
+    pub no_advertise: bool,
 
-        /// do not advertise limits to the clients that match, such as user:shovel. Repeatable
-        "--no-advertise-to SELECTORS" => no_advertise_to: Vec<String> = Repeated(values::text);
-    }
+    /// do not advertise limits to the clients that match, such as user:shovel. Repeatable
+    #[argh(option, arg_name = "SELECTORS")]
+    pub no_advertise_to: Vec<String>,
 
-    "timeouts" in CommandLine {
-        /// the time from accepting a client to its CONNECT, without the wait for the broker
-        "--handshake-timeout DURATION" => handshake_timeout: Duration = Once(values::duration, "30s");
+    // Section "timeouts".
+    //
+    /// the time from accepting a client to its CONNECT, without the wait for the broker [default: 30s]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(30)",
+        from_str_fn(values::duration)
+    )]
+    pub handshake_timeout: Duration,
 
-        /// how long a client waits while its broker is unreachable
-        "--connect-timeout DURATION" => connect_timeout: Duration = Once(values::duration, "4s");
+    /// how long a client waits while its broker is unreachable [default: 4s]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(4)",
+        from_str_fn(values::duration)
+    )]
+    pub connect_timeout: Duration,
 
-        /// how long peers may take to close a connection that sizegate ends; 0s does not wait
-        "--linger DURATION" => linger: Duration = Once(values::duration, "5s");
+    /// how long peers may take to close a connection that sizegate ends; 0s does not wait [default: 5s]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(5)",
+        from_str_fn(values::duration)
+    )]
+    pub linger: Duration,
 
-        /// the time after SIGTERM over which connections are closed one after the other; 0s closes all at once
-        "--drain-timeout DURATION" => drain_timeout: Duration = Once(values::duration, "25s");
-    }
+    /// the time after SIGTERM over which connections are closed one after the other; 0s closes all at once
+    /// [default: 25s]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(25)",
+        from_str_fn(values::duration)
+    )]
+    pub drain_timeout: Duration,
 
-    "TLS" in CommandLine {
-        /// the certificate for clients of tls:// and wss:// listeners, followed by those of its issuers (PEM).
-        /// If no listener has a scheme, all serve TLS
-        "--tls-cert FILE" => tls_cert: Option<PathBuf> = Optional(values::file);
+    // Section "TLS".
+    //
+    /// the certificate for clients of tls:// and wss:// listeners, followed by those of its issuers (PEM). If
+    /// no listener has a scheme, all serve TLS
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub tls_cert: Option<PathBuf>,
 
-        /// the private key of --tls-cert (PEM)
-        "--tls-key FILE" => tls_key: Option<PathBuf> = Optional(values::file);
+    /// the private key of --tls-cert (PEM)
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub tls_key: Option<PathBuf>,
 
-        /// the CAs for client certificates (PEM); by default, each client must then present a certificate. A
-        /// listener before the file limits the flag to this listener. Repeatable
-        "--tls-client-ca [ADDR:PORT=]FILE" =>
-            tls_client_ca: Vec<ForListener<PathBuf>> = Repeated(values::client_ca);
+    /// the CAs for client certificates (PEM); by default, each client must then present a certificate. A
+    /// listener before the file limits the flag to this listener. Repeatable
+    #[argh(option, arg_name = "[ADDR:PORT=]FILE", from_str_fn(values::client_ca))]
+    pub tls_client_ca: Vec<ForListener<PathBuf>>,
 
-        /// the revocation lists for client certificates, one for each CA that issues them (PEM)
-        "--tls-client-crl FILE" => tls_client_crl: Option<PathBuf> = Optional(values::file);
+    /// the revocation lists for client certificates, one for each CA that issues them (PEM)
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub tls_client_crl: Option<PathBuf>,
 
-        /// the oldest TLS version that clients may use
-        "--tls-min-version 1.2|1.3" => tls_min_version: MinVersion = Once(values::tls_min_version, "1.2");
+    /// the oldest TLS version that clients may use [default: 1.2]
+    #[argh(
+        option,
+        arg_name = "1.2|1.3",
+        default = "MinVersion::Tls12",
+        from_str_fn(values::tls_min_version)
+    )]
+    pub tls_min_version: MinVersion,
 
-        /// the largest TLS record that is sent to clients, for devices with small buffers
-        "--tls-max-record SIZE" => tls_max_record: Option<usize> = Optional(values::record_size);
+    /// the largest TLS record that is sent to clients, for devices with small buffers
+    #[argh(option, arg_name = "SIZE", from_str_fn(values::record_size))]
+    pub tls_max_record: Option<usize>,
 
-        /// use TLS with the broker
-        "--upstream-tls" => upstream_tls: bool = Switch;
+    /// use TLS with the broker
+    #[argh(switch)]
+    pub upstream_tls: bool,
 
-        /// the CAs for the broker's certificate (PEM); by default those of the system
-        "--upstream-tls-ca FILE" => upstream_tls_ca: Option<PathBuf> = Optional(values::file);
+    /// the CAs for the broker's certificate (PEM); by default those of the system
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub upstream_tls_ca: Option<PathBuf>,
 
-        /// the name that the broker's certificate must contain; by default the host of --upstream
-        "--upstream-tls-name NAME" =>
-            upstream_tls_name: Option<ServerName<'static>> = Optional(values::upstream_tls_name);
+    /// the name that the broker's certificate must contain; by default the host of --upstream
+    #[argh(option, arg_name = "NAME", from_str_fn(values::upstream_tls_name))]
+    pub upstream_tls_name: Option<ServerName<'static>>,
 
-        /// a CA that the broker trusts (PEM); it issues a short-lived certificate in the name of each client
-        /// that has a verified one
-        "--upstream-tls-issuer FILE" => upstream_tls_issuer: Option<PathBuf> = Optional(values::file);
+    /// a CA that the broker trusts (PEM); it issues a short-lived certificate in the name of each client that
+    /// has a verified one
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub upstream_tls_issuer: Option<PathBuf>,
 
-        /// the private key of --upstream-tls-issuer (PEM)
-        "--upstream-tls-issuer-key FILE" => upstream_tls_issuer_key: Option<PathBuf> = Optional(values::file);
+    /// the private key of --upstream-tls-issuer (PEM)
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub upstream_tls_issuer_key: Option<PathBuf>,
 
-        /// the client certificate for the broker, if it requests one (PEM)
-        "--upstream-tls-cert FILE" => upstream_tls_cert: Option<PathBuf> = Optional(values::file);
+    /// the client certificate for the broker, if it requests one (PEM)
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub upstream_tls_cert: Option<PathBuf>,
 
-        /// the private key of --upstream-tls-cert (PEM)
-        "--upstream-tls-key FILE" => upstream_tls_key: Option<PathBuf> = Optional(values::file);
-    }
+    /// the private key of --upstream-tls-cert (PEM)
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub upstream_tls_key: Option<PathBuf>,
 
-    "operation" in CommandLine {
-        /// more flags of the sections "limits" and "refusals", one a line; a change applies to all connected
-        /// clients
-        "--limits-file FILE" => limits_file: Option<PathBuf> = Optional(values::file);
+    // Section "operation".
+    //
+    /// more flags of the sections "limits" and "refusals", one a line; a change applies to all connected
+    /// clients
+    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    pub limits_file: Option<PathBuf>,
 
-        /// how often to check the limits file and all TLS files, and reload them after a change; 0s reloads
-        /// only after SIGHUP
-        "--reload-interval DURATION" => reload_interval: Duration = Once(values::duration, "1m");
+    /// how often to check the limits file and all TLS files, and reload them after a change; 0s reloads only
+    /// after SIGHUP [default: 1m]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(60)",
+        from_str_fn(values::duration)
+    )]
+    pub reload_interval: Duration,
 
-        /// the address for /livez, /readyz, /brokerz and /metrics
-        "--admin ADDR:PORT|off" => admin: AdminAddress = Once(values::admin, "127.0.0.1:9090");
+    /// the address for /livez, /readyz, /brokerz and /metrics [default: 127.0.0.1:9090]
+    #[argh(
+        option,
+        arg_name = "ADDR:PORT|off",
+        default = "AdminAddress::At(([127, 0, 0, 1], 9090).into())",
+        from_str_fn(values::admin)
+    )]
+    pub admin: AdminAddress,
 
-        /// the address of a page for browsers with the clients that send the most, the largest messages and
-        /// recent refusals. It has no login
-        "--live ADDR:PORT|off" => live: AdminAddress = Once(values::admin, "off");
+    /// the address of a page for browsers with the clients that send the most, the largest messages and recent
+    /// refusals. It has no login [default: off]
+    #[argh(
+        option,
+        arg_name = "ADDR:PORT|off",
+        default = "AdminAddress::Off",
+        from_str_fn(values::admin)
+    )]
+    pub live: AdminAddress,
 
-        /// the least important messages to log
-        "--log-level error|warn|info|debug|trace" => log_level: tracing::Level = Once(values::log_level, "info");
+    /// the least important messages to log [default: info]
+    #[argh(
+        option,
+        arg_name = "error|warn|info|debug|trace",
+        default = "tracing::Level::INFO",
+        from_str_fn(values::log_level)
+    )]
+    pub log_level: tracing::Level,
 
-        /// the format of log lines: text for people, json for machines
-        "--log-format text|json" => log_format: LogFormat = Once(values::log_format, "text");
+    /// the format of log lines: text for people, json for machines [default: text]
+    #[argh(
+        option,
+        arg_name = "text|json",
+        default = "LogFormat::Text",
+        from_str_fn(values::log_format)
+    )]
+    pub log_format: LogFormat,
 
-        /// the number of threads that serve clients; more than one helps only if the first is busy
-        "--threads N" => threads: usize = Once(values::count, "1");
+    /// the number of threads that serve clients; more than one helps only if the first is busy [default: 1]
+    #[argh(option, arg_name = "N", default = "1", from_str_fn(values::count))]
+    pub threads: usize,
 
-        /// the memory that fast connections may borrow for larger buffers; auto is a quarter of the container's
-        /// memory limit and at most 512Mi, or 128Mi without a limit
-        "--buffer-memory SIZE|auto" => buffer_memory: Option<ByteSize> = Once(values::size_or_auto, "auto");
+    /// the memory that fast connections may borrow for larger buffers; auto is a quarter of the container's
+    /// memory limit and at most 512Mi, or 128Mi without a limit [default: auto]
+    #[argh(
+        option,
+        arg_name = "SIZE|auto",
+        default = "None",
+        from_str_fn(values::size_or_auto)
+    )]
+    pub buffer_memory: Option<ByteSize>,
 
-        /// print the configuration or every problem with it, and exit
-        "--check" => check: bool = Switch;
+    /// print the configuration or every problem with it, and exit
+    #[argh(switch)]
+    pub check: bool,
 
-        /// print the shell completions and exit
-        "--completions bash|zsh|fish" => completions: Option<Shell> = Optional(values::shell);
+    /// print the shell completions and exit
+    #[argh(option, arg_name = "bash|zsh|fish", from_str_fn(values::shell))]
+    pub completions: Option<Shell>,
 
-        /// print the man page and exit
-        "--man" => man: bool = Switch;
+    /// print the man page and exit
+    #[argh(switch)]
+    pub man: bool,
 
-        /// print the version, with the commit if it is known, and exit
-        "--version" => version: bool = Switch;
-    }
+    /// print the version, with the commit if it is known, and exit
+    #[argh(switch)]
+    pub version: bool,
 
-    "deprecated" in Hidden {
-        /// the earlier name of --reload-interval
-        "--tls-reload-interval DURATION" => tls_reload_interval: Duration = Once(values::duration, "1m");
+    // Section "deprecated".
+    //
+    /// the earlier name of --reload-interval [default: 1m]
+    #[argh(
+        option,
+        arg_name = "DURATION",
+        default = "Duration::from_secs(60)",
+        from_str_fn(values::duration),
+        hidden_help
+    )]
+    pub tls_reload_interval: Duration,
 
-        /// has no effect
-        "--hold-memory SIZE" => hold_memory: ByteSize = Once(values::size, "0");
-    }
+    /// has no effect [default: 0]
+    #[argh(
+        option,
+        arg_name = "SIZE",
+        default = "ByteSize(0)",
+        from_str_fn(values::size),
+        hidden_help
+    )]
+    pub hold_memory: ByteSize,
 }

@@ -1,14 +1,14 @@
 //! Splits the command line into flags and values.
 //!
 //! A value follows its flag as the next word or after `=`, and `--` ends the flags. Unexpected arguments,
-//! missing values and repeated flags are all reported, each in one line.
+//! missing values and repeated flags are all reported, each in one line. argh can do neither: it knows no
+//! `--flag=value`, and stops at the first error.
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 
-use super::flags::{DEFINITIONS, Flag, HELP, definition};
-use super::table::FlagPlace;
-use super::{values, without_password};
+use super::flags::{DEFINITIONS, Flag, HELP, Scope, definition};
+use super::{advice, values, without_password};
 
 /// A flag as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,12 +46,12 @@ impl Splitter {
         }
     }
 
-    /// The place of the flags that are advised.
-    fn place(&self) -> FlagPlace {
+    /// The scope of the flags that are advised.
+    fn scope(&self) -> Scope {
         if self.is_for_file {
-            FlagPlace::LimitsFile
+            Scope::LimitsFile
         } else {
-            FlagPlace::CommandLine
+            Scope::CommandLine
         }
     }
 
@@ -67,7 +67,7 @@ impl Splitter {
                 faults.extend(
                     words
                         .next()
-                        .map(|word| no_flag(&word.to_string_lossy(), self.place())),
+                        .map(|word| no_flag(&word.to_string_lossy(), self.scope())),
                 );
                 break;
             }
@@ -131,16 +131,21 @@ impl Splitter {
         match word.to_str() {
             None => not_utf_8(word),
             Some(word) if word.starts_with('-') => {
-                let (name, place) = (without_password(name(word)), self.place());
+                // An `=` in a URL is part of its password, and does not end the name.
+                let name = match name(word) {
+                    url if url.contains("://") => without_password(word),
+                    name => without_password(name),
+                };
+                let scope = self.scope();
                 if self.advice.len() < MAX_ADVICE {
                     self.advice
                         .entry(name.clone())
-                        .or_insert_with(|| advice(&name, place));
+                        .or_insert_with(|| advise(&name, scope));
                 }
                 let advice = self.advice.get(&name).map_or(SEE_HELP, String::as_str);
                 format!("unknown flag {name:?}: {advice}")
             }
-            Some(word) => no_flag(word, self.place()),
+            Some(word) => no_flag(word, self.scope()),
         }
     }
 }
@@ -168,33 +173,21 @@ fn is_unit(word: &str) -> bool {
 }
 
 /// Names the flag that was probably meant.
-fn advice(name: &str, place: FlagPlace) -> String {
-    let typed = name
-        .trim_start_matches('-')
-        .to_lowercase()
-        .replace('_', "-");
+fn advise(name: &str, scope: Scope) -> String {
     let listed = DEFINITIONS
         .iter()
-        .filter(|it| [place, FlagPlace::LimitsFile].contains(&it.place));
-    let similar = listed
-        .filter(|_| (3..64).contains(&typed.len()))
-        .filter_map(|it| {
-            let known = it.flag.name.trim_start_matches('-');
-            let distance = strsim::osa_distance(&typed, known);
-            let has_all_words = typed.split('-').all(|word| known.contains(word));
-            (distance <= known.len() / 3 || has_all_words).then_some((distance, it.flag.name))
-        });
-    match similar.min_by_key(|(distance, _)| *distance) {
-        Some((_, flag)) => format!("did you mean {flag}?"),
+        .filter(|it| [scope, Scope::LimitsFile].contains(&it.scope));
+    match advice::meant(name, &Vec::from_iter(listed.map(|it| it.flag.name))) {
+        Some(flag) => format!("did you mean {flag}?"),
         None => SEE_HELP.to_owned(),
     }
 }
 
-fn no_flag(word: &str, place: FlagPlace) -> String {
-    let (example, meant) = match (place, definition(&format!("--{}", name(word)))) {
-        (FlagPlace::LimitsFile, meant) => (
+fn no_flag(word: &str, scope: Scope) -> String {
+    let (example, meant) = match (scope, definition(&format!("--{}", name(word)))) {
+        (Scope::LimitsFile, meant) => (
             "--limit user:alice=1Mi",
-            meant.filter(|it| it.place == place),
+            meant.filter(|it| it.scope == scope),
         ),
         (_, meant) => ("--listen 127.0.0.1:1884", meant),
     };

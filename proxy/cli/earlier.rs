@@ -1,11 +1,11 @@
-//! Command lines of earlier releases, translated to today's flags, and argh's traits for [`Args`].
+//! What was written for earlier releases: their command lines, and their calls of [`Args`].
 
 use std::sync::LazyLock;
 
-use argh::{ArgsInfo, CommandInfoWithArgs, FlagInfo, FlagInfoKind, FromArgs, Optionality};
+use argh::{CommandInfoWithArgs, FlagInfo, FlagInfoKind, Optionality};
 
-use super::flags::{ABOUT, DEFINITIONS, HELP, help};
-use super::table::FlagPlace;
+use super::flags::{DEFINITIONS, HELP, Scope};
+use super::help::{about, help};
 use super::{Args, TypedFlag, read};
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
@@ -46,8 +46,14 @@ impl TypedFlag {
     }
 }
 
-impl FromArgs for Args {
-    fn from_args(_: &[&str], words: &[&str]) -> Result<Self, argh::EarlyExit> {
+// Programs rely on these two calls to know all flags and spellings. The methods that argh derives do not, and
+// Rust prefers a method of the type to a method of a trait with the same name.
+impl Args {
+    /// Parses the words after the program's name, in all spellings that [`parse`](super::parse) accepts.
+    ///
+    /// The derived [`argh::FromArgs`] accepts only `--flag value` for the fields of this type. It does not
+    /// enable TLS for `--tls-cert` or `amqps://`, and its errors repeat the value.
+    pub fn from_args(_: &[&str], words: &[&str]) -> Result<Self, argh::EarlyExit> {
         match read(words.iter().map(Into::into)) {
             (_, faults) if !faults.is_empty() => Err(faults.join("\n").into()),
             (line, _) if line.has(HELP) => Err(argh::EarlyExit {
@@ -57,10 +63,9 @@ impl FromArgs for Args {
             (line, _) => Ok(line.args),
         }
     }
-}
 
-impl ArgsInfo for Args {
-    fn get_args_info() -> CommandInfoWithArgs {
+    /// Describes all flags. The derived [`argh::ArgsInfo`] describes only the fields of this type.
+    pub fn get_args_info() -> CommandInfoWithArgs {
         static FLAGS: LazyLock<Vec<FlagInfo<'static>>> = LazyLock::new(|| {
             let flags =
                 DEFINITIONS.iter().map(|it| FlagInfo {
@@ -75,13 +80,13 @@ impl ArgsInfo for Args {
                     long: it.flag.name,
                     short: None,
                     description: it.flag.meaning,
-                    hidden: it.place == FlagPlace::Hidden,
+                    hidden: it.scope == Scope::Hidden,
                 });
             flags.collect()
         });
         CommandInfoWithArgs {
             name: "Args",
-            description: ABOUT,
+            description: about(),
             flags: &FLAGS,
             ..Default::default()
         }

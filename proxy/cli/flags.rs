@@ -1,11 +1,13 @@
-//! The list of flags and the help text.
+//! The list of all flags, made from what argh knows about [`Args`] and [`LaterArgs`], and how a flag is
+//! written for a shell.
 
 use std::sync::LazyLock;
 
-use super::args::definitions;
+use argh::{ArgsInfo, FlagInfo, FlagInfoKind, Optionality};
+
 use super::argv::TypedFlag;
-use super::table::{Definition, FlagPlace};
-use super::values;
+use super::later::{FOLLOWS, LaterArgs};
+use super::{Args, values};
 
 /// The definition of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +27,26 @@ pub struct Flag {
 }
 
 impl Flag {
+    pub(super) fn of(info: &FlagInfo<'static>, topic: &'static str) -> Self {
+        let text = info.description.strip_suffix(']');
+        let (meaning, default) = match text.and_then(|text| text.rsplit_once(" [default: ")) {
+            Some((meaning, default)) => (meaning, Some(default)),
+            None if info.long == HELP => ("print the flags and exit", None),
+            None => (info.description, None),
+        };
+        Self {
+            name: info.long,
+            value: match info.kind {
+                FlagInfoKind::Switch => None,
+                FlagInfoKind::Option { arg_name } => Some(arg_name),
+            },
+            topic,
+            meaning,
+            default,
+            repeats: info.optionality == Optionality::Repeating,
+        }
+    }
+
     /// The flag with a value. Sizes are written in bytes, and durations in their usual form.
     fn with(&self, value: Option<&str>) -> String {
         let Some(value) = value else {
@@ -42,78 +64,76 @@ impl Flag {
     }
 }
 
-/// The flag for the help text, which has no field.
+/// A flag, where it may be written, and where its value is kept.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Definition {
+    pub(super) flag: Flag,
+    pub(super) scope: Scope,
+    pub(super) holder: Holder,
+}
+
+/// Where a flag may be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    CommandLine,
+    /// Also in the limits file, where it can change while sizegate runs.
+    LimitsFile,
+    /// On the command line, but the help does not list it.
+    Hidden,
+}
+
+/// The struct that has a field for a flag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Holder {
+    Args,
+    LaterArgs,
+    /// `--help` has no field.
+    None,
+}
+
 pub(super) const HELP: &str = "--help";
 
-/// All flags, including deprecated ones.
+/// The sections of the help: the first flag in [`Args`], the heading, and where the flags may be written.
+const SECTIONS: [(&str, &str, Scope); 7] = [
+    ("--listen", "connections", Scope::CommandLine),
+    ("--max-message-size", "limits", Scope::LimitsFile),
+    ("--on-oversize", "refusals", Scope::LimitsFile),
+    ("--handshake-timeout", "timeouts", Scope::CommandLine),
+    ("--tls-cert", "TLS", Scope::CommandLine),
+    ("--limits-file", "operation", Scope::CommandLine),
+    ("--tls-reload-interval", "deprecated", Scope::Hidden),
+];
+
+/// All flags in the order of the help, including deprecated ones.
 pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
-    let help = Definition {
-        flag: Flag {
-            name: HELP,
-            value: None,
-            topic: "operation",
-            meaning: "print the flags and exit",
-            default: None,
-            repeats: false,
-        },
-        place: FlagPlace::CommandLine,
-        set: |_, _| Ok(()),
-    };
-    // A new field would break programs that build or match `Args`, so these flags are only in `CommandLine::typed`.
-    let on_oversize_for = Definition {
-        flag: Flag {
-            name: ON_OVERSIZE_FOR,
-            value: Some("SELECTORS=MODE"),
-            topic: "refusals",
-            meaning: "the same for certain clients, such as user:celery=detach. Repeatable",
-            default: None,
-            repeats: true,
-        },
-        place: FlagPlace::LimitsFile,
-        set: |_, value| values::text(value).map(drop),
-    };
-    let tcp_keepalive = Definition {
-        flag: Flag {
-            name: TCP_KEEPALIVE,
-            value: Some("DURATION"),
-            topic: "timeouts",
-            meaning: "send a TCP keepalive probe to each client that has been idle for this time, so that load \
-                      balancers keep its connection",
-            default: None,
-            repeats: false,
-        },
-        place: FlagPlace::CommandLine,
-        set: |_, value| values::keepalive(value).map(drop),
-    };
-    let tls_client_auth = Definition {
-        flag: Flag {
-            name: TLS_CLIENT_AUTH,
-            value: Some("required|optional"),
-            topic: "TLS",
-            meaning: "whether a listener with --tls-client-ca also admits clients without a certificate; a \
-                      certificate that is presented must be valid",
-            default: Some("required"),
-            repeats: false,
-        },
-        place: FlagPlace::CommandLine,
-        set: |_, value| values::tls_client_auth(value).map(drop),
-    };
-    let mut all = definitions();
-    for (previous, definition) in [
-        ("--on-oversize", on_oversize_for),
-        ("--drain-timeout", tcp_keepalive),
-        ("--tls-client-ca", tls_client_auth),
-    ] {
-        let previous = all.iter().position(|it| it.flag.name == previous);
-        all.insert(previous.expect("a defined flag") + 1, definition);
+    // argh adds `--help` to each struct.
+    let (help, fields): (Vec<_>, Vec<_>) = infos::<Args>().partition(|info| info.long == HELP);
+    let [(_, mut topic, mut scope), ..] = SECTIONS;
+    let mut all = Vec::new();
+    for info in fields {
+        if let Some(section) = SECTIONS.iter().find(|(first, ..)| *first == info.long) {
+            (_, topic, scope) = *section;
+        }
+        let later = infos::<LaterArgs>().filter(|later| FOLLOWS.contains(&(later.long, info.long)));
+        let define = |info, holder| Definition {
+            flag: Flag::of(info, topic),
+            scope,
+            holder,
+        };
+        all.push(define(info, Holder::Args));
+        all.extend(later.map(|info| define(info, Holder::LaterArgs)));
     }
-    all.push(help);
+    all.extend(help.into_iter().map(|info| Definition {
+        flag: Flag::of(info, "operation"),
+        scope: Scope::CommandLine,
+        holder: Holder::None,
+    }));
     all
 });
 
-pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
-pub(super) const TCP_KEEPALIVE: &str = "--tcp-keepalive";
-pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
+fn infos<T: ArgsInfo>() -> impl Iterator<Item = &'static FlagInfo<'static>> {
+    T::get_args_info().flags.iter()
+}
 
 pub(super) fn definition(name: &str) -> Option<&'static Definition> {
     DEFINITIONS.iter().find(|it| it.flag.name == name)
@@ -121,9 +141,7 @@ pub(super) fn definition(name: &str) -> Option<&'static Definition> {
 
 /// All flags of the help text, in its order.
 pub fn flags() -> Vec<Flag> {
-    let listed = DEFINITIONS
-        .iter()
-        .filter(|it| it.place != FlagPlace::Hidden);
+    let listed = DEFINITIONS.iter().filter(|it| it.scope != Scope::Hidden);
     listed.map(|it| it.flag).collect()
 }
 
@@ -159,65 +177,3 @@ fn quoted(word: &str) -> String {
         format!("'{}'", word.replace('\'', "'\\''"))
     }
 }
-
-/// The help text, without the last line feed.
-pub(super) fn help() -> String {
-    let mut text = vec![USAGE.to_owned(), String::new(), ABOUT.to_owned()];
-    let mut topic = "";
-    for flag in flags() {
-        if flag.topic != topic {
-            topic = flag.topic;
-            text.extend([String::new(), format!("{topic}:")]);
-        }
-        text.push(match flag.value {
-            Some(value) => format!("  {} {value}", flag.name),
-            None => format!("  {}", flag.name),
-        });
-        let default = flag.default.map(|value| format!("[default: {value}]"));
-        let words = flag.meaning.split(' ').map(str::to_owned).chain(default);
-        wrap(words, &mut text);
-    }
-    text.extend([String::new(), NOTES.to_owned()]);
-    text.join("\n")
-}
-
-/// Wraps words to lines without breaking a word.
-fn wrap(words: impl Iterator<Item = String>, lines: &mut Vec<String>) {
-    let mut line = String::new();
-    for word in words {
-        if !line.is_empty() && INDENT.len() + line.len() + 1 + word.len() > WIDTH {
-            lines.push(format!("{INDENT}{line}"));
-            line.clear();
-        }
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        line.push_str(&word);
-    }
-    lines.push(format!("{INDENT}{line}"));
-}
-
-const INDENT: &str = "        ";
-const WIDTH: usize = 80;
-
-pub(super) const ABOUT: &str =
-    "A transparent proxy that keeps oversized messages away from a broker.";
-
-pub(super) const USAGE: &str =
-    "Usage: sizegate --listen ADDR:PORT --upstream HOST:PORT [FLAG [VALUE]]...";
-
-pub(super) const NOTES: &str = "\
-sizegate top shows who sends what through a running sizegate; see
-sizegate top --help.
-sizegate suggest prints a limits file for the traffic seen so far, or merges
-several; see sizegate suggest --help.
-sizegate explain shows which rule applies to a message; see
-sizegate explain --help.
-
-A flag and its value may also be joined: --flag=value.
-A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
-for powers of 1000: 512B, 1.5MiB, 2MB.
-A DURATION has a unit: 500ms, 10s, 2m, 1h.
-
-Exit codes: 0 done; 1 failed, or connections were cut at the end; 64 the command
-line is not understood; 78 the configuration can't be run.";

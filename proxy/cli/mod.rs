@@ -3,37 +3,45 @@
 //! This module converts words to typed values, and keeps where each flag was written. [`crate::config`] checks
 //! whether the values fit together.
 //!
-//! A new flag needs an entry in `flags.rs`, because the fields of [`Args`] are released. It also needs
+//! argh derives the parsers of [`Args`] and of the later flags. A splitter stands in front of them (`argv.rs`), and
+//! hands them one flag at a time (`derived.rs`), so that all errors are reported at once, each with its line.
+//!
+//! A new flag needs a field in `later.rs`, because the fields of [`Args`] are released. It also needs
 //! a line in [`crate::config`] that uses it, and a row in the manual.
 
 mod addresses;
+mod advice;
 mod args;
 mod argv;
+mod completions;
+mod derived;
 mod earlier;
 mod flags;
+mod help;
+mod later;
 mod limits_file;
-mod shell;
+mod man;
+mod passwords;
 mod stop;
-mod table;
+mod subcommands;
 mod values;
 
 use std::ffi::OsString;
-use std::time::Duration;
-
-use certs::internal::ClientAuth;
 
 pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;
 pub use flags::{Flag, flags, in_effect, typed_flags};
-pub(crate) use flags::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
+pub(crate) use later::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use limits_file::with_limits_file;
 pub use stop::{EarlyExit, FAILED, OutputStream};
+pub(crate) use subcommands::Command;
 pub(crate) use values::{LONGEST_DURATION, ambiguous_month, duration, on_oversize};
 pub use values::{Shell, server_name};
 
-use self::addresses::without_password;
+use self::flags::Holder;
+use self::passwords::{without_password, without_url_password};
 
 pub use crate::deprecated::cli::*;
 
@@ -65,33 +73,8 @@ impl CommandLine {
             && self.values_of("--max-control-size").all(|it| it == "auto")
     }
 
-    /// The value of `--tcp-keepalive`.
-    pub(crate) fn tcp_keepalive(&self) -> Option<Duration> {
-        values::keepalive(self.values_of(flags::TCP_KEEPALIVE).last()?).ok()
-    }
-
-    /// The value of `--tls-client-auth`.
-    pub(crate) fn tls_client_auth(&self) -> ClientAuth {
-        let typed = self.values_of(TLS_CLIENT_AUTH).last();
-        let value = typed.and_then(|word| values::tls_client_auth(word).ok());
-        value.unwrap_or(ClientAuth::Required)
-    }
-
     fn has(&self, flag: &str) -> bool {
         self.lines_of(flag).next().is_some()
-    }
-
-    /// Parses the value of a flag and records the flag, or describes the error.
-    fn apply(&mut self, mut typed: TypedFlag) -> Result<(), String> {
-        let (flag, value) = (typed.flag, typed.value.as_deref().unwrap_or_default());
-        let definition = flags::definition(flag).expect("only defined flags are split off");
-        (definition.set)(&mut self.args, value)
-            .map_err(|expected| format!("{flag} {:?}: {expected}", without_password(value)))?;
-        if flag == "--upstream" {
-            typed.value = Some(without_password(value));
-        }
-        self.typed.push(typed);
-        Ok(())
     }
 }
 
@@ -113,14 +96,24 @@ pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (CommandLine, Vec<S
     let (mut typed, mut faults) = argv::Splitter::default().split(help.into_iter().chain(words));
     faults.extend(earlier::translate(&mut typed).err());
     faults.extend(addresses::imply_tls(&mut typed).err());
-    let mut line = CommandLine {
-        args: Args::defaults(),
-        typed: Vec::new(),
-    };
     let asks_for_help = typed.iter().any(|typed| typed.flag == flags::HELP);
-    let invalid = typed.into_iter().filter_map(|flag| line.apply(flag).err());
-    faults.extend(invalid.filter(|_| !asks_for_help));
-    (line, faults)
+    typed.retain(|typed| {
+        let fault = derived::check(typed).err();
+        let is_valid = fault.is_none();
+        // The help explains an invalid value better than the error does.
+        faults.extend(fault.filter(|_| !asks_for_help));
+        is_valid
+    });
+    let args = derived::parse_valid(
+        typed
+            .iter()
+            .filter(|it| derived::holder(it) == Holder::Args),
+    );
+    // From here on, the typed flags are printed and logged.
+    for upstream in typed.iter_mut().filter(|it| it.flag == "--upstream") {
+        upstream.value = upstream.value.as_deref().map(without_password);
+    }
+    (CommandLine { args, typed }, faults)
 }
 
 /// Returns a command line if it is complete, has no errors, and does not only ask for a text.
@@ -129,10 +122,10 @@ pub(crate) fn conclude(line: CommandLine, faults: Vec<String>) -> Result<Command
         return Err(EarlyExit::usage(faults));
     }
     let printed = match line.args.completions {
-        _ if line.has(flags::HELP) => Some(flags::help()),
+        _ if line.has(flags::HELP) => Some(help::help()),
         _ if line.args.version => Some(concat!("sizegate ", env!("SIZEGATE_VERSION")).to_owned()),
-        _ if line.args.man => Some(shell::man(flags::ABOUT)),
-        shell => shell.map(shell::completions),
+        _ if line.args.man => Some(man::man()),
+        shell => shell.map(completions::completions),
     };
     match printed {
         Some(text) => Err(EarlyExit::done(text)),

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use super::without_url_password;
 use crate::telemetry::STDERR;
 
 /// The exit code after a failure, or if connections were cut during the drain.
@@ -76,7 +77,12 @@ impl EarlyExit {
     fn error(lines: impl IntoIterator<Item = impl AsRef<str>>, code: u8) -> Self {
         let lines: Vec<String> = lines
             .into_iter()
-            .map(|line| format!("sizegate: {}", visible(line.as_ref())))
+            .map(|line| {
+                format!(
+                    "sizegate: {}",
+                    visible(&without_url_password(line.as_ref()))
+                )
+            })
             .collect();
         Self {
             stream: OutputStream::Err,

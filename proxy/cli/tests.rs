@@ -23,7 +23,7 @@ fn refused(words: &[&str]) -> String {
 
 #[test]
 fn the_help_has_every_flag_with_its_value_and_its_default() {
-    let help = flags::help();
+    let help = help::help();
     for flag in flags() {
         let head = [flag.name]
             .into_iter()
@@ -296,7 +296,7 @@ fn help_and_version_need_nothing_else() {
     ] {
         assert_eq!(
             parse_words(words),
-            Err(EarlyExit::done(flags::help())),
+            Err(EarlyExit::done(help::help())),
             "{words:?}"
         );
     }
@@ -407,5 +407,240 @@ fn a_keepalive_time_is_one_that_the_kernel_accepts() {
             is_valid,
             "{value}"
         );
+    }
+}
+
+/// A valid value for a flag that is not its default; none for a switch.
+fn example(flag: &Flag) -> Option<&'static str> {
+    Some(match flag.value? {
+        "SIZE" | "SIZE|auto" => "1Ki",
+        words if words.contains('|') => words.rsplit('|').next()?,
+        _ => "user:alice=1",
+    })
+}
+
+#[test]
+fn the_default_in_the_help_is_the_value_without_the_flag() {
+    let line = |words: &[&str]| {
+        let (line, faults) = read(words.iter().map(OsString::from));
+        assert_eq!(faults, [""; 0]);
+        (line.later(), line.args)
+    };
+    let defaults = flags::DEFINITIONS
+        .iter()
+        .filter_map(|it| Some([it.flag.name, it.flag.default?]));
+    let defaults = Vec::from_iter(defaults);
+    assert!(defaults.contains(&["--handshake-timeout", "30s"]));
+    for words in defaults {
+        assert_eq!(line(&words), line(&[]), "{words:?}");
+    }
+}
+
+#[test]
+fn each_derived_flag_is_in_the_list() {
+    use argh::ArgsInfo;
+
+    let derived = [
+        <Args as ArgsInfo>::get_args_info(),
+        later::LaterArgs::get_args_info(),
+    ];
+    for info in derived.iter().flat_map(|it| it.flags) {
+        let listed = flags::definition(info.long).expect(info.long);
+        assert_eq!(
+            listed.scope == flags::Scope::Hidden,
+            info.hidden,
+            "{}",
+            info.long
+        );
+    }
+}
+
+#[test]
+fn a_flag_in_the_limits_file_means_what_it_means_on_the_command_line() {
+    let (empty, _) = read(iter::empty());
+    let allowed = flags::DEFINITIONS
+        .iter()
+        .filter(|it| it.scope == flags::Scope::LimitsFile);
+    for flag in allowed.map(|it| it.flag) {
+        let words = Vec::from_iter(iter::once(flag.name).chain(example(&flag)));
+        let (typed, _) = read(words.iter().map(OsString::from));
+        let (merged, faults) = with_limits_file(&empty, &words.join(" "));
+        assert_eq!(faults, [""; 0]);
+        assert_eq!((&merged.args, merged.later()), (&typed.args, typed.later()));
+        assert_ne!(
+            (&merged.args, merged.later()),
+            (&empty.args, empty.later()),
+            "{words:?}"
+        );
+    }
+}
+
+#[test]
+fn a_limits_file_keeps_the_fields_that_a_program_has_changed() {
+    let (mut line, _) = read(iter::empty());
+    line.args.threads = 7;
+    line.args.limit.push("user:a=1Ki".to_owned());
+    let (merged, faults) = with_limits_file(
+        &line,
+        "--mqtt-size body\n--limit user:b=2Ki\n--max-size 1\n",
+    );
+    assert_eq!(merged.args.threads, 7);
+    assert_eq!(merged.args.limit, ["user:a=1Ki", "user:b=2Ki"]);
+    assert_eq!(
+        faults,
+        [
+            "line 1: --mqtt-size \"body\": expected packet, remaining-length or payload",
+            "line 3: unknown flag \"--max-size\": did you mean --max-message-size?",
+        ]
+    );
+}
+
+#[test]
+fn a_program_may_override_a_later_flag() {
+    let (mut line, _) = read(["--tcp-keepalive=5s".into()].into_iter());
+    for (value, seconds) in [("7s", Some(7)), ("soon", None)] {
+        line.typed.push(TypedFlag {
+            flag: "--tcp-keepalive",
+            value: Some(value.to_owned()),
+            line: None,
+        });
+        assert_eq!(line.later().tcp_keepalive.map(|it| it.as_secs()), seconds);
+    }
+}
+
+#[test]
+fn a_program_that_calls_from_args_gets_all_spellings() {
+    let words = [
+        "--upstream=amqps://broker",
+        "--tcp-keepalive",
+        "5s",
+        "--linger",
+        "1",
+        "m",
+    ];
+    let args = Args::from_args(&["sizegate"], &words).unwrap();
+    assert_eq!((args.upstream_tls, args.linger.as_secs()), (true, 60));
+    assert!(
+        Args::get_args_info()
+            .flags
+            .iter()
+            .any(|it| it.long == "--tcp-keepalive")
+    );
+}
+
+#[test]
+fn the_advised_flag_has_the_typed_words() {
+    for (typed, meant) in [
+        ("--max-size", "--max-message-size"),
+        ("--size", "--max-message-size"),
+        ("--max-msg-size", "--max-message-size"),
+        ("--max_packet_size", "--max-message-size"),
+        ("--maxMessageSize", "--max-message-size"),
+        ("--max-mesage-sise", "--max-message-size"),
+        ("--max-recv-size", "--max-receive-size"),
+        ("--max-conn", "--max-connections"),
+        ("--connection", "--connections"),
+        ("--upstream-key", "--upstream-tls-key"),
+        ("--upstream-ca", "--upstream-tls-ca"),
+        ("--tls-ca", "--tls-client-ca"),
+        ("--tls-crl", "--tls-client-crl"),
+        ("--tls-crt", "--tls-cert"),
+        ("--keepalive", "--tcp-keepalive"),
+        ("--lisen", "--listen"),
+        ("-listen", "--listen"),
+        ("--dryrun", "--dry-run"),
+    ] {
+        let text = refused(&[typed]);
+        assert!(text.ends_with(&format!("did you mean {meant}?")), "{text}");
+    }
+}
+
+#[test]
+fn a_flag_with_another_meaning_is_not_advised() {
+    for typed in [
+        "--tls-port",
+        "--mqtt-port",
+        "--amqp-size",
+        "--read-timeout",
+        "--idle-timeout",
+        "--min-message-size",
+        "--tls-max-version",
+        "--max-frame-size",
+        "--log-file",
+        "--hold-memor",
+        "-x",
+    ] {
+        let text = refused(&[typed]);
+        assert!(!text.contains("did you mean"), "{text}");
+    }
+}
+
+#[test]
+fn no_error_repeats_the_password_of_a_url() {
+    let urls = [
+        "amqp://alice:hunter2@broker:x",
+        "amqp://alice:hunter2=,'hunter2@broker:x",
+        "mqtt://broker:x/?password=hunter2",
+    ];
+    for url in urls {
+        let (joined, short) = (format!("--upstram={url}"), format!("-u{url}"));
+        let mut lines = vec![
+            vec![url],
+            vec![&joined],
+            vec![&short],
+            vec!["--linger", url, "--linger", url],
+            vec!["top", ":1", url],
+            vec!["suggest", "--merge", "limits", url],
+            vec!["explain", url],
+        ];
+        // A URL can be a valid name of a user or a group.
+        let flags = flags()
+            .into_iter()
+            .filter(|it| it.value.is_some() && !["--local-user", "--group"].contains(&it.name));
+        lines.extend(flags.map(|flag| [&BASE[..], &["--check", flag.name, url]].concat()));
+        for words in lines {
+            let argv = Vec::from_iter(iter::once(&"sizegate").chain(&words).map(OsString::from));
+            let exit = crate::commands::dispatch(&argv).expect_err("an error");
+            assert!(
+                exit.code != 0 && !exit.text.contains("hunter2"),
+                "{words:?}: {}",
+                exit.text
+            );
+        }
+        let (_, faults) = with_limits_file(&read(iter::empty()).0, &format!("--upstream \"{url}"));
+        assert!(
+            faults.len() == 1 && !faults.concat().contains("hunter2"),
+            "{faults:?}"
+        );
+    }
+}
+
+/// What bash offers for the last of some words.
+fn completed_by_bash(words: &str) -> String {
+    let script = completions::completions(Shell::Bash);
+    let ask = "COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _sizegate; echo -n \"${COMPREPLY[*]}\"";
+    let script = format!("{script}\nCOMP_WORDS=(sizegate {words}); {ask}");
+    let output = std::process::Command::new("bash")
+        .args(["-c", &script])
+        .output()
+        .unwrap();
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+#[test]
+fn bash_completes_the_subcommands_and_their_own_flags() {
+    for (words, offered) in [
+        ("t", "top"),
+        ("--lin", "--linger"),
+        ("help ''", "top suggest explain"),
+        ("top ''", "--help --once --json"),
+        ("suggest --m", "--merge"),
+        ("explain --limits", "--limits-file"),
+        ("--check t", ""),
+        ("--check --js", ""),
+        ("--on-oversize d", "detach"),
+        ("--on-oversize = d", "detach"),
+    ] {
+        assert_eq!(completed_by_bash(words), offered, "{words}");
     }
 }

@@ -122,11 +122,6 @@ pub(super) fn network(value: &str) -> Result<IpNet, String> {
     }
 }
 
-/// A text that is parsed later, such as a rule.
-pub(super) fn text(value: &str) -> Result<String, String> {
-    Ok(value.to_owned())
-}
-
 /// A number of bytes.
 pub(super) fn size(value: &str) -> Result<ByteSize, String> {
     value
@@ -201,7 +196,6 @@ pub(super) fn shell(word: &str) -> Result<Shell, String> {
     )
 }
 
-/// A file name. Errors are found when the file is read.
 pub(super) fn proxies(value: &str) -> Result<ForListener<IpNet>, String> {
     ForListener::parse(value, network)
 }
@@ -210,6 +204,7 @@ pub(super) fn client_ca(value: &str) -> Result<ForListener<PathBuf>, String> {
     ForListener::parse(value, file)
 }
 
+/// A file name. Errors are found when the file is read.
 pub(super) fn file(value: &str) -> Result<PathBuf, String> {
     if value.is_empty() {
         return Err("expected a file, such as /etc/sizegate/tls.crt".to_owned());

@@ -24,7 +24,7 @@ pub(super) fn read(
             value,
         })
     };
-    let texts = Vec::from_iter(line.values_of(ON_OVERSIZE_FOR).map(str::to_owned));
+    let texts = line.later().on_oversize_for;
     parse_each(line, ON_OVERSIZE_FOR, &texts, problems, |text| {
         rule(text).map_err(|fault: String| Problem::Setting {
             flag: ON_OVERSIZE_FOR,

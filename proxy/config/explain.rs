@@ -73,6 +73,9 @@ impl Message {
                 subject.extend([",", part]);
             } else if text.is_empty() {
                 return Err("the message is missing".to_owned());
+            } else if part.contains("://") {
+                // The part may end inside a password, where it could not be recognized as one.
+                return Err("a URL does not describe a message".to_owned());
             } else {
                 return Err(format!("`{part}` does not describe a message"));
             }

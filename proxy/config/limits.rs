@@ -103,7 +103,7 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
     if args.mqtt_vhost == VhostSource::ServerName {
         policy = policy.with_server_names();
     }
-    if line.tls_client_auth() == ClientAuth::Optional {
+    if line.later().tls_client_auth == ClientAuth::Optional {
         policy = with_optional_certificates(policy);
     }
     if line.has_auto_control_size() {

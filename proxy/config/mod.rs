@@ -130,7 +130,7 @@ impl Config {
             warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits: limits.spec,
-            tcp_keepalive: merged.tcp_keepalive(),
+            tcp_keepalive: merged.later().tcp_keepalive,
             typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
             connect_timeout: args.connect_timeout,

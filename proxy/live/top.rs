@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write, stdin, stdout};
 use std::time::Duration;
 
-use argh::FromArgs;
+use argh::{ArgsInfo, FromArgs};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
@@ -13,7 +13,7 @@ use super::view::{View, everything};
 use crate::cli::EarlyExit;
 
 /// Show who sends what through a running sizegate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromArgs)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "top", help_triggers("-h", "--help", "help"))]
 pub struct TopArgs {
     /// print everything once and exit

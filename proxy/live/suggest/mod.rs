@@ -24,7 +24,7 @@ mod trial;
 use std::io::{Write, stderr};
 use std::path::PathBuf;
 
-use argh::FromArgs;
+use argh::{ArgsInfo, FromArgs};
 
 pub(super) use self::file::{Suggested, Watched, suggest};
 use super::ask::Instance;
@@ -33,7 +33,7 @@ use crate::cli::EarlyExit;
 use crate::config::{IDLE, merge};
 
 /// Print a replacement for the limits file of a running sizegate, fitted to the traffic that it has seen.
-#[derive(Debug, FromArgs)]
+#[derive(Debug, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "suggest", help_triggers("-h", "--help", "help"))]
 pub(crate) struct SuggestArgs {
     /// instead, print one file that permits what any of these files permits; needs no running sizegate. Repeatable

@@ -1,0 +1,70 @@
+//! The help text. argh's own has no sections, and would not list the later flags.
+
+use argh::ArgsInfo;
+
+use super::Args;
+use super::flags::flags;
+
+/// The help text, without the last line feed.
+pub(super) fn help() -> String {
+    let mut text = vec![USAGE.to_owned(), String::new(), about().to_owned()];
+    let mut topic = "";
+    for flag in flags() {
+        if flag.topic != topic {
+            topic = flag.topic;
+            text.extend([String::new(), format!("{topic}:")]);
+        }
+        text.push(match flag.value {
+            Some(value) => format!("  {} {value}", flag.name),
+            None => format!("  {}", flag.name),
+        });
+        let default = flag.default.map(|value| format!("[default: {value}]"));
+        let words = flag.meaning.split(' ').map(str::to_owned).chain(default);
+        wrap(words, &mut text);
+    }
+    text.extend([String::new(), NOTES.to_owned()]);
+    text.join("\n")
+}
+
+/// What sizegate is, in one sentence.
+pub(super) fn about() -> &'static str {
+    <Args as ArgsInfo>::get_args_info().description
+}
+
+/// Wraps words to lines without breaking a word.
+fn wrap(words: impl Iterator<Item = String>, lines: &mut Vec<String>) {
+    let mut line = String::new();
+    for word in words {
+        if !line.is_empty() && INDENT.len() + line.len() + 1 + word.len() > WIDTH {
+            lines.push(format!("{INDENT}{line}"));
+            line.clear();
+        }
+        if !line.is_empty() {
+            line.push(' ');
+        }
+        line.push_str(&word);
+    }
+    lines.push(format!("{INDENT}{line}"));
+}
+
+const INDENT: &str = "        ";
+const WIDTH: usize = 80;
+
+pub(super) const USAGE: &str =
+    "Usage: sizegate --listen ADDR:PORT --upstream HOST:PORT [FLAG [VALUE]]...";
+
+pub(super) const NOTES: &str = "\
+sizegate top shows who sends what through a running sizegate; see
+sizegate top --help.
+sizegate suggest prints a limits file for the traffic seen so far, or merges
+several; see sizegate suggest --help.
+sizegate explain shows which rule applies to a message; see
+sizegate explain --help.
+
+A flag and its value may also be joined: --flag=value.
+A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
+for powers of 1000: 512B, 1.5MiB, 2MB.
+A DURATION has a unit: 500ms, 10s, 2m, 1h.
+
+Exit codes: 0 done; 1 failed, or connections were cut at the end; 64 the command
+line is not understood; 78 the configuration can't be run.";

@@ -1,0 +1,68 @@
+//! The flags that were added after the fields of [`Args`](super::Args) were released.
+//!
+//! They are written like those in `args.rs`. [`CommandLine`] cannot get a new field either, so their values are
+//! parsed again from [`CommandLine::typed`] when they are needed.
+
+use std::time::Duration;
+
+use argh::{ArgsInfo, FromArgs};
+use certs::internal::ClientAuth;
+
+use super::derived::{check, parse_valid};
+use super::flags::{Holder, definition};
+use super::{CommandLine, TypedFlag, values};
+
+/// The values of the later flags.
+#[derive(Debug, PartialEq, Eq, FromArgs, ArgsInfo)]
+pub(crate) struct LaterArgs {
+    /// the same for certain clients, such as user:celery=detach. Repeatable
+    #[argh(option, arg_name = "SELECTORS=MODE")]
+    pub(crate) on_oversize_for: Vec<String>,
+
+    /// send a TCP keepalive probe to each client that has been idle for this time, so that load balancers keep
+    /// its connection
+    #[argh(option, arg_name = "DURATION", from_str_fn(values::keepalive))]
+    pub(crate) tcp_keepalive: Option<Duration>,
+
+    /// whether a listener with --tls-client-ca also admits clients without a certificate; a certificate that is
+    /// presented must be valid [default: required]
+    #[argh(
+        option,
+        arg_name = "required|optional",
+        default = "ClientAuth::Required",
+        from_str_fn(values::tls_client_auth)
+    )]
+    pub(crate) tls_client_auth: ClientAuth,
+}
+
+/// Each later flag, and the flag that it follows in the help. It belongs to the section of that flag.
+pub(super) const FOLLOWS: [(&str, &str); 3] = [
+    (ON_OVERSIZE_FOR, "--on-oversize"),
+    ("--tcp-keepalive", "--drain-timeout"),
+    (TLS_CLIENT_AUTH, "--tls-client-ca"),
+];
+
+pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
+pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
+
+impl CommandLine {
+    /// The values of the later flags.
+    ///
+    /// A program may have changed `typed`. So an invalid value is ignored, and the last value of a flag wins.
+    pub(crate) fn later(&self) -> LaterArgs {
+        let mut later: Vec<&TypedFlag> = Vec::new();
+        for typed in &self.typed {
+            let Some(known) = definition(typed.flag).filter(|it| it.holder == Holder::LaterArgs)
+            else {
+                continue;
+            };
+            if !known.flag.repeats {
+                later.retain(|earlier| earlier.flag != typed.flag);
+            }
+            if check(typed).is_ok() {
+                later.push(typed);
+            }
+        }
+        parse_valid(later)
+    }
+}
