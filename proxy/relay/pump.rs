@@ -156,6 +156,9 @@ impl<S: Socket> Pump<S> {
 
     /// Records the end of the connection.
     pub(super) fn close(mut self) {
+        for from in SIDES {
+            self.directions.of(from).discard(&mut *self.gate);
+        }
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
         // A broker that has not closed its connection may be blocked, and its next write resets it.
         if !self.closing.is_exhausted(Side::Broker) {

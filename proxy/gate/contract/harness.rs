@@ -26,6 +26,8 @@ struct Pipe {
     output: Vec<u8>,
     ending: Option<Ending>,
     waits: bool,
+    /// The dropped bytes that the gate has called a loss.
+    lost: u64,
 }
 
 impl Harness {
@@ -63,6 +65,16 @@ impl Harness {
     /// Bytes from a side that are neither forwarded nor dropped yet.
     pub(crate) fn undecided(&mut self, from: Side) -> usize {
         self.stream(from).undecided.len()
+    }
+
+    /// The bytes from a side that the gate has called a loss.
+    pub(crate) fn lost(&mut self, from: Side) -> u64 {
+        self.stream(from).lost
+    }
+
+    /// Ends the stream from a side at once, as the relay does when its receiver is unreachable.
+    pub(crate) fn cut(&mut self, from: Side, ending: Ending) {
+        self.stream(from).ending = Some(ending);
     }
 
     /// The time until the gate's next tick, if it asks for one.
@@ -121,7 +133,7 @@ impl Harness {
             Side::Client => client,
             Side::Broker => broker,
         };
-        stream.carry_out();
+        stream.carry_out(from, &mut **gate);
         if stream.forward + stream.withhold > 0 || stream.ending.is_some() {
             return false;
         }
@@ -155,28 +167,33 @@ impl Harness {
                 return false;
             }
             Step::Wait => return false,
-            Step::End(ending) => {
-                stream.ending = Some(ending);
-                stream.undecided.clear();
-            }
+            Step::End(ending) => stream.ending = Some(ending),
         }
-        stream.carry_out();
+        stream.carry_out(from, &mut **gate);
         true
     }
 }
 
 impl Pipe {
-    fn carry_out(&mut self) {
+    fn carry_out(&mut self, from: Side, gate: &mut dyn Gate) {
+        if self.ending.is_some() {
+            let unfinished = match (self.forward, self.withhold) {
+                (0, 0) => None,
+                (len, 0) => Some(Step::Forward(len)),
+                (_, len) => Some(Step::Withhold(len)),
+            };
+            self.lost += gate.discard(from, unfinished, &self.undecided);
+            self.undecided.clear();
+            return;
+        }
         let there = self.undecided.len() as u64;
         let forward = self.forward.min(there);
         self.output.extend(self.undecided.drain(..forward as usize));
         self.forward -= forward;
         let withhold = self.withhold.min(there - forward);
-        self.undecided.drain(..withhold as usize);
+        let dropped = self.undecided.drain(..withhold as usize);
+        self.lost += gate.lost_of(from, dropped.as_slice(), withhold);
         self.withhold -= withhold;
-        if self.ending.is_some() {
-            self.undecided.clear();
-        }
     }
 }
 

@@ -56,7 +56,8 @@ impl Meter {
         self.judged(direction, size, None, address);
     }
 
-    /// Counts a judged message, and reports its refusal or, if it is large, its address. All protocols count here.
+    /// Counts a judged message, and reports its refusal or, if it is large, its address. An allowed message
+    /// that may still be given up is counted by [`Unfinished`](crate::walk::Unfinished) instead.
     #[inline(always)]
     pub(crate) fn judged<A: AsRef<[u8]>>(
         &mut self,
@@ -71,8 +72,20 @@ impl Meter {
         self.message(direction, verdict, size);
         match refusal {
             Some(refusal) => self.reports.push(Report::Refused(refusal)),
-            None if self.is_small(direction, size) => {}
-            None => self.note(direction, size, address().as_ref()),
+            None => self.note_if_large(direction, size, address),
+        }
+    }
+
+    /// Reports the address of an allowed message, if it is large.
+    #[inline(always)]
+    pub(crate) fn note_if_large<A: AsRef<[u8]>>(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        address: impl FnOnce() -> A,
+    ) {
+        if !self.is_small(direction, size) {
+            self.note(direction, size, address().as_ref());
         }
     }
 
@@ -96,7 +109,7 @@ impl Meter {
 
     /// Reports an allowed message with its address, unless that repeats an earlier report.
     #[cold]
-    pub(crate) fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
+    fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
         let is_repeated = is_repeated(direction, address, size);
         let has_enough = match direction {

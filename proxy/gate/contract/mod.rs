@@ -57,6 +57,23 @@ pub trait Gate: Send {
         0
     }
 
+    /// Returns how many of the next `len` bytes of a side are a loss. Called for all bytes that are dropped for a
+    /// [`Step::Withhold`] or [`Gate::drop_unseen`]. `seen` holds them, unless they were dropped unseen.
+    ///
+    /// A loss is a part of a message that is dropped only because the connection ends. Control frames and refused
+    /// messages are no loss, nor is a last frame that ends within its head.
+    #[doc(hidden)]
+    fn lost_of(&mut self, _from: Side, _seen: &[u8], _len: u64) -> u64 {
+        0
+    }
+
+    /// The same for the next bytes of a side after its last step. In the first call, `unfinished` is the rest of that
+    /// step, if the relay has not completed it.
+    #[doc(hidden)]
+    fn discard(&mut self, _from: Side, _unfinished: Option<Step>, bytes: &[u8]) -> u64 {
+        bytes.len() as u64
+    }
+
     /// The bytes of a refused message that a side still has to send after the current frame, as far as it needs
     /// no answer for them. 0 if another message could come between them.
     #[doc(hidden)]

@@ -18,6 +18,13 @@ pub trait Paced {
         None
     }
 
+    /// The client's allowed messages that no meter has counted, because their last byte has not arrived. A rate
+    /// charges them all the same, even if they are given up.
+    #[doc(hidden)]
+    fn uncounted(&self) -> u64 {
+        0
+    }
+
     /// How far the client's names can be trusted.
     fn standing(&self) -> Standing;
 

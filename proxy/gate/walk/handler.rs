@@ -4,6 +4,8 @@ use std::time::Instant;
 
 use parsers::Parsed;
 
+use super::Unfinished;
+use super::leftovers::{Leftover, Leftovers};
 use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::{Ceiling, Ending, Meter, Reason, Refusal, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
@@ -75,6 +77,21 @@ pub(crate) trait FrameHandler {
 
     /// The next step of a stream once the connection is ending.
     fn last_step(&mut self, from: Side, input: &[u8]) -> Option<Step>;
+
+    /// Whether the connection ends, and all further frames of a side are dropped while the last answers are awaited.
+    fn drops_all(&self, _from: Side) -> bool {
+        false
+    }
+
+    /// The rest of the current frame of a side, as far as no decision covers it.
+    fn rest_of_frame(&self, from: Side) -> Option<Leftover>;
+
+    /// Looks at the first frame of `input`, which is dropped because the connection ends. It is given each frame once.
+    fn leftover(
+        &mut self,
+        from: Side,
+        input: &[u8],
+    ) -> Result<Leftover, Halt<Self::FollowUp, Self::Fault>>;
 
     /// Whether the protocol has a step between two frames that needs no input, such as the last step.
     fn has_own_step(&self, from: Side) -> bool;
@@ -165,6 +182,10 @@ pub(crate) struct Stream<T> {
     pub(crate) keep_alive: KeepAlive,
     /// Bytes from this side that are dropped as they arrive; 0 without a `decision`.
     pub(super) dropping: u64,
+    /// Its allowed messages that are not counted yet.
+    pub(crate) unfinished: Unfinished,
+    /// None until all its bytes are dropped because the connection ends.
+    pub(super) leftovers: Option<Box<Leftovers>>,
 }
 
 impl<T> Default for Stream<T> {
@@ -176,6 +197,8 @@ impl<T> Default for Stream<T> {
             is_stalled: false,
             keep_alive: KeepAlive::default(),
             dropping: 0,
+            unfinished: Unfinished::default(),
+            leftovers: None,
         }
     }
 }
@@ -200,6 +223,12 @@ impl<T> Stream<T> {
     pub(crate) fn abandon_frame(&mut self) {
         self.decision = None;
         self.dropping = 0;
+        self.unfinished.abandon();
+    }
+
+    /// Whether its dropped bytes are checked for losses. That begins between two steps.
+    pub(crate) fn follows_leftovers(&self) -> bool {
+        self.leftovers.is_some()
     }
 }
 

@@ -11,11 +11,15 @@
 //! ```
 
 mod handler;
+mod leftovers;
 mod paced;
+mod unfinished;
 mod walker;
 
 pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
+pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::paced::PacedHandler;
+pub(crate) use self::unfinished::{LastFrame, Unfinished};
 pub(crate) use self::walker::Walker;
 use crate::contract::{Meter, Side, Step};
 use crate::guard::Breach;
@@ -35,7 +39,7 @@ fn step<P: FrameHandler>(
     for _ in 0..MOST_TURNS {
         let step = carry_out(protocol, from, input, meter, inject)
             .or_else(|| send_frames(protocol, from.other(), meter, inject))
-            .or_else(|| protocol.last_step(from, input))
+            .or_else(|| last_step(protocol, from, input))
             .or_else(|| walk(protocol, from, input, meter));
         if let Some(step) = step {
             if matches!(step, Step::Forward(_) | Step::Inject) {
@@ -45,6 +49,15 @@ fn step<P: FrameHandler>(
         }
     }
     panic!("the protocol made too many decisions without a step");
+}
+
+/// The next step once the connection is ending.
+#[inline(always)]
+fn last_step<P: FrameHandler>(protocol: &mut P, from: Side, input: &[u8]) -> Option<Step> {
+    if protocol.drops_all(from) {
+        leftovers::follow(protocol, from, None);
+    }
+    protocol.last_step(from, input)
 }
 
 /// Applies the settings in force.
@@ -132,7 +145,11 @@ fn carry_out<P: FrameHandler>(
         let decision = protocol.stream_mut(from).decision.take();
         let then = decision.and_then(|decision| decision.then);
         let next = then.and_then(|then| protocol.proceed(from, then));
-        protocol.stream_mut(from).decision = next.map(Box::new);
+        let stream = protocol.stream_mut(from);
+        match next {
+            Some(next) => stream.decision = Some(Box::new(next)),
+            None => stream.unfinished.decision_done(from.direction(), meter),
+        }
     }
     None
 }

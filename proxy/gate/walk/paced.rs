@@ -45,6 +45,10 @@ impl<P: PacedHandler> Paced for P {
         self.kind_of(input)
     }
 
+    fn uncounted(&self) -> u64 {
+        self.stream(Side::Client).unfinished.len()
+    }
+
     fn standing(&self) -> Standing {
         self.guard().standing()
     }

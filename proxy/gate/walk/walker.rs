@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{PacedHandler, count_dropped, is_pending, refresh, step};
+use super::{PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
 use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::{
     Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Refusal,
@@ -15,6 +15,11 @@ pub(crate) struct Walker<P>(pub(crate) P);
 
 impl<P: PacedHandler + Send> Gate for Walker<P> {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        // The relay asks for a step only when it has completed the one before.
+        let stream = self.0.stream_mut(from);
+        if stream.decision.is_none() {
+            stream.unfinished.decision_done(from.direction(), meter);
+        }
         if input.is_empty() && !self.pending(from) {
             return Step::More(1);
         }
@@ -32,6 +37,15 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
 
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         count_dropped(&mut self.0, from, bytes)
+    }
+
+    fn lost_of(&mut self, from: Side, seen: &[u8], len: u64) -> u64 {
+        leftovers::lost_of(&mut self.0, from, seen, len)
+    }
+
+    fn discard(&mut self, from: Side, unfinished: Option<Step>, bytes: &[u8]) -> u64 {
+        leftovers::follow(&mut self.0, from, unfinished);
+        self.lost_of(from, bytes, bytes.len() as u64)
     }
 
     fn paced(&mut self) -> Option<&mut dyn Paced> {

@@ -126,8 +126,12 @@ impl Core {
         }
     }
 
-    /// Gives up the current step, because its bytes will not arrive or have no receiver.
-    pub(super) fn abandon(&mut self) {
-        self.run = Run::Undecided;
+    /// Gives up the current step, because its bytes will not arrive or have no receiver. Returns its rest.
+    pub(super) fn abandon(&mut self) -> Option<Step> {
+        match std::mem::replace(&mut self.run, Run::Undecided) {
+            Run::Undecided => None,
+            Run::Forward(left) => Some(Step::Forward(left)),
+            Run::Withhold(left) => Some(Step::Withhold(left)),
+        }
     }
 }

@@ -22,8 +22,8 @@ use gate::{Gate, Meter, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
 use self::core::{Core, Ruling, Run};
+use self::pacer::paced;
 pub(super) use self::pacer::{Pacer, Settlement};
-use self::pacer::{control_len, paced};
 use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
@@ -70,14 +70,6 @@ pub(super) struct Round<'a, 'b, 'm> {
 impl Round<'_, '_, '_> {
     fn report(&mut self, event: ClosingEvent) {
         self.closing.handle(event, self.gate);
-    }
-
-    /// How many of `len` dropped bytes are lost. A gate that awaits the answer to its close drops all messages.
-    fn lost_of(&mut self, input: &[u8], len: usize) -> u64 {
-        match (self.gate.ending(), self.gate.paced()) {
-            (Some(_), Some(gate)) => len as u64 - control_len(gate, input, len as u64),
-            _ => 0,
-        }
     }
 }
 
@@ -148,8 +140,10 @@ impl<S: Socket> Forwarder<S> {
                 return Poll::Ready(());
             }
             Run::Withhold(left) => {
-                let len = input.len().min(at_most(left));
-                self.sink.lose(round.lost_of(input, len));
+                let dropped = input.get(..at_most(left)).unwrap_or(input);
+                let len = dropped.len();
+                self.sink
+                    .lose(round.gate.lost_of(from, dropped, len as u64));
                 self.source.consume(len);
                 self.advance(len);
                 return Poll::Ready(());
@@ -202,7 +196,7 @@ impl<S: Socket> Forwarder<S> {
                     .poll_receive(round.cx, need, sender, sink, receiver, round.memory)
             );
         if let (Need::Drop(_), Arrival::Passed(len)) = (need, arrival) {
-            sink.lose(round.lost_of(&[], len));
+            sink.lose(round.gate.lost_of(from, &[], len as u64));
         }
         match arrival {
             Arrival::Input => {}
@@ -218,7 +212,7 @@ impl<S: Socket> Forwarder<S> {
                     }
                     Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
                 };
-                self.discard();
+                self.discard(round.gate);
                 round.report(event);
             }
         }
@@ -264,7 +258,7 @@ impl<S: Socket> Forwarder<S> {
         mut receiver: Option<&mut S>,
     ) -> Poll<()> {
         let from = self.core.from();
-        self.discard();
+        self.discard(round.gate);
         let is_flushing = round.closing.stream(from) == StreamState::Flushing;
         if is_flushing && (self.sink.poll_flush(round.cx, receiver.as_deref_mut())).is_ready() {
             round.report(ClosingEvent::Flushed(from));
@@ -291,8 +285,12 @@ impl<S: Socket> Forwarder<S> {
         self.core.advance(len);
     }
 
-    fn discard(&mut self) {
-        self.core.abandon();
+    /// Gives up the current step, and drops the input. The gate says how much of it is a loss.
+    pub(super) fn discard(&mut self, gate: &mut dyn Gate) {
+        let (from, mut unfinished) = (self.core.from(), self.core.abandon());
+        for part in self.source.parts() {
+            self.sink.lose(gate.discard(from, unfinished.take(), part));
+        }
         self.discarded += self.source.clear() as u64;
     }
 
@@ -388,13 +386,15 @@ impl<S: Socket> Forwarder<S> {
 
     /// Frees its own buffers, because the connection is reset. Their bytes count as lost.
     pub(super) fn free(&mut self) {
-        self.discard();
+        // The gate is not asked, because it would allocate.
+        self.core.abandon();
+        self.sink.lose(self.source.clear() as u64);
         self.source.shrink();
         self.sink.fail();
     }
 
-    /// The received bytes that will not reach the receiver's socket if the connection ends now.
+    /// The lost bytes, with those that have not reached the receiver's socket. Call [`Forwarder::discard`] first.
     pub(super) fn lost(&self) -> u64 {
-        self.discarded + self.source.held() as u64 + self.sink.lost()
+        self.sink.lost()
     }
 }

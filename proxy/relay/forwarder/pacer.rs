@@ -135,7 +135,7 @@ impl Pacer {
             *inject = own;
             return Permit::Step(step);
         }
-        (self.role, self.passed) = (None, passed(meter));
+        (self.role, self.passed) = (None, passed(meter, gate));
         if input.is_empty() {
             return Permit::Bytes(0);
         }
@@ -176,7 +176,7 @@ impl Pacer {
         if has_begun && role == Some(FrameRole::Message) {
             self.tenant.begun();
         }
-        let [now_messages, now_released] = passed(meter);
+        let [now_messages, now_released] = passed(meter, gate);
         self.tenant
             .charge(now_messages - messages, now_released - released);
         let needs_free = self.tenant.counts_bytes() || self.has_overflowed;
@@ -299,14 +299,15 @@ pub(super) fn paced(gate: &mut dyn Gate) -> &mut dyn Paced {
         .expect("only a gate that can be paced gets a pacer")
 }
 
-/// The client's messages that have passed in this turn, and its bytes that the gate has forwarded as its own.
-fn passed(meter: &Meter) -> [u64; 2] {
+/// The client's messages that have begun to pass, and its bytes that the gate has forwarded as its own. Only the
+/// difference across one step has a meaning.
+fn passed(meter: &Meter, gate: &dyn Paced) -> [u64; 2] {
     let ([[allowed, _, would_deny], _], [released, _]) = (meter.messages, meter.released);
-    [allowed + would_deny, released]
+    [allowed + would_deny + gate.uncounted(), released]
 }
 
 /// How many of the first `len` bytes belong to no message. The input begins with a frame.
-pub(super) fn control_len(gate: &dyn Paced, input: &[u8], len: u64) -> u64 {
+fn control_len(gate: &dyn Paced, input: &[u8], len: u64) -> u64 {
     let (mut at, mut control) = (0, 0);
     while (at as u64) < len
         && let Some((frame_len, kind)) = input.get(at..).and_then(|rest| gate.frame_kind(rest))

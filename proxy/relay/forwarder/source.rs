@@ -123,6 +123,12 @@ impl Source {
         self.buffer.len() + self.ahead.as_ref().map_or(0, |it| it.bytes().len())
     }
 
+    /// All unprocessed bytes, in two parts.
+    pub(super) fn parts(&self) -> [&[u8]; 2] {
+        let ahead = self.ahead.as_ref().map_or(&[][..], |it| it.bytes());
+        [self.buffer.bytes(), ahead]
+    }
+
     /// Drops all unprocessed bytes, and returns their number.
     pub(super) fn clear(&mut self) -> usize {
         let held = self.held();

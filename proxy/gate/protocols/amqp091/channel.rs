@@ -114,7 +114,11 @@ pub(super) enum Content {
 #[derive(Debug)]
 pub(super) enum Fate {
     /// It is forwarded.
-    Passes,
+    Passes {
+        /// The size with which it counts as allowed after its last byte; none for a return, and for an excess in a
+        /// dry run.
+        uncounted: Option<u64>,
+    },
     /// It is dropped, and these replies follow.
     Dropped(Box<Replies>),
 }
@@ -147,6 +151,14 @@ impl ChannelState {
             (CloseState::Refused(_) | CloseState::Left(_), Side::Broker) => false,
             (CloseState::Refused(_), Side::Client) => !self.contents.client.passes(),
             (CloseState::Left(_) | CloseState::AwaitingCloseOk, _) => true,
+        }
+    }
+
+    /// Whether the next frames of a side's content are dropped because of a refusal.
+    pub(super) fn drops_content(&self, from: Side) -> bool {
+        match self.contents.of(from) {
+            Content::Header(Fate::Dropped(_)) | Content::Body(Fate::Dropped(_), _) => true,
+            _ => self.discards(from),
         }
     }
 
@@ -225,8 +237,8 @@ impl Content {
         matches!(
             self,
             Self::Held { passes: true, .. }
-                | Self::Header(Fate::Passes)
-                | Self::Body(Fate::Passes, _)
+                | Self::Header(Fate::Passes { .. })
+                | Self::Body(Fate::Passes { .. }, _)
         )
     }
 

@@ -10,6 +10,7 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 
 use super::Halt;
 use super::channel::ChannelState;
+use super::leftovers::RefusedContents;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
 use crate::contract::missed_answer::MissedAnswer;
@@ -18,7 +19,7 @@ use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
 use crate::timer::earliest;
-use crate::walk::{Decision, FrameHandler, Stream};
+use crate::walk::{Decision, FrameHandler, Leftover, Stream};
 
 /// The gate of one AMQP 0-9-1 connection.
 #[derive(Debug)]
@@ -76,6 +77,8 @@ pub(super) struct Peer {
     pub(super) owes_close_ok: bool,
     /// Whether the last frame that it was sent will never be complete.
     pub(super) is_cut: bool,
+    /// None until the connection ends.
+    pub(super) refused: Option<Box<RefusedContents>>,
 }
 
 /// The next methods that a side has to send (AMQP 0-9-1 §2.2.4).
@@ -106,6 +109,8 @@ pub(super) struct Partial {
     pub(super) header: FrameHeader,
     /// Whether it is forwarded.
     pub(super) passes: bool,
+    /// The size of the allowed message that it completes.
+    pub(super) completes: Option<u64>,
 }
 
 impl Peer {
@@ -269,6 +274,20 @@ impl FrameHandler for Connection {
 
     fn last_step(&mut self, from: Side, _: &[u8]) -> Option<Step> {
         self.ending_of(from).map(Step::End)
+    }
+
+    fn drops_all(&self, from: Side) -> bool {
+        self.is_ending_for(from) && self.sides.of(from).partial.is_none()
+    }
+
+    /// Of a partial frame, only the frame-end is undecided.
+    fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
+        let is_loss = self.sides.of(from).partial?.passes;
+        Some(Leftover { len: 1, is_loss })
+    }
+
+    fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
+        self.leftover_frame(from, input)
     }
 
     fn may_send(&self, to: Side) -> bool {

@@ -75,7 +75,7 @@ impl Connection {
     ) -> Result<usize, Halt> {
         let (channel, len) = (header.channel, header.frame_len());
         if matches!(method, ContentMethod::Return) {
-            return self.content_is_due(from, channel, Fate::Passes, len);
+            return self.content_is_due(from, channel, Fate::Passes { uncounted: None }, len);
         }
         let behind = input.get(len..).unwrap_or_default();
         let (next, size) = match look_ahead(channel, behind) {
@@ -120,7 +120,7 @@ impl Connection {
 
     /// Records what happens to a content. Returns whether it is forwarded.
     fn set_fate(&mut self, from: Side, channel: Channel, fate: Fate) -> bool {
-        let passes = matches!(fate, Fate::Passes);
+        let passes = matches!(fate, Fate::Passes { .. });
         if let Some(state) = self.channels.get_mut(&channel) {
             *state.contents.of_mut(from) = match state.discards(from) {
                 true => Content::None,
@@ -210,9 +210,12 @@ impl Connection {
             *due = Content::Body(fate, content.body_size);
         }
         observe_control(from, len, limit, meter);
-        match due.passes() {
-            true => self.pass(from, header, input),
-            false => self.drop_frame(from, header, input),
+        match *due {
+            Content::Body(Fate::Passes { uncounted }, left) => {
+                let completes = uncounted.filter(|_| left == 0);
+                self.pass_content(from, header, input, completes, meter)
+            }
+            _ => self.drop_frame(from, header, input),
         }
     }
 
@@ -222,6 +225,7 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
+        meter: &mut Meter,
     ) -> Result<usize, Halt> {
         let due = self.channels.get(&header.channel);
         match due.map(|state| state.contents.of(from)) {
@@ -229,7 +233,10 @@ impl Connection {
                 let size = header.size;
                 Err(fault(3, Fault::BodyTooLong { size, left }))
             }
-            Some(Content::Body(Fate::Passes, _)) => self.pass(from, header, input),
+            Some(&Content::Body(Fate::Passes { uncounted }, left)) => {
+                let completes = uncounted.filter(|_| left == u64::from(header.size));
+                self.pass_content(from, header, input, completes, meter)
+            }
             Some(Content::Body(..)) => self.drop_frame(from, header, input),
             _ => Err(unexpected()),
         }
@@ -300,9 +307,13 @@ impl Connection {
             Some(excess) => Some(self.report(incoming, &excess, meter)),
             None => None,
         };
-        meter.judged(direction, size, refusal, || {
-            method.address(&mut self.address)
-        });
+        let uncounted = refusal.is_none().then_some(size);
+        if refusal.is_some() {
+            meter.judged(direction, size, refusal, Meter::no_address);
+        } else {
+            meter.note_if_large(direction, size, || method.address(&mut self.address));
+            self.sides.of_mut(from).stream.unfinished.begin();
+        }
         let follows_consumers = self.follows_consumers();
         if let Some(state) = self.channels.get_mut(&incoming.channel) {
             if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
@@ -317,6 +328,6 @@ impl Connection {
                 state.consumers.get_answered();
             }
         }
-        Ok(Fate::Passes)
+        Ok(Fate::Passes { uncounted })
     }
 }

@@ -107,10 +107,19 @@ impl Connection {
     fn set_ending(&mut self, ending: Ending) {
         self.ending = Some(ending);
         if !self.is_half_closed() {
-            // The contents on all channels are dropped.
+            // The contents on all channels are dropped. Only those that were not refused are a loss.
+            for side in SIDES {
+                self.refused_contents(side);
+            }
             self.channels.clear();
             self.kept = 0;
         }
+    }
+
+    /// Whether the connection ends, so that the next frames of a side are dropped.
+    #[inline]
+    pub(super) fn is_ending_for(&self, from: Side) -> bool {
+        self.ending.is_some() && !(from == Side::Broker && self.is_half_closed())
     }
 
     /// Whether the client has ended its stream, and is still sent the broker's frames up to close-ok.

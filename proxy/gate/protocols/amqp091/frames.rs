@@ -9,7 +9,7 @@ use super::Halt;
 use super::connection::{Connection, Layer, Partial};
 use crate::contract::{Meter, Side};
 use crate::guard::observe_control;
-use crate::walk::{FrameHandler, arrived};
+use crate::walk::{FrameHandler, LastFrame, arrived};
 
 impl Connection {
     /// A faster version of [`Connection::next_frame`] for complete messages in their most common form.
@@ -38,9 +38,9 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         if self.sides.of(from).partial.is_some() {
-            return self.rest_of_frame(from, input);
+            return self.frame_end(from, input, meter);
         }
-        if self.ending.is_some() && !(from == Side::Broker && self.is_half_closed()) {
+        if self.is_ending_for(from) {
             return self.last_frame(from, input);
         }
         match (self.sides.of(from).layer, from) {
@@ -66,6 +66,10 @@ impl Connection {
 
     /// Drops a frame after the connection has ended, unless it is the expected close-ok.
     fn last_frame(&mut self, from: Side, input: &[u8]) -> Result<usize, Halt> {
+        // The frames before this one get a step of their own, because they are no loss.
+        if !self.sides.of(from).stream.follows_leftovers() {
+            return Err(Halt::NeedMore(1));
+        }
         if !self.sides.of(from).owes_close_ok {
             return Err(match input.len() {
                 0 => Halt::NeedMore(1),
@@ -129,7 +133,7 @@ impl Connection {
             }
             _ if header.channel == Channel(0) => Err(fault(1, Fault::ChannelZero)),
             FrameType::Header => self.content_header(from, header, input, meter),
-            _ => self.body(from, header, input),
+            _ => self.body(from, header, input, meter),
         }
     }
 
@@ -178,9 +182,37 @@ impl Connection {
             self.frame_ended(from, header)?;
             return Ok(frame.len());
         }
-        let (header, passes) = (*header, true);
-        self.sides.of_mut(from).partial = Some(Partial { header, passes });
+        self.sides.of_mut(from).partial = Some(Partial {
+            header: *header,
+            passes: true,
+            completes: None,
+        });
         Ok(header.end_at())
+    }
+
+    /// The same for a frame of a content. `completes` is the size of the allowed message whose last frame it is.
+    pub(super) fn pass_content(
+        &mut self,
+        from: Side,
+        header: &FrameHeader,
+        input: &[u8],
+        completes: Option<u64>,
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        let len = self.pass(from, header, input)?;
+        match &mut self.sides.of_mut(from).partial {
+            Some(partial) => partial.completes = completes,
+            None => self.count_completed(from, completes, meter),
+        }
+        Ok(len)
+    }
+
+    /// Counts the message whose last frame-end is forwarded, if there is one.
+    fn count_completed(&mut self, from: Side, completes: Option<u64>, meter: &mut Meter) {
+        if let Some(size) = completes {
+            let unfinished = &mut self.sides.of_mut(from).stream.unfinished;
+            unfinished.end(from.direction(), size, LastFrame::Whole, meter);
+        }
     }
 
     /// Drops a frame as it arrives.
@@ -198,12 +230,16 @@ impl Connection {
     }
 
     /// Reads the frame-end of a frame that has arrived in part.
-    fn rest_of_frame(&mut self, from: Side, input: &[u8]) -> Result<usize, Halt> {
+    fn frame_end(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
         let peer = self.sides.of_mut(from);
         let (Some(partial), Some(&next)) = (&peer.partial, input.first()) else {
             return Err(Halt::NeedMore(1));
         };
-        let Partial { header, passes } = *partial;
+        let Partial {
+            header,
+            passes,
+            completes,
+        } = *partial;
         if let Err(fault) = header.check_end(next) {
             let other = self.sides.of_mut(from.other());
             other.is_cut |= passes;
@@ -214,6 +250,7 @@ impl Connection {
         }
         peer.partial = None;
         self.frame_ended(from, &header)?;
+        self.count_completed(from, completes, meter);
         if passes { Ok(1) } else { Err(Halt::drop(1)) }
     }
 

@@ -14,6 +14,7 @@ mod ending;
 mod frames;
 mod handshake;
 mod incoming;
+mod leftovers;
 mod methods;
 mod oversize;
 mod paced;

@@ -41,6 +41,11 @@ impl Connection {
         let (channel, mut replies) = (incoming.channel, Replies::default());
         match (action, incoming.method) {
             (Action::Close, _) => {
+                let refused = self.refused_contents(incoming.from);
+                match incoming.before {
+                    0 => refused.add(channel),
+                    _ => refused.add_with_method(channel),
+                }
                 let why = CloseReason::new(NOT_ALLOWED, close_text());
                 self.end_if_accepted(incoming.from, Reason::Oversize, why);
                 return Err(Halt::Over);

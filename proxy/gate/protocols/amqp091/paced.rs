@@ -62,7 +62,7 @@ impl PacedHandler for Connection {
 }
 
 /// Where a method frame has its class and its method.
-const METHOD_ID: std::ops::Range<usize> = 7..11;
+pub(super) const METHOD_ID: std::ops::Range<usize> = 7..11;
 const BASIC_CANCEL: &[u8] = &[0, 60, 0, 30];
-const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];
+pub(super) const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];
 const CONNECTION_CLOSE: &[u8] = &[0, 10, 0, 50];

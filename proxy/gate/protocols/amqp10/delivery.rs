@@ -2,13 +2,14 @@
 
 use parsers::amqp10::{Edit, Transfer};
 
-use super::incoming::txn_id;
+use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, close_for};
 use super::reports::Precision;
 use crate::contract::{Meter, Side};
 use crate::guard::{Circumstances, Escalation, Excess, Guard};
 use crate::policy::{Action, Limit, OnOversize};
+use crate::walk::{LastFrame, Unfinished};
 
 /// A delivery whose last frame has not arrived.
 #[derive(Debug, Default)]
@@ -221,13 +222,25 @@ impl Delivery {
         self.change.as_mut().map(|it| it.for_frame())
     }
 
-    /// Counts the complete message, unless it was aborted or has a report.
-    pub(super) fn record(&self, sender: Side, address: Option<&str>, meter: &mut Meter) {
+    /// Counts the message with its last frame, unless it was aborted or has a report.
+    pub(super) fn record(
+        &self,
+        last: &IncomingTransfer<'_>,
+        address: Option<&str>,
+        unfinished: &mut Unfinished,
+        meter: &mut Meter,
+    ) {
         if self.action.is_none() && !self.is_aborted {
             meter.own[RESTORED] += i64::from(self.is(How::Restored));
-            meter.judged(sender.direction(), self.size_so_far(), None, || {
-                address.unwrap_or_default()
-            });
+            let (direction, size) = (last.from.direction(), self.size_so_far());
+            meter.note_if_large(direction, size, || address.unwrap_or_default());
+            unfinished.begin();
+            unfinished.end(
+                direction,
+                size,
+                LastFrame::of(last.len(), last.input),
+                meter,
+            );
         }
     }
 

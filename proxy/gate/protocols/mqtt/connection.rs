@@ -18,7 +18,7 @@ use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Side, Step
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
-use crate::walk::{self, Decision, FrameHandler};
+use crate::walk::{self, Decision, FrameHandler, Leftover};
 
 /// The gate of one MQTT connection.
 #[derive(Debug)]
@@ -225,6 +225,14 @@ impl FrameHandler for Connection {
     fn last_step(&mut self, from: Side, _: &[u8]) -> Option<Step> {
         let ending = self.pending_close.as_ref()?.ending;
         self.has_own_step(from).then_some(Step::End(ending))
+    }
+
+    fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
+        self.sides.of(from).rest_of_packet()
+    }
+
+    fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
+        self.sides.of_mut(from).leftover(input)
     }
 
     #[inline(always)]

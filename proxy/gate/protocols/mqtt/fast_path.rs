@@ -1,4 +1,4 @@
-//! The fast path: a run of small QoS 0 messages that are within every limit of their direction.
+//! The fast path: a run of small, complete QoS 0 messages that are within every limit of their direction.
 //!
 //! It counts exactly as [`super::publish`] does, which handles everything else.
 
@@ -29,10 +29,9 @@ impl Connection {
         let counts = self.guard.settings().mqtt.message_size;
         // A larger message is judged or noted by its topic.
         let largest = limits.floor(direction).min(meter.largest_small(direction));
-        let mut run = 0;
-        while let Some(packet) = input
-            .get(run..)
-            .and_then(|rest| common_publish(version, rest))
+        let mut rest = input;
+        while let Some(packet) = common_publish(version, rest)
+            && let Some(behind) = rest.get(packet.packet_len..)
         {
             let len = packet.packet_len;
             let size = counts.of(len, len - packet.header_len, packet.payload_len);
@@ -41,8 +40,8 @@ impl Connection {
                 break;
             }
             meter.judged(direction, size, None, Meter::no_address);
-            run += len;
+            rest = behind;
         }
-        run
+        input.len() - rest.len()
     }
 }

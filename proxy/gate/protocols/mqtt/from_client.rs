@@ -105,8 +105,8 @@ impl Connection {
             if let Some(excess) = &excess {
                 let refusal = excess.report(Side::Client, Action::Close, Some(topic));
                 meter.judged(Direction::ToBroker, size, Some(refusal), || topic);
-            } else if !meter.is_small(Direction::ToBroker, size) {
-                meter.note(Direction::ToBroker, size, topic);
+            } else {
+                meter.note_if_large(Direction::ToBroker, size, || topic);
             }
             if let Some(excess) = excess.filter(Excess::is_denied) {
                 return Err(self.too_large(Side::Client, excess.text()));

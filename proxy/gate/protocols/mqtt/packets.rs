@@ -33,7 +33,10 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         if self.sides.of(from).long_properties.is_some() {
-            return self.sides.of_mut(from).read_properties(input);
+            return self
+                .sides
+                .of_mut(from)
+                .read_properties(from.direction(), input, meter);
         }
         let version = match (self.stage, from, &self.client) {
             // A client may send nothing after its DISCONNECT (MQTT 5.0 §3.14.4).

@@ -5,13 +5,14 @@
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::publish_properties;
+use parsers::mqtt::{PacketType, fixed_header, publish_properties};
 
 use super::Halt;
 use super::aliases::{Aliases, ReceiverAlias};
 use super::packet_ids::PacketIds;
 use super::refuse::Answer;
-use crate::walk;
+use crate::contract::{Direction, Meter};
+use crate::walk::{self, LastFrame, Leftover, arrived};
 
 /// One side of the connection.
 #[derive(Debug, Default)]
@@ -26,6 +27,8 @@ pub(super) struct Peer {
     pub(super) refused: PacketIds,
     /// Properties that are read as they arrive.
     pub(super) long_properties: Option<Box<LongProperties>>,
+    /// Whether its stream has ended in front of a refused PUBLISH.
+    pub(super) ends_with_refusal: bool,
 }
 
 /// The rest of a PUBLISH after its verdict, starting with its properties.
@@ -40,6 +43,8 @@ pub(super) struct LongProperties {
     pub(super) left: usize,
     /// Bytes of the payload after them.
     pub(super) payload_len: usize,
+    /// Its size, if it is allowed and so is counted after its last byte.
+    pub(super) uncounted: Option<u64>,
     /// The answer to its sender, sent after its last byte.
     pub(super) owed: Option<Box<Answer>>,
 }
@@ -47,7 +52,12 @@ pub(super) struct LongProperties {
 impl Peer {
     /// Reads the next properties of such a PUBLISH.
     #[cold]
-    pub(super) fn read_properties(&mut self, input: &[u8]) -> Result<usize, Halt> {
+    pub(super) fn read_properties(
+        &mut self,
+        direction: Direction,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
         let rest = self.long_properties.as_mut();
         let rest = rest.expect("properties that are read as they go by");
         let there = input.get(..rest.left).unwrap_or(input);
@@ -69,12 +79,35 @@ impl Peer {
                     .get_or_insert_default()
                     .set(alias, &rest.topic, receiver);
             }
+            if let Some(size) = rest.uncounted {
+                let frame = LastFrame::of(len, input);
+                self.walk.unfinished.end(direction, size, frame, meter);
+            }
             owed = rest.owed;
         }
         match receiver {
             ReceiverAlias::Known => Ok(len),
             ReceiverAlias::Unknown => Err(Halt::withhold(len, owed)),
         }
+    }
+
+    /// See [`FrameHandler::rest_of_frame`](walk::FrameHandler::rest_of_frame).
+    pub(super) fn rest_of_packet(&self) -> Option<Leftover> {
+        let rest = self.long_properties.as_ref()?;
+        Some(Leftover {
+            len: (rest.left + rest.payload_len) as u64,
+            is_loss: rest.receiver == ReceiverAlias::Known,
+        })
+    }
+
+    /// See [`FrameHandler::leftover`](walk::FrameHandler::leftover).
+    pub(super) fn leftover(&mut self, input: &[u8]) -> Result<Leftover, Halt> {
+        let header = arrived(fixed_header(input)?)?;
+        let is_refused = std::mem::take(&mut self.ends_with_refusal);
+        Ok(Leftover {
+            len: header.packet_len() as u64,
+            is_loss: header.packet_type == PacketType::Publish && !is_refused,
+        })
     }
 }
 

@@ -16,6 +16,7 @@ use super::refuse::Answer;
 use crate::contract::{Ceiling, Meter, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
+use crate::walk::LastFrame;
 
 /// A PUBLISH with a known topic.
 #[derive(Clone, Copy)]
@@ -52,7 +53,10 @@ impl Connection {
             return self.publish_with_properties(head, meter);
         }
         self.guard.admit(from, len)?;
-        meter.judged(direction, size, None, || publish.topic);
+        let unfinished = &mut self.sides.of_mut(from).walk.unfinished;
+        meter.note_if_large(direction, size, || publish.topic);
+        unfinished.begin();
+        unfinished.end(direction, size, LastFrame::of(len, head.packet), meter);
         self.passes(from, publish);
         Ok(len)
     }
@@ -78,12 +82,31 @@ impl Connection {
             let action = action(*on_oversize, publish.qos, takes_error);
             excess.report(from, action, Some(topic()))
         });
-        meter.judged(from.direction(), measured.size, refusal, topic);
+        let (direction, size) = (from.direction(), measured.size);
+        let uncounted = refusal.is_none().then_some(size);
+        if refusal.is_some() {
+            meter.judged(direction, size, refusal, topic);
+        } else {
+            meter.note_if_large(direction, size, topic);
+        }
         let (alias, may_hide_alias) = (measured.alias, measured.may_hide_alias);
         let is_alias_unknown = measured.is_alias_unknown;
+        // Long properties are read in further calls, and the last of them ends the message.
+        let ends_later = may_hide_alias && !publish.topic.is_empty();
+        if uncounted.is_some() {
+            let unfinished = &mut self.sides.of_mut(from).walk.unfinished;
+            unfinished.begin();
+            if !ends_later {
+                let frame = LastFrame::of(head.header.packet_len(), head.packet);
+                unfinished.end(direction, size, frame, meter);
+            }
+        }
         let (receiver, mut owed) = match excess.filter(|_| is_denied) {
             Some((excess, OnOversize::Reject)) => (ReceiverAlias::Unknown, answer(publish, excess)),
-            Some((excess, _)) => return Err(self.too_large(from, excess.text())),
+            Some((excess, _)) => {
+                self.sides.of_mut(from).ends_with_refusal = true;
+                return Err(self.too_large(from, excess.text()));
+            }
             None => {
                 self.passes(from, publish);
                 if let Some(alias) = alias.filter(|_| is_alias_unknown) {
@@ -99,7 +122,7 @@ impl Connection {
                 let aliases = peer.aliases.get_or_insert_default();
                 aliases.set(alias, publish.topic, receiver);
             }
-            None if may_hide_alias => {
+            None if ends_later => {
                 len = publish.head_len(head.header) - publish.properties_len;
                 peer.long_properties = Some(Box::new(LongProperties {
                     topic: publish.topic.into(),
@@ -107,6 +130,7 @@ impl Connection {
                     alias: None,
                     left: publish.properties_len,
                     payload_len: publish.payload_len,
+                    uncounted,
                     owed: owed.take(),
                 }));
             }
@@ -144,6 +168,7 @@ impl Connection {
             publish_head(&mut octets, header, publish, topic, properties)
         });
         if written.is_none() {
+            stream.walk.abandon_frame();
             self.guard
                 .record_exceeded(Ceiling::new("bytes of an MQTT packet", LONGEST_PACKET));
             return self.too_large(from, "No packet is long enough for its topic".into());

@@ -7,11 +7,12 @@
 //! | `answers`, `refused_ahead` | A refusal makes no peer hang and harms no other message. |
 //! | `judging` | Nothing passes that could be part of an uncounted message. |
 //! | `observing` | What only observes harms nobody. |
-//! | `traces` | No message vanishes without a trace. |
+//! | `traces`, `losses` | No message vanishes without a trace. |
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
 mod logins;
+mod losses;
 mod refused_ahead;
 mod verified_names;
 mod words;

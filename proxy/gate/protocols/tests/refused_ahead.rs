@@ -5,7 +5,7 @@ use parsers::amqp091::{Channel, encode};
 use super::*;
 
 /// The frames of a message up to its first 1,000 bytes of payload. It announces `len` bytes.
-fn first_frames(protocol: &str, from: Side, len: usize) -> Vec<u8> {
+pub(super) fn first_frames(protocol: &str, from: Side, len: usize) -> Vec<u8> {
     let mut whole = message(protocol, from, 0, len);
     if protocol == "amqp091" {
         whole.truncate(whole.len() - len - 8);

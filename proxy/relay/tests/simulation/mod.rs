@@ -242,9 +242,9 @@ impl Played<'_> {
                 ),
                 // The receiver leaves with unread messages.
                 (Alarm | BrokerDrops | BrokerExits, 0) => {}
-                // The last message may have been cut off.
+                // A dry run counts an excess at its head, and that message may have been cut off.
                 (_, 0) | (BrokerExits, _) => assert!(
-                    passed <= received + 1,
+                    passed <= received + usize::from(self.scene.mode == Mode::DryRun),
                     "{passed} counted, {received} received"
                 ),
                 _ => {}
@@ -314,7 +314,9 @@ impl Played<'_> {
         let passed = self.metric("sizegate_messages_total", &["\"send\"", "allowed"]);
         let carried = self.metric("sizegate_forwarded_bytes_total", &["\"send\""]);
         let lost = self.metric("sizegate_lost_bytes_total", &["\"send\""]);
-        let most = self.over.unwrap() + time(passed, carried + lost);
+        // A last message that was cut off is charged, although it does not count as allowed.
+        let begun = (passed + 1).min(scene.permitted(0).len());
+        let most = self.over.unwrap() + time(begun, carried + lost);
         let full_at = self.shared.client_counts.usage.full_at();
         assert!(
             least <= full_at + SLACK / 100 && full_at <= most,

@@ -9,6 +9,7 @@ use super::super::{Halt, unexpected};
 use super::{Layer, Peer, Shared};
 use crate::contract::{Ceiling, PerSide, Side};
 use crate::guard::Guard;
+use crate::walk::Unfinished;
 
 /// A connection as one of its sessions sees it.
 pub(in super::super) struct Context<'a> {
@@ -38,6 +39,11 @@ impl Context<'_> {
     /// The largest frame that a side accepts.
     pub(in super::super) fn frame_ceiling(&self, side: Side) -> usize {
         self.sides.of(side).frame_ceiling()
+    }
+
+    /// The allowed messages of a side that are not counted yet.
+    pub(in super::super) fn unfinished(&mut self, from: Side) -> &mut Unfinished {
+        &mut self.sides.of_mut(from).stream.unfinished
     }
 
     /// Sends a frame to a side. Nothing may follow a close (AMQP 1.0 §2.4.3).

@@ -8,7 +8,7 @@ use super::super::refuse::{close, normal_close};
 use super::{Connection, Layer};
 use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step};
 use crate::guard::{Breach, size_exceeded};
-use crate::walk::FrameHandler;
+use crate::walk::{FrameHandler, Leftover, arrived};
 
 impl Connection {
     /// Ends the connection because of a shared rule.
@@ -111,6 +111,24 @@ impl Connection {
             }
         }
         Step::Withhold(header.frame_len() as u64)
+    }
+
+    /// See [`FrameHandler::leftover`].
+    pub(super) fn leftover_frame(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
+        let header = arrived(frame_header(input)?)?;
+        let len = header.frame_len() as u64;
+        if header.is_empty() {
+            return Ok(Leftover::harmless(len));
+        }
+        let body = arrived(performative(&header, input, self.guard.ceiling())?)?;
+        if body.descriptor != Descriptor::Transfer {
+            return Ok(Leftover::harmless(len));
+        }
+        let transfer = body.transfer()?;
+        let session = self.place(from, header.channel);
+        let is_loss =
+            session.is_none_or(|at| !self.sessions[at].continues_refusal(from, &transfer));
+        Ok(Leftover { len, is_loss })
     }
 
     /// Whether a side has been sent an open, so that it can be sent a close.

@@ -31,7 +31,7 @@ use crate::policy::Action;
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::timer::earliest;
-use crate::walk::{self, Decision, FrameHandler, Stream};
+use crate::walk::{self, Decision, FrameHandler, Leftover, Stream};
 
 /// The gate of one AMQP 1.0 connection.
 #[derive(Debug)]
@@ -268,6 +268,21 @@ impl FrameHandler for Connection {
             true => Step::Wait,
             false => Step::End(Ending::by(Side::Client, Reason::Closed)),
         })
+    }
+
+    fn drops_all(&self, _: Side) -> bool {
+        self.ending.is_some()
+    }
+
+    fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
+        match &self.sides.of(from).stream.decision.as_ref()?.then {
+            Some(FollowUp::SecondHalf(_, second)) => Some(Leftover::lost(second.forward)),
+            Some(FollowUp::Answer(_)) | None => None,
+        }
+    }
+
+    fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
+        self.leftover_frame(from, input)
     }
 
     fn has_read_all(&mut self, from: Side) {

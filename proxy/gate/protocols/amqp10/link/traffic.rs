@@ -10,11 +10,12 @@ use super::super::refuse::Cause;
 use super::{Link, LinkLimit, LinkState};
 use crate::contract::{Meter, Side};
 use crate::guard::Guard;
+use crate::walk::Unfinished;
 
 impl Link {
-    /// The fast path: counts the messages at the front of `input` that are on this link, in one frame of at
-    /// most `ceiling` bytes, and within the limit. Returns their length and their number. `add_job` gets the ids of
-    /// those that the client has to settle.
+    /// The fast path: counts the messages at the front of `input` that are on this link, in one complete frame
+    /// of at most `ceiling` bytes, and within the limit. Returns their length and their number. `add_job` gets the ids
+    /// of those that the client has to settle.
     #[inline]
     pub(in super::super) fn pass_whole(
         &mut self,
@@ -30,12 +31,13 @@ impl Link {
         let direction = self.sender.direction();
         // The address of a large message is noted.
         let most = limit.ceiling().min(meter.largest_small(direction));
-        let (mut run, mut frames, carries_jobs) = (0, 0, self.carries_jobs());
+        let (mut rest, mut frames, carries_jobs) = (input, 0, self.carries_jobs());
         let mut next = Some(first);
         while let Some(delivery) = next
             && (delivery.channel, delivery.handle) == (first.channel, first.handle)
             && delivery.frame_len <= ceiling
             && delivery.payload_len as u64 <= most
+            && let Some(behind) = rest.get(delivery.frame_len..)
         {
             meter.judged(
                 direction,
@@ -44,17 +46,17 @@ impl Link {
                 Meter::no_address,
             );
             if carries_jobs
-                && let Some(frame) = input.get(run..).filter(|frame| !delivery.is_settled(frame))
-                && let Some(id) = delivery.id(frame)
+                && !delivery.is_settled(rest)
+                && let Some(id) = delivery.id(rest)
             {
                 add_job(id);
             }
-            run += delivery.frame_len;
+            rest = behind;
             frames += 1;
-            next = input.get(run..).and_then(whole_delivery);
+            next = whole_delivery(rest);
         }
         self.credit.begin(frames);
-        (run, frames)
+        (input.len() - rest.len(), frames)
     }
 
     /// Reads the first frame of a delivery, and up to `frames` frames for its size.
@@ -125,9 +127,14 @@ impl Link {
     }
 
     /// Ends and counts the current delivery, which was forwarded.
-    pub(in super::super) fn end_forwarded(&mut self, meter: &mut Meter) {
+    pub(in super::super) fn end_forwarded(
+        &mut self,
+        last: &IncomingTransfer<'_>,
+        unfinished: &mut Unfinished,
+        meter: &mut Meter,
+    ) {
         if let Some(delivery) = &self.current {
-            delivery.record(self.sender, self.address(), meter);
+            delivery.record(last, self.address(), unfinished, meter);
         }
         self.current = None;
     }
@@ -140,6 +147,17 @@ impl Link {
             self.state = LinkState::Left(cause.clone());
         }
         Some((delivery, cause))
+    }
+
+    /// The id of the current delivery, if it is refused.
+    pub(in super::super) fn refused_id(&self) -> Option<u32> {
+        let refused = self.current().filter(|it| it.is_refused());
+        refused.map(Delivery::id)
+    }
+
+    /// Forgets a refused delivery that gets no answer, because the connection ends.
+    pub(in super::super) fn forget_refused(&mut self) {
+        self.current = None;
     }
 
     /// Records the link fields of a flow. Returns those that change on the way to the other side.

@@ -3,6 +3,8 @@
 //! Its frames are dropped as they arrive. This file decides which answer the sender gets, and when;
 //! `refuse` writes the answer.
 
+use parsers::amqp10::Transfer;
+
 use super::super::connection::Context;
 use super::super::delivery::{Delivery, HeldJobs};
 use super::super::incoming::{IncomingTransfer, txn_id};
@@ -98,6 +100,31 @@ impl Session {
         let only = self.links.only().filter(|link| link.carries(from));
         let delivery = only.and_then(|link| link.current());
         delivery.map_or(0, |delivery| delivery.refused_within(frames))
+    }
+
+    /// Whether a transfer that is dropped at the end of the connection belongs to a refused delivery.
+    pub(in super::super) fn continues_refusal(
+        &mut self,
+        from: Side,
+        transfer: &Transfer<'_>,
+    ) -> bool {
+        // Only the first frame of a delivery must have an id (AMQP 1.0 §2.7.5).
+        let continues = |id: u32| transfer.delivery_id.is_none_or(|its| its == id);
+        if let Some(key) = self.key(from, transfer.handle) {
+            let link = &mut self.links[key];
+            let Some(id) = link.refused_id().filter(|_| link.sender() == from) else {
+                return false;
+            };
+            if !continues(id) {
+                link.forget_refused();
+            }
+            return continues(id);
+        }
+        let Some(retired) = self.retired.of_mut(from).get_mut(&transfer.handle) else {
+            return false;
+        };
+        retired.unfinished.take_if(|id| !continues(*id));
+        retired.unfinished.is_some()
     }
 
     /// Stops forwarding the current delivery of a link.

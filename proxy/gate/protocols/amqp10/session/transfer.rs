@@ -222,7 +222,7 @@ impl Session {
         deliveries.window.forward();
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {
-                link.end_forwarded(meter);
+                link.end_forwarded(incoming, cx.unfinished(from), meter);
             }
             return Ok(len);
         };
@@ -231,7 +231,7 @@ impl Session {
             translator.forget(id);
         }
         if incoming.is_last() {
-            link.end_forwarded(meter);
+            link.end_forwarded(incoming, cx.unfinished(from), meter);
         }
         let is_first = known_id.is_none();
         let wanted = Wanted {
