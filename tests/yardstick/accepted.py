@@ -20,7 +20,8 @@ class Difference:
 
 
 def waits_for_no_answer(case: Case) -> bool:
-    return case.is_oversized and case.scenario not in ACKNOWLEDGED
+    has_confirms = case.scenario in (*ACKNOWLEDGED, scenarios.retry_beside_an_exclusive_queue)
+    return case.is_oversized and not has_confirms
 
 
 def gets_a_nack(case: Case) -> bool:
@@ -29,6 +30,7 @@ def gets_a_nack(case: Case) -> bool:
 
 
 ACKNOWLEDGED = (scenarios.publish_with_acknowledgements, scenarios.idle, scenarios.fleet)
+JOBS = (scenarios.short_job, scenarios.long_job, scenarios.slow_job_among_many)
 ACCEPTED = [
     Difference(
         {NO_REASON},
@@ -52,7 +54,13 @@ ACCEPTED = [
     ),
     Difference(
         {CUT},
-        lambda case, _way, faults: case.scenario in (scenarios.short_job, scenarios.long_job) and LOST in faults,
+        lambda case, _way, faults: case.scenario in JOBS and LOST in faults,
         "A worker loses its channel or session instead of its job.",
+    ),
+    Difference(
+        {CUT},
+        lambda case, _way, _faults: case.scenario is scenarios.slow_commit_timer,
+        "A consumer in a transaction whose prefetch is full of refused messages loses its channel unless it commits"
+        " within 3 seconds.",
     ),
 ]

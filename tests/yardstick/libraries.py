@@ -32,10 +32,11 @@ class Library:
         module = self.name.lower().replace(".", "").replace("-", "_").replace(" ", "_")
         python = ROOT / "target" / ("test-older" if self.is_older else "test-venv") / "bin/python"
         modules = ROOT / "target" / ("test-older" if self.is_older else "test-node") / "node_modules"
+        php = Path("/") if self.is_older else ROOT / "target/test-php/root"
         return {
             "Python": [str(python), "-B", str(DRIVERS / "driver.py"), module],
             "Node.js": ["env", f"NODE_PATH={modules}", "node", str(DRIVERS / "driver.js"), module],
-            "PHP": ["php", str(DRIVERS / "driver.php")],
+            "PHP": ["php", "-d", f"include_path={php / 'usr/share/php'}", str(DRIVERS / "driver.php")],
         }[self.language]
 
 
@@ -50,13 +51,12 @@ CURRENT = [
     Library("kombu", AMQP_091, "Python"),
     Library("Celery", AMQP_091, "Python"),
     Library("amqplib", AMQP_091, "Node.js"),
+    Library("php-amqplib", AMQP_091, "PHP"),
     Library("Proton", AMQP_10, "Python"),
     Library("rhea", AMQP_10, "Node.js"),
 ]
 LIBRARIES = [
     *(dataclasses.replace(it, is_older=is_older) for it in CURRENT for is_older in (False, True)),
-    # Debian has one version.
-    Library("php-amqplib", AMQP_091, "PHP"),
     Library("devices", MQTT, "Python"),
 ]
 

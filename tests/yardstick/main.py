@@ -5,6 +5,7 @@ way, unless accepted.py lists the difference. Run this with `tests/run yardstick
 """
 
 import argparse
+import functools
 import itertools
 import os
 import re
@@ -36,37 +37,42 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
     for first, scenario in enumerate(SCENARIOS):
         libraries = [it for it in LIBRARIES if it.name in scenario.libraries]
         sizes = [False, True] if scenario.sends_large else [False]
-        for turn, (library, is_oversized) in enumerate(itertools.product(libraries, sizes)):
+        for number, (library, is_oversized) in enumerate(itertools.product(libraries, sizes)):
             broker = "mosquitto" if library.protocol == MQTT else f"RabbitMQ {3 if library.is_older else 4}"
-            paths = set(PATHS if all_paths else [PATHS[(first + turn + turn // 4) % 4]])
+            paths = set(PATHS if all_paths else [PATHS[(first + number + number // 4) % 4]])
             if not scenario.sends_large:
                 paths.clear()
             if not is_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
-                yield Case(scenario.play, library, broker, is_oversized, *path)
+                yield Case(scenario.play, library, broker, is_oversized, *path, scenario.flags)
 
 
-def open_ways(site: Site, broker: str, programs: dict[str, Path]) -> dict[str, Entrance]:
-    behind = site.broker(broker, limit=None)
-    return {DIRECT: site.broker(broker, LIMIT)} | {way: site.sizegate(it, behind) for way, it in programs.items()}
+def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
+    """Cases share their brokers, and also their sizegates if they need the same flags."""
+    broker, sizegate = functools.cache(site.broker), functools.cache(site.sizegate)
+    return {
+        case: {DIRECT: broker(case.broker, LIMIT)}
+        | {way: sizegate(program, broker(case.broker, None), case.flags) for way, program in programs.items()}
+        for case in chosen
+    }
 
 
-def play_all(site: Site, ways: dict[str, dict[str, Entrance]], chosen: list[Case]) -> dict[Case, Results]:
+def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Case]) -> dict[Case, Results]:
     def play(case: Case, way: str) -> Faults:
-        return Play(case, site, ways[case.broker][way]).run()
+        return Play(case, site, ways[case][way]).run()
 
     plays = {}
     with ThreadPoolExecutor(MAX_PLAYS) as pool:
         for case in chosen:
             if case.scenario is not storm:
                 wait_for_a_processor()
-                plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
+                plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
     # A storm overflows the broker's queue of new connections, so nothing runs beside it.
     with ThreadPoolExecutor(1) as pool:
         for case in chosen:
             if case.scenario is storm:
-                plays[case] = {way: pool.submit(play, case, way) for way in ways[case.broker]}
+                plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
     return {case: {way: it.result() for way, it in results.items()} for case, results in plays.items()}
 
 
@@ -128,7 +134,7 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
         sys.exit(f"no case matches {arguments.only}")
     programs = ({RELEASE: arguments.release} if arguments.release else {}) | {BUILD: arguments.program}
     site = Site(folder)
-    ways = {broker: open_ways(site, broker, programs) for broker in sorted({it.broker for it in chosen})}
+    ways = open_ways(site, chosen, programs)
     site.wait_until_ready()
     table = play_all(site, ways, chosen)
     # On a busy machine, a broker's shortened timer can expire in one way only. A real difference shows again.

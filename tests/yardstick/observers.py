@@ -12,6 +12,8 @@ import paho.mqtt.client as mqtt
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 
+NOT_FOUND = 404
+
 
 def label(body: bytes | str) -> str:
     """Each message of a scenario contains a label in angle brackets."""
@@ -35,6 +37,14 @@ class AmqpObserver:
 
     def watch(self, address: str) -> None:
         self.create(address)
+
+    def exists(self, address: str) -> bool:
+        try:
+            self.connection.channel().queue_declare(address, passive=True)
+        except pika.exceptions.ChannelClosedByBroker as error:
+            # Another client's exclusive queue is locked.
+            return error.reply_code != NOT_FOUND
+        return True
 
     def send(self, address: str, names: list[str], size: int) -> None:
         for name in names:

@@ -29,6 +29,8 @@ class Case:
     is_oversized: bool
     is_remote: bool
     uses_tls: bool
+    flags: str
+    """What sizegate gets besides its limit."""
 
     def __str__(self) -> str:
         path = ("veth" if self.is_remote else "local") + (", TLS" if self.uses_tls else "")

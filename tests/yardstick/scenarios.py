@@ -6,7 +6,8 @@ import time
 from collections.abc import Callable
 
 from libraries import AMQP_091, MQTT, Client
-from play import HUNG, LEAKED, LOST, Play
+from observers import AmqpObserver, label
+from play import CUT, HUNG, LEAKED, LOST, Play
 from sites import HEARTBEAT
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
@@ -14,6 +15,8 @@ TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
 AMQP_CLIENTS = [*TRANSACTORS, "amqplib", "Proton", "rhea"]
 CLIENTS = MQTT_CLIENTS + AMQP_CLIENTS
 SENDERS = [*CLIENTS, "kombu", "Celery"]
+MAX_CONNECTIONS = 50
+RECEIVE_LIMIT = "--max-receive-size 1000"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,6 +27,8 @@ class Scenario:
     """Without a large message, there is no oversized case."""
     paths: tuple[tuple[bool, bool], ...] = ()
     """Pairs of `is_remote` and `uses_tls` that are always played. Otherwise the cases take the four paths in turn."""
+    flags: str = ""
+    """What sizegate gets besides its limit."""
 
 
 def end_with_a_large_message(play: Play, client: Client) -> None:
@@ -54,32 +59,69 @@ def publish_and_exit(play: Play) -> None:
     play.expect(["first", *large, "last"])
 
 
-def work(play: Play, prefetch: int, seconds: float) -> None:
-    """A worker takes a job, sends its result without waiting for an answer, and acknowledges the job."""
-    client = play.connect(acknowledged=False)
+def retry_beside_an_exclusive_queue(play: Play) -> None:
+    """A library that takes a refusal for a broken connection reconnects, and so loses its queue for replies."""
+    client = play.connect(acknowledged=True)
+    replies = f"{play.inbox}-replies"
+    client.call("own", replies)
+    play.expect(play.send_large(client))
+    assert isinstance(play.observer, AmqpObserver)
+    play.add(CUT, not play.observer.exists(replies))
+
+
+def send_the_result(play: Play, client: Client) -> list[str]:
+    """Sends a result without waiting for an answer, and acknowledges the oldest job. Returns what has to arrive."""
+    result = play.send_large(client)
+    # Some libraries write an acknowledgement before an earlier message.
+    client.call("sync")
+    client.call("ack")
+    return result
+
+
+def expect_the_result_or_the_job(play: Play, client: Client, result: list[str]) -> None:
+    """After the worker has ended, a job without a result must still be in its queue."""
+    client.call("sync")
+    client.call("close")
+    client.process.kill()
+    if not result or "large" not in play.arrived(result):
+        play.add(LOST, "job" not in play.arrived(["job"], play.inbox))
+
+
+def work(play: Play, client: Client, prefetch: int, seconds: float) -> None:
+    """A worker takes a job, and sends its result after some seconds."""
     client.call("subscribe", play.inbox, prefetch)
     play.observer.send(play.inbox, ["job"], 20_000)
     play.receive(client, 1)
     others = [f"job-{number}" for number in range(1, prefetch)]
     play.observer.send(play.inbox, others, 20_000)
     time.sleep(seconds)
-    result = play.send_large(client)
-    # Some libraries write an acknowledgement before an earlier message.
-    client.call("sync")
-    client.call("ack")
+    result = send_the_result(play, client)
     received = play.receive(client, len(others))
-    client.call("sync")
-    client.call("close")
-    client.process.kill()
-    # A job without a result must still be in its queue.
-    if not result or "large" not in play.arrived(result):
-        play.add(LOST, "job" not in play.arrived(["job"], play.inbox))
+    expect_the_result_or_the_job(play, client, result)
     if not client.is_cut and not client.errors:
         play.add(LOST, len(set(others) - set(received)))
 
 
 def short_job(play: Play) -> None:
-    work(play, prefetch=1, seconds=0)
+    work(play, play.connect(acknowledged=False), prefetch=1, seconds=0)
+
+
+def job_with_unread_confirms(play: Play) -> None:
+    """The worker selects confirms, but has no handler for a nack."""
+    client = play.connect(acknowledged=False)
+    client.call("select_confirms")
+    work(play, client, prefetch=1, seconds=0)
+
+
+def slow_job_among_many(play: Play) -> None:
+    """A pool of threads acknowledges hundreds of later jobs out of order, while the first one is still running."""
+    client = play.connect(acknowledged=False)
+    jobs = ["job", *(f"job-{number}" for number in range(1, 400))]
+    client.call("subscribe", play.inbox, len(jobs))
+    play.observer.send(play.inbox, jobs, 100)
+    play.receive(client, len(jobs))
+    client.call("ack_all_but_the_oldest")
+    expect_the_result_or_the_job(play, client, send_the_result(play, client))
 
 
 def long_job(play: Play) -> None:
@@ -87,7 +129,7 @@ def long_job(play: Play) -> None:
 
     On the broker's host they are 1 MB. Behind veth, RabbitMQ itself cuts such a worker off in some runs.
     """
-    work(play, prefetch=5 if play.case.is_remote else 50, seconds=1.7 * HEARTBEAT)
+    work(play, play.connect(acknowledged=False), prefetch=5 if play.case.is_remote else 50, seconds=1.7 * HEARTBEAT)
 
 
 def all_jobs_done(play: Play) -> None:
@@ -160,6 +202,31 @@ def transaction(play: Play) -> None:
     play.add(LOST if large else LEAKED, ("second" in arrived) != bool(large))
 
 
+def commit_on_a_timer(play: Play, seconds: float) -> None:
+    """A consumer in a transaction takes one message at a time. The first one is over its receive limit."""
+    client = play.connect(acknowledged=False)
+    client.call("begin")
+    play.observer.send(play.inbox, ["large"], 20_000)
+    play.observer.send(play.inbox, ["small"], 100)
+    client.call("subscribe", play.inbox, 1)
+    received = []
+    for _ in range(3):
+        for start in client.call("receive", 1, seconds):
+            received.append(label(start))
+            client.call("ack")
+        client.call("commit")
+    play.add(LOST, "small" not in received and not client.is_cut and not client.errors)
+    play.add(CUT, bool(client.errors) and not client.is_cut)
+
+
+def fast_commit_timer(play: Play) -> None:
+    commit_on_a_timer(play, seconds=1)
+
+
+def slow_commit_timer(play: Play) -> None:
+    commit_on_a_timer(play, seconds=5)
+
+
 def idle(play: Play) -> None:
     """The library handles its heartbeats for longer than any broker waits."""
     client = play.connect(acknowledged=True)
@@ -181,6 +248,21 @@ def storm(play: Play) -> None:
     play.expect([f"device-{number}" for number in range(3_000)])
 
 
+def slow_modem(play: Play) -> None:
+    client = play.connect(acknowledged=True)
+    client.call("storm", 1, 0, 12, play.outbox)
+    play.expect(["device-0"])
+
+
+def abandoned_handshakes(play: Play) -> None:
+    """Devices that have vanished in their handshake hold all places, and then others connect at once."""
+    client = play.connect(acknowledged=True)
+    client.call("abandon", MAX_CONNECTIONS)
+    time.sleep(1)
+    client.call("storm", 20, 0, 0, play.outbox)
+    play.expect([f"device-{number}" for number in range(20)])
+
+
 def late_readers(play: Play) -> None:
     """Subscribers with a fixed receive buffer read large messages late. Their kernel drops many small segments."""
     client = play.connect(acknowledged=False)
@@ -198,6 +280,8 @@ SCENARIOS = [
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
     Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,)),
+    Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
+    Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),
     Scenario(publish_with_acknowledgements, SENDERS),
     Scenario(publish_and_exit, SENDERS),
@@ -207,4 +291,11 @@ SCENARIOS = [
     Scenario(remote_calls, CLIENTS),
     Scenario(transaction, TRANSACTORS),
     Scenario(fleet, ["MQTT.js", "MQTT.js 5"]),
+    Scenario(job_with_unread_confirms, ["py-amqp"]),
+    Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),
+    Scenario(retry_beside_an_exclusive_queue, ["kombu"]),
+    Scenario(fast_commit_timer, TRANSACTORS, sends_large=False, paths=(REMOTE,), flags=RECEIVE_LIMIT),
+    Scenario(
+        abandoned_handshakes, ["devices"], sends_large=False, paths=(REMOTE,), flags=f"--max-connections {MAX_CONNECTIONS}"
+    ),
 ]

@@ -141,12 +141,12 @@ class Site:
         }
         self.start("rabbitmq", tls, [str(program)], environment)
 
-    def sizegate(self, program: Path, broker: Entrance) -> Entrance:
-        """Starts a sizegate with nothing but a limit."""
+    def sizegate(self, program: Path, broker: Entrance, further_flags: str) -> Entrance:
+        """Starts a sizegate with nothing but a limit and these flags."""
         plain, tls = next(ports), next(ports)
         flags = (
             f"--listen tcp://0.0.0.0:{plain} --listen tls://0.0.0.0:{tls} --upstream 127.0.0.1:{broker.plain}"
-            f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT}"
+            f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT} {further_flags}"
         )
         self.start("sizegate", tls, [str(program), *flags.split()])
         return Entrance(plain, tls, broker.plain)

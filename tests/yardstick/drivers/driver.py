@@ -10,6 +10,9 @@ or link has been closed (`cut`). Between two commands the program does not read 
     subscribe ADDRESS PREFETCH          with a prefetch of 0, messages are not acknowledged
     receive COUNT SECONDS               the starts of up to COUNT messages, until none has arrived for this long
     ack                                 acknowledges the oldest received message
+    ack_all_but_the_oldest              acknowledges the others out of order, as a pool of threads does
+    select_confirms                     selects confirms, for which `send` then does not wait
+    own ADDRESS                         declares a queue that exists only as long as the connection
     poll ADDRESS                        asks a queue for a message, and does not keep it
     begin, commit                       a transaction
     close
@@ -41,6 +44,15 @@ class Driver:
 
     def is_cut_by(self, error: Exception) -> bool:
         raise NotImplementedError
+
+    def ack(self) -> None:
+        raise NotImplementedError
+
+    def ack_all_but_the_oldest(self) -> None:
+        oldest, *others = self.unacknowledged
+        self.unacknowledged = collections.deque([*others[1::2], *others[::2], oldest])
+        for _ in others:
+            self.ack()
 
     def send(self, address: str, text: str, size: int) -> None:
         self.publish(address, text.encode().ljust(size, b"x"))

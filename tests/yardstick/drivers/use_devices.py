@@ -46,6 +46,12 @@ class Library(Driver):
         self.devices = run(fleet())
         self.cut = any(isinstance(it, Exception) for it in self.devices)
 
+    def abandon(self, count):
+        """Opens connections that never finish their CONNECT, like devices that have lost their signal."""
+        self.abandoned = [socket.create_connection(self.broker) for _ in range(count)]
+        for device in self.abandoned:
+            device.sendall(CONNECT[:5])
+
     def subscribe_many(self, count, address, buffer):
         """Connects subscribers that set the size of their receive buffer afterwards."""
         self.sockets = [socket.create_connection(self.broker) for _ in range(count)]

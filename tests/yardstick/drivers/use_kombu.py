@@ -20,5 +20,8 @@ class Library(Driver):
     def sync(self):
         self.producer.channel.exchange_declare("amq.direct", "direct", passive=True)
 
+    def own(self, address):
+        self.connection.channel().queue_declare(address, exclusive=True)
+
     def close(self):
         self.connection.close()

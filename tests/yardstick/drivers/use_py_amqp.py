@@ -38,6 +38,9 @@ class Library(Driver):
     def ack(self):
         self.channel.basic_ack(self.unacknowledged.popleft())
 
+    def select_confirms(self):
+        self.channel.confirm_select()
+
     def poll(self, address):
         self.channel.basic_get(address)
 
