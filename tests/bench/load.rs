@@ -1,7 +1,7 @@
 //! Clients that send messages through a proxy.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -25,8 +25,16 @@ pub(crate) enum Pattern {
     Idle(usize),
     /// As many as possible, all over the limit. Answers are not read.
     Refused,
+    /// One over the limit on each new connection.
+    RefusedConnections,
     /// From the broker to this number of subscribers.
     Deliver(usize),
+}
+
+impl Pattern {
+    pub(crate) fn is_refused(self) -> bool {
+        matches!(self, Self::Refused | Self::RefusedConnections)
+    }
 }
 
 /// The clients of a measurement.
@@ -62,7 +70,7 @@ impl<'a> Load<'a> {
             Pattern::Flood(connections, batch) => (connections, batch),
             Pattern::Paced => (50, 1),
             Pattern::RoundTrips | Pattern::Refused => (1, 1),
-            Pattern::Connections | Pattern::Deliver(_) => (0, 1),
+            Pattern::Connections | Pattern::RefusedConnections | Pattern::Deliver(_) => (0, 1),
             Pattern::Idle(connections) => (connections, 1),
         };
         (0..connections).map(|_| self.client(batch)).collect()
@@ -75,8 +83,10 @@ impl<'a> Load<'a> {
         // Up to 16 MiB and 1,000 messages are unacknowledged.
         let in_flight = ((16 << 20) / self.traffic.message.len() as u64).min(1_000);
         while start.elapsed() < span {
-            if self.pattern == Pattern::Connections {
-                count += self.client(1).send(0);
+            match self.pattern {
+                Pattern::Connections => count += self.client(1).send(0),
+                Pattern::RefusedConnections => count += self.send_on_a_new_connection(),
+                _ => {}
             }
             for client in clients.iter_mut() {
                 let before = Instant::now();
@@ -100,8 +110,21 @@ impl<'a> Load<'a> {
         (count, round_trips)
     }
 
+    /// Sends one message, and waits until the proxy has read all of it.
+    fn send_on_a_new_connection(&self) -> u64 {
+        let mut socket = TcpStream::connect(self.proxy).unwrap();
+        let mut client = self.greet(socket.try_clone().unwrap(), 0);
+        client.stream.write_all(&self.traffic.message).unwrap();
+        socket.shutdown(Shutdown::Write).unwrap();
+        socket.read_to_end(&mut Vec::new()).unwrap();
+        1
+    }
+
     fn client(&self, batch: usize) -> Client<'a> {
-        let stream = TcpStream::connect(self.proxy).unwrap();
+        self.greet(TcpStream::connect(self.proxy).unwrap(), batch)
+    }
+
+    fn greet(&self, stream: TcpStream, batch: usize) -> Client<'a> {
         stream.set_nodelay(true).unwrap();
         stream
             .set_read_timeout(Some(Duration::from_secs(10)))

@@ -71,6 +71,7 @@ const ROWS: &[Row] = &[
     row("refused MQTT, 100 MB, s/GB", QOS_0, 100_000_000, Pattern::Refused, Figure::Gigabyte),
     row("refused AMQP 1.0, 100 MB, s/GB", Kind::Amqp10(true), 100_000_000, Pattern::Refused, Figure::Gigabyte),
     row("refused AMQP 0-9-1, 100 MB, s/GB", Kind::Amqp091, 100_000_000, Pattern::Refused, Figure::Gigabyte),
+    row("the same on a new connection, s/GB", Kind::Amqp091, 100_000_000, Pattern::RefusedConnections, Figure::Gigabyte),
     row("MQTT, 1 MiB, s/GB", QOS_0, 1 << 20, ONE, Figure::Gigabyte),
     row("the same in 8 streams, s/GB", QOS_0, 1 << 20, Pattern::Flood(8, 1), Figure::Gigabyte),
     row("MQTT, 1 MiB to a subscriber, s/GB", QOS_0, 1 << 20, Pattern::Deliver(1), Figure::Gigabyte),
@@ -114,7 +115,7 @@ pub(crate) fn print(text: &str) {
     for row in ROWS.iter().filter(|row| row.title.contains(text)) {
         let is_small = matches!(row.figure, Figure::Message | Figure::RoundTrip);
         let (mut names, floor) = match row.pattern {
-            Pattern::Refused => (vec![NAMES[0], DISCARDING], DISCARDING),
+            pattern if pattern.is_refused() => (vec![NAMES[0], DISCARDING], DISCARDING),
             _ if is_small && !row.title.starts_with(TLS) => ([&NAMES[..], &[BARE]].concat(), BARE),
             _ => (NAMES.to_vec(), BARE),
         };
@@ -165,7 +166,7 @@ fn measure(row: &Row, name: &str) -> f64 {
     if name == DISCARDING {
         traffic.greeting.clear();
     }
-    let is_refused = row.pattern == Pattern::Refused;
+    let is_refused = row.pattern.is_refused();
     let arriving = |sent| if is_refused { 0 } else { sent };
     // Refused messages never reach the sink, so a small sample is enough.
     let sink = Sink::start(&Arc::new(Traffic::new(row.kind, row.size.min(1 << 20))));
@@ -215,7 +216,11 @@ fn processors(row: &Row) -> [CpuSet; 2] {
         Pattern::Paced | Pattern::RoundTrips | Pattern::Connections | Pattern::Deliver(_) => {
             [one; 2]
         }
-        Pattern::Flood(..) | Pattern::Refused if others.count() > 0 => [one, others],
+        Pattern::Flood(..) | Pattern::Refused | Pattern::RefusedConnections
+            if others.count() > 0 =>
+        {
+            [one, others]
+        }
         _ => [all; 2],
     }
 }
