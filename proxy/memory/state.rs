@@ -6,7 +6,7 @@
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Poll;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -150,6 +150,17 @@ impl Memory {
         }
     }
 
+    /// Pending during an emergency. The task is woken at once and asks again, because a timer would have to be
+    /// allocated.
+    #[inline]
+    pub(crate) fn poll_no_emergency(&self, cx: &Context<'_>) -> Poll<()> {
+        if self.emergency().is_none() {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    }
+
     /// Runs a task, but not during an emergency.
     pub(crate) fn outside_emergencies<T>(
         self: Arc<Self>,
@@ -158,11 +169,7 @@ impl Memory {
         // An `async fn` would reserve space for the task twice.
         let mut task = Box::pin(task);
         poll_fn(move |cx| {
-            if self.emergency().is_some() {
-                // A timer would have to be allocated.
-                cx.waker().wake_by_ref();
-                return Poll::Pending;
-            }
+            ready!(self.poll_no_emergency(cx));
             task.as_mut().poll(cx)
         })
     }

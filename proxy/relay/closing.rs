@@ -3,34 +3,50 @@
 //! When a peer or the gate has ended the connection, the remaining output is sent, and further input is
 //! discarded for `--linger`. Then the sockets are closed. A socket closed with unread input would send a reset,
 //! which can destroy the last output. What the peers are sent is left to the gate.
+//!
+//! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
 
-use gate::{Ending, Gate, PerSide, Reason, Side};
+use gate::contract::Ceiling;
+use gate::{Ending, Gate, PerSide, Phase, Reason, Side};
 
 /// How far a connection has ended.
 #[derive(Debug, Default)]
 pub(super) struct Closing {
     stage: ClosingStage,
-    /// The first reason for the end.
+    /// The first reason for the end; set at the latest when the connection lingers.
     ending: Option<Ending>,
     sides: PerSide<SideEnd>,
+    /// Whether sizegate shuts down.
+    is_draining: bool,
+    /// The client's bytes that were discarded after its stream had ended.
+    discarded: u64,
 }
 
-/// The stage of a connection.
+/// The stage of a connection. It only moves to the right.
 ///
 /// ```text
-///          Shutdown                no frame in flight
-///   Open ------------> HangingUp ----------------------> Lingering --both peers have closed--> (over)
-///     |                                                    ^   |
-///     +---the gate ends it, the broker leaves,-------------+   +--`--linger` has passed------> (cut)
-///         or the client is unreachable
+///         HangUp                Quiet                both peers have closed, or LingerExpired
+///   Open --------> HangingUp ---------> Lingering -------------------------------------------> Over
+///     |                                    ^                                                    ^
+///     +--the gate ends it, the broker------+                                                    |
+///        leaves, or the client is unreachable                                                   |
+///                                                                                               |
+///   any stage --Cut, HandshakeFailed, too many Discarded, or Drain before the client's names----+
+///   any stage --Evicted--> Evicted --EvictionReported-------------------------------------------+
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum ClosingStage {
     /// Bytes are relayed. A client that has ended only its own stream may still receive.
     #[default]
     Open,
+    /// The frames in flight are completed, because sizegate shuts down.
     HangingUp,
+    /// The last output is sent, and the peers have `--linger` to close.
     Lingering,
+    /// Both sockets have been reset. The log line has to wait until there is memory for it.
+    Evicted,
+    /// The sockets are to be closed.
+    Over,
 }
 
 #[derive(Debug, Default)]
@@ -44,7 +60,7 @@ struct SideEnd {
 /// The state of the bytes from one side. It only moves to the right.
 ///
 /// ```text
-/// Open --the client's bytes end, the gate has last words--> Settling --the gate ends it--> Flushing --> Sent
+/// Open --the client's bytes end, the gate has last words--> Parting ---the gate ends it--> Flushing --> Sent
 ///   +--the gate ends it, the bytes end, or their receiver is unreachable--------------------^
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,8 +68,8 @@ pub(super) enum StreamState {
     /// The gate decides on the bytes.
     #[default]
     Open,
-    /// The gate closes the connection with the broker, in the client's place.
-    Settling,
+    /// The gate closes the connection with the broker, on the client's behalf.
+    Parting,
     /// The last output is sent, and input is discarded.
     Flushing,
     /// Input is discarded.
@@ -85,31 +101,48 @@ pub(super) enum ClosingEvent {
     StreamEnded(Side, Ending),
     /// The last output of a side's stream has been sent.
     Flushed(Side),
-    /// It is this connection's turn in the shutdown.
-    Shutdown,
-    /// No frame is in flight.
-    Quiet,
+    /// This many bytes of a side were dropped after its stream had ended.
+    Discarded(Side, usize),
     /// Nothing more is forwarded, and the broker connection is closed or never made.
     Abandoned(Ending),
+    /// The broker has ended TLS before it sent any data.
+    TlsRefused,
+    /// The client has not been accepted in time, or has to make room for another one.
+    HandshakeFailed(Ending),
+    /// The shutdown has begun. The connections end one after the other.
+    Drain,
+    /// The shutdown has reached this connection.
+    HangUp,
+    /// No frame is in flight.
+    Quiet,
+    /// The shutdown has no more time.
+    Cut,
+    /// `--linger` has passed without progress.
+    LingerExpired,
+    /// Both sockets have been reset for lack of memory.
+    Evicted,
+    /// That has been logged.
+    EvictionReported,
 }
 
 impl Closing {
     pub(super) fn handle(&mut self, event: ClosingEvent, gate: &mut dyn Gate) {
         match event {
             ClosingEvent::HungUp(side, reason) => self.hung_up(side, reason, gate),
-            ClosingEvent::Exhausted(side, reason) | ClosingEvent::CutOff(side, reason) => {
-                self.hung_up(side, reason, gate);
-                let end = self.sides.of_mut(side);
-                assert!(!end.is_exhausted, "a stream ends once");
-                end.is_exhausted = true;
+            ClosingEvent::Exhausted(side, reason) => {
+                self.exhausted(side, reason, gate);
                 // RabbitMQ drops unprocessed messages if a client's stream ends without a close.
-                let may_settle = matches!(event, ClosingEvent::Exhausted(Side::Client, _));
-                if may_settle && end.stream == StreamState::Open && gate.client_left() {
-                    end.stream = StreamState::Settling;
-                    self.stage = ClosingStage::Lingering;
+                let is_open_client = side == Side::Client && self.stream(side) == StreamState::Open;
+                if is_open_client && gate.client_left() {
+                    self.sides.client.stream = StreamState::Parting;
+                    self.advance_to(ClosingStage::Lingering);
                 } else {
                     self.end_stream(side);
                 }
+            }
+            ClosingEvent::CutOff(side, reason) => {
+                self.exhausted(side, reason, gate);
+                self.end_stream(side);
             }
             ClosingEvent::GateEnds(ending) => self.gate_ends(ending, gate),
             ClosingEvent::StreamEnded(side, ending) => {
@@ -120,53 +153,74 @@ impl Closing {
                 assert_eq!(self.stream(side), StreamState::Flushing);
                 self.sides.of_mut(side).stream = StreamState::Sent;
             }
-            ClosingEvent::Shutdown => {
+            ClosingEvent::Discarded(side, len) => self.discarded(side, len),
+            ClosingEvent::Abandoned(ending) => self.abandoned(ending, gate),
+            // This is more exact than the reset that the forwarder has reported.
+            ClosingEvent::TlsRefused => {
+                self.ending = Some(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
+            }
+            ClosingEvent::HandshakeFailed(ending) => self.end_now(ending, gate),
+            ClosingEvent::Drain => {
+                self.is_draining = true;
+                // A client without names has nothing in flight that is worth waiting for.
+                if gate.phase() == Phase::Unidentified {
+                    self.end_now(DRAINED, gate);
+                }
+            }
+            ClosingEvent::HangUp => {
                 gate.hang_up();
-                self.stage = self.stage.max(ClosingStage::HangingUp);
+                self.advance_to(ClosingStage::HangingUp);
             }
-            ClosingEvent::Quiet => self.linger(Ending::ours(Reason::Drain), gate),
-            ClosingEvent::Abandoned(ending) => {
-                self.linger(ending, gate);
-                self.sides.client.stream = StreamState::Sent;
-                self.sides.broker = SideEnd {
-                    stream: self.sides.broker.stream.max(StreamState::Flushing),
-                    presence: PeerState::Unreachable,
-                    is_exhausted: true,
-                };
+            ClosingEvent::Quiet => self.linger(DRAINED, gate),
+            ClosingEvent::Cut => {
+                self.is_draining = true;
+                self.end_now(DRAINED, gate);
+            }
+            ClosingEvent::LingerExpired => {
+                debug_assert!(self.is_lingering());
+                self.advance_to(ClosingStage::Over);
+            }
+            ClosingEvent::Evicted => {
+                self.record(Ending::ours(Reason::TooManyConnections), gate);
+                self.advance_to(ClosingStage::Evicted);
+            }
+            ClosingEvent::EvictionReported => {
+                debug_assert!(self.is_evicted());
+                self.advance_to(ClosingStage::Over);
             }
         }
-        let PerSide { client, broker } = &self.sides;
-        if broker.presence == PeerState::Unreachable
-            || broker.is_exhausted && client.stream == StreamState::Settling
-        {
-            self.end_stream(Side::Client);
-        } else if client.presence == PeerState::Unreachable
-            && client.stream >= StreamState::Flushing
-        {
-            // Until then, the gate may need the broker's answers.
-            self.end_stream(Side::Broker);
+        self.end_useless_streams();
+        if self.sides.client.is_exhausted && self.sides.broker.is_exhausted && self.is_whole() {
+            self.advance_to(ClosingStage::Over);
         }
+        debug_assert!(!self.is_lingering() || self.ending.is_some());
     }
 
-    /// Records a reason for the end, unless there is an earlier one.
-    pub(super) fn record(&mut self, ending: Ending, gate: &dyn Gate) {
-        // The gate comes first: a side may leave because the gate has closed the connection.
-        let decided = gate.ending().filter(|it| *it != CLIENT_CLOSED);
-        self.ending = self.ending.or(decided).or(Some(ending));
+    /// Whether the sockets are to be closed.
+    #[inline]
+    pub(super) fn is_over(&self) -> bool {
+        self.stage == ClosingStage::Over
     }
 
-    /// Replaces the reason for the end by a more exact one.
-    pub(super) fn revise(&mut self, ending: Ending) {
-        self.ending = Some(ending);
+    /// Whether only [`ClosingEvent::EvictionReported`] is still to come.
+    #[inline]
+    pub(super) fn is_evicted(&self) -> bool {
+        self.stage == ClosingStage::Evicted
+    }
+
+    pub(super) fn is_draining(&self) -> bool {
+        self.is_draining
+    }
+
+    /// The ceiling that has ended the connection.
+    pub(super) fn exceeded(&self) -> Option<Ceiling> {
+        let ceiling = Ceiling::new("discarded bytes", MAX_DISCARDED as usize);
+        (self.discarded > MAX_DISCARDED).then_some(ceiling)
     }
 
     /// Why the connection ended.
     pub(super) fn ending(&self) -> Ending {
-        match (self.ending, self.stage) {
-            (Some(ending), _) => ending,
-            (None, ClosingStage::Open) => CLIENT_CLOSED,
-            (None, _) => Ending::ours(Reason::Drain),
-        }
+        self.ending.expect("each end is recorded with its reason")
     }
 
     #[inline]
@@ -182,6 +236,7 @@ impl Closing {
         self.sides.of(side).presence > PeerState::Present
     }
 
+    /// Whether nothing can be sent to a side any more.
     #[inline]
     pub(super) fn is_unreachable(&self, side: Side) -> bool {
         self.sides.of(side).presence == PeerState::Unreachable
@@ -191,10 +246,10 @@ impl Closing {
         self.stage == ClosingStage::HangingUp
     }
 
-    /// Whether `--linger` bounds the remaining time.
+    /// Whether at most `--linger` is left.
     #[inline]
     pub(super) fn is_lingering(&self) -> bool {
-        self.stage == ClosingStage::Lingering
+        self.stage >= ClosingStage::Lingering
     }
 
     /// Whether the last bytes of a peer that has left are still on their way. `--linger` then begins again
@@ -219,12 +274,6 @@ impl Closing {
         [Side::Client, Side::Broker].map(|side| self.stream(side)) == [StreamState::Sent; 2]
     }
 
-    /// Whether the sockets can be closed.
-    #[inline]
-    pub(super) fn is_over(&self) -> bool {
-        self.sides.client.is_exhausted && self.sides.broker.is_exhausted && self.is_whole()
-    }
-
     fn hung_up(&mut self, side: Side, reason: Reason, gate: &dyn Gate) {
         let presence = match reason {
             Reason::Closed | Reason::WebSocket => PeerState::Finished,
@@ -233,8 +282,49 @@ impl Closing {
         let end = self.sides.of_mut(side);
         end.presence = end.presence.max(presence);
         match Ending::by(side, reason) {
+            // After such a half close, the client may still receive for as long as it likes.
             CLIENT_CLOSED => self.record(CLIENT_CLOSED, gate),
             ending => self.linger(ending, gate),
+        }
+    }
+
+    fn exhausted(&mut self, side: Side, reason: Reason, gate: &dyn Gate) {
+        self.hung_up(side, reason, gate);
+        let end = self.sides.of_mut(side);
+        assert!(!end.is_exhausted, "a stream ends once");
+        end.is_exhausted = true;
+    }
+
+    /// A client that never stops sending would otherwise be read at full speed for all of `--linger`.
+    fn discarded(&mut self, side: Side, len: usize) {
+        debug_assert!(self.stream(side) >= StreamState::Flushing);
+        if side == Side::Client {
+            self.discarded += len as u64;
+        }
+        if self.discarded > MAX_DISCARDED {
+            self.advance_to(ClosingStage::Over);
+        }
+    }
+
+    fn abandoned(&mut self, ending: Ending, gate: &dyn Gate) {
+        self.linger(ending, gate);
+        self.sides.client.stream = StreamState::Sent;
+        self.sides.broker.presence = PeerState::Unreachable;
+        self.sides.broker.is_exhausted = true;
+        self.end_stream(Side::Broker);
+    }
+
+    /// Ends a stream that has no receiver, or waits for an answer that cannot come.
+    fn end_useless_streams(&mut self) {
+        let PerSide { client, broker } = &self.sides;
+        let waits_in_vain = client.stream == StreamState::Parting && broker.is_exhausted;
+        if broker.presence == PeerState::Unreachable || waits_in_vain {
+            self.end_stream(Side::Client);
+        } else if client.presence == PeerState::Unreachable
+            && client.stream >= StreamState::Flushing
+        {
+            // Until then, the gate may need the broker's answers.
+            self.end_stream(Side::Broker);
         }
     }
 
@@ -248,7 +338,23 @@ impl Closing {
 
     fn linger(&mut self, ending: Ending, gate: &dyn Gate) {
         self.record(ending, gate);
-        self.stage = ClosingStage::Lingering;
+        self.advance_to(ClosingStage::Lingering);
+    }
+
+    fn end_now(&mut self, ending: Ending, gate: &dyn Gate) {
+        self.record(ending, gate);
+        self.advance_to(ClosingStage::Over);
+    }
+
+    /// Records a reason for the end, unless there is an earlier one.
+    fn record(&mut self, ending: Ending, gate: &dyn Gate) {
+        // The gate comes first: a side may leave because the gate has closed the connection.
+        let decided = gate.ending().filter(|it| *it != CLIENT_CLOSED);
+        self.ending = self.ending.or(decided).or(Some(ending));
+    }
+
+    fn advance_to(&mut self, stage: ClosingStage) {
+        self.stage = self.stage.max(stage);
     }
 
     fn end_stream(&mut self, from: Side) {
@@ -261,3 +367,9 @@ const CLIENT_CLOSED: Ending = Ending {
     side: Some(Side::Client),
     reason: Reason::Closed,
 };
+const DRAINED: Ending = Ending {
+    side: None,
+    reason: Reason::Drain,
+};
+/// The most bytes that are read and discarded from a client after its stream has ended.
+const MAX_DISCARDED: u64 = 64 << 20;

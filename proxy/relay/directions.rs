@@ -1,12 +1,20 @@
 //! The two sockets of a connection, and the two forwarders between them.
 //!
-//! One task runs both, because a step in one direction can allow the gate to send something in the other.
+//! Each socket is the source of one forwarder and the sink of the other, so the sockets are kept here and lent out.
+//! One task runs both forwarders, because a step in one direction can give the other something to send:
+//!
+//! ```text
+//! The client sends a message over its limit:
+//!     from the client   drops the message; the gate now owes the client an answer    moved
+//!     from the broker   injects the answer, although the broker has sent nothing     moved
+//!     from the client   has no input, and the gate has nothing pending               both wait
+//! ```
 
 use std::task::Context;
 
 use gate::{Gate, PerSide, Reason, Side};
 
-use super::forwarder::{Awaited, Forwarder, Pacer, Round, Source};
+use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::Sample;
 use crate::transport::{Socket, SocketOption};
 
@@ -56,55 +64,74 @@ impl<S: Socket> Directions<S> {
         [&self.forwarders.client, &self.forwarders.broker]
     }
 
-    /// Runs them in turn, until one does not move and leaves the other nothing to do.
+    /// Runs the forwarders alternately, until both have to wait.
     #[inline]
     pub(super) fn run(&mut self, round: &mut Round<'_, '_, '_>) {
-        let (mut from, mut idle_runs) = (Side::Client, None);
+        let (mut from, mut is_first_run, mut idle_runs) = (Side::Client, true, 0);
         loop {
-            let (forwarder, sender, receiver) = self.split(from);
-            let has_moved = forwarder.run(round, sender, receiver);
+            let (forwarder, sockets) = self.split(from);
+            let has_moved = forwarder.run(round, sockets);
             from = from.other();
-            idle_runs = match idle_runs.filter(|_| !has_moved) {
-                None => Some(0),
-                // The gate may have written frames although it took no step.
-                Some(runs @ ..2) if round.gate.pending(from) => Some(runs + 1),
-                Some(_) => return,
-            };
+            // The other forwarder has not run yet, or it waits and may have been given a reason to go on.
+            if is_first_run || has_moved {
+                (is_first_run, idle_runs) = (false, 0);
+                continue;
+            }
+            // Even without a step, the gate may have written frames for the other direction.
+            if idle_runs == MAX_IDLE_RUNS || !round.gate.pending(from) {
+                return;
+            }
+            idle_runs += 1;
         }
     }
 
-    /// Flushes both sockets; returns whether one has failed.
+    /// Flushes both sockets, and returns the side of one that has failed.
     #[inline]
-    pub(super) fn flush(&mut self, cx: &mut Context<'_>) -> bool {
-        SIDES.into_iter().any(|from| {
-            let (forwarder, _, receiver) = self.split(from);
-            forwarder.flush(cx, receiver)
-        })
+    pub(super) fn flush(&mut self, cx: &mut Context<'_>) -> Option<Side> {
+        for from in SIDES {
+            let (forwarder, sockets) = self.split(from);
+            if forwarder.flush(cx, sockets.receiver) {
+                return Some(from.other());
+            }
+        }
+        None
+    }
+
+    /// Whether the client's first bytes wait for a connection to the broker.
+    #[inline]
+    pub(super) fn need_broker(&self) -> bool {
+        self.forwarders.client.awaits() == Awaited::Sink && self.sockets.broker.is_none()
     }
 
     /// Ends the stream to a side, as far as its socket takes that now; returns whether this call has ended it.
     pub(super) fn shut(&mut self, cx: &mut Context<'_>, to: Side) -> bool {
-        let (forwarder, _, receiver) = self.split(to.other());
-        forwarder.shut(cx, receiver)
+        let (forwarder, sockets) = self.split(to.other());
+        forwarder.shut(cx, sockets.receiver)
     }
 
+    /// Sets an option of a side's socket, if it has one.
     pub(super) fn set(&self, side: Side, option: SocketOption) {
-        self.socket(side).into_iter().for_each(|it| it.set(option));
+        if let Some(socket) = self.socket(side) {
+            socket.set(option);
+        }
     }
 
-    /// See [`Forwarder::end_turn`].
+    /// Prepares both for the sleep of the task. Returns whether one of them waits for a batch of refused bytes.
     #[inline]
     pub(super) fn end_turn(&mut self, gate: &mut dyn Gate) -> bool {
-        SIDES.into_iter().fold(false, |awaits_batch, from| {
-            let (forwarder, sender, _) = self.split(from);
-            forwarder.end_turn(sender.as_deref(), gate) || awaits_batch
-        })
+        let mut awaits_batch = false;
+        for from in SIDES {
+            let (forwarder, sockets) = self.split(from);
+            awaits_batch |= forwarder.end_turn(sockets.sender.as_deref(), gate);
+        }
+        awaits_batch
     }
 
-    /// See [`Source::end_batch`].
+    /// Stops waiting for batches of refused bytes; see [`Source::end_batch`].
     pub(super) fn end_batches(&mut self) {
         for from in SIDES {
-            if let (forwarder, Some(sender), _) = self.split(from) {
+            let (forwarder, sockets) = self.split(from);
+            if let Some(sender) = sockets.sender {
                 forwarder.source().end_batch(sender);
             }
         }
@@ -122,12 +149,15 @@ impl<S: Socket> Directions<S> {
     /// The state of both. Asking TCP about a blocked receiver takes a system call, so `acknowledged` does that.
     pub(super) fn samples(&mut self, acknowledged: impl Fn(&S) -> u64) -> PerSide<Sample> {
         let [client, broker] = SIDES.map(|from| {
-            let (forwarder, _, receiver) = self.split(from);
-            let blocked = receiver.filter(|_| forwarder.awaits() == Awaited::Sink);
+            let (forwarder, sockets) = self.split(from);
+            let acknowledged = match (forwarder.awaits(), sockets.receiver) {
+                (Awaited::Sink, Some(receiver)) => acknowledged(receiver),
+                _ => 0,
+            };
             Sample {
                 awaits: forwarder.awaits(),
                 received: forwarder.source().received(),
-                acknowledged: blocked.map_or(0, |it| acknowledged(it)),
+                acknowledged,
                 held: forwarder.source().sizes().held(),
             }
         });
@@ -152,9 +182,8 @@ impl<S: Socket> Directions<S> {
 
     /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has hung up.
     pub(super) fn look_after(&mut self, from: Side) -> Option<Reason> {
-        let (forwarder, Some(sender), Some(receiver)) = self.split(from) else {
-            return None;
-        };
+        let (forwarder, sockets) = self.split(from);
+        let (sender, receiver) = (sockets.sender?, sockets.receiver?);
         if forwarder.awaits() == Awaited::Input {
             forwarder.source().sizes().repay(receiver);
             return None;
@@ -173,13 +202,17 @@ impl<S: Socket> Directions<S> {
 
     /// A forwarder with the sockets of its sender and its receiver.
     #[inline]
-    fn split(&mut self, from: Side) -> (&mut Forwarder<S>, Option<&mut S>, Option<&mut S>) {
+    fn split(&mut self, from: Side) -> (&mut Forwarder<S>, Sockets<'_, S>) {
         let (client, broker) = (self.sockets.client.as_mut(), self.sockets.broker.as_mut());
-        match from {
-            Side::Client => (&mut self.forwarders.client, client, broker),
-            Side::Broker => (&mut self.forwarders.broker, broker, client),
-        }
+        let (sender, receiver) = match from {
+            Side::Client => (client, broker),
+            Side::Broker => (broker, client),
+        };
+        (self.forwarders.of_mut(from), Sockets { sender, receiver })
     }
 }
 
 pub(super) const SIDES: [Side; 2] = [Side::Client, Side::Broker];
+/// The further runs after one without a move: one for each forwarder. The gate's frames stay pending while their
+/// forwarder is blocked, so more runs would only spin.
+const MAX_IDLE_RUNS: u32 = 2;

@@ -1,22 +1,22 @@
 //! One connection, turn by turn, until it ends.
 //!
-//! A turn runs both directions until neither moves, tells [`Closing`] what has happened, and sets the timers. This
-//! is the one place where sockets, gate and time meet, which is why the file is long.
+//! A turn runs both directions until neither moves, tells [`Closing`] what has happened, and sets the timers. The
+//! pump never ends a connection by itself: it returns when [`Closing`] says so. Only here do sockets, gate and time
+//! meet, which is why the file is long.
 
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use gate::contract::Ceiling;
 use gate::{Ending, Gate, Meter, PerSide, Phase, Reason, Report, Side};
 use tokio::time::Instant;
 
 use super::closing::{Closing, ClosingEvent, StreamState};
 use super::directions::{Directions, SIDES};
-use super::forwarder::{Awaited, Forwarder, Pacer, Round, Settlement, Source};
+use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
@@ -39,16 +39,12 @@ pub(super) struct Pump<S: Socket> {
     /// None unless the connection is held up, or has borrowed memory.
     watch: Option<Box<Watch>>,
     rest: Rest,
-    /// Whether both sockets have been reset for lack of memory, and only the report is left to do.
-    is_evicted: bool,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
     record: ConnectionRecord,
     shared: Arc<RelayContext>,
     notices: Notices,
-    /// Whether the connection has learned of the shutdown.
-    is_draining: bool,
     /// Counts the client once the connection is established.
     _slot: Option<Counted>,
 }
@@ -86,12 +82,10 @@ impl<S: Socket> Pump<S> {
             timers: Timers::default(),
             watch: None,
             rest: Rest::default(),
-            is_evicted: false,
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
             notices: Notices::default(),
-            is_draining: false,
             _slot: None,
         })
     }
@@ -136,26 +130,34 @@ impl<S: Socket> Pump<S> {
 
     /// Takes one turn.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<PumpEvent> {
-        ready!(self.poll_emergency(cx));
-        if self.is_evicted {
+        if self.shared.memory().poll_no_emergency(cx).is_pending() {
+            self.yield_memory(cx);
+            return Poll::Pending;
+        }
+        if self.closing.is_evicted() {
             self.record.incident(Incident::Evicted, Some(&*self.gate));
-            return Poll::Ready(PumpEvent::Over);
+            self.handle(ClosingEvent::EvictionReported);
         }
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.take(&mut meter, carried, &*self.gate);
-        if let Poll::Ready(PumpEvent::Over) = event {
-            // TLS sends a close_notify if the socket takes it at once.
-            for to in SIDES {
-                self.directions.shut(cx, to);
-            }
+        // The failure of TLS is logged even if it has ended the connection.
+        if event.is_ready() || !self.closing.is_over() {
+            return event;
         }
-        event
+        // TLS sends a close_notify if the socket takes it at once.
+        for to in SIDES {
+            self.directions.shut(cx, to);
+        }
+        Poll::Ready(PumpEvent::Over)
     }
 
     /// Records the end of the connection.
     pub(super) fn close(mut self) {
+        debug_assert!(self.closing.is_over());
+        self.record
+            .exceeded(self.closing.exceeded(), Some(&*self.gate));
         for from in SIDES {
             self.directions.of(from).discard(&mut *self.gate);
         }
@@ -172,7 +174,7 @@ impl<S: Socket> Pump<S> {
             pacer.end(lost, ending, &*self.gate);
             self.record.restrained(pacer.take_events(), &*self.gate);
         }
-        if self.is_draining && !is_whole {
+        if self.closing.is_draining() && !is_whole {
             self.shared.lifecycle.record_cut();
         }
         let mut meter = self.record.meter();
@@ -185,19 +187,16 @@ impl<S: Socket> Pump<S> {
             .close(ending, Some(&*self.gate), [lost, lost_received]);
     }
 
-    /// Pending during an emergency, in which any allocation may kill the process. The connection then does nothing
-    /// but reset itself if it holds too much.
-    #[inline]
-    fn poll_emergency(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(too_much) = self.shared.memory().emergency() else {
-            return Poll::Ready(());
-        };
-        if !self.is_evicted && (self.is_chosen_stall(cx) || self.directions.memory() > too_much) {
+    /// Resets the connection if it holds too much during an emergency. It may do nothing else, because any allocation
+    /// may kill the process.
+    #[cold]
+    fn yield_memory(&mut self, cx: &mut Context<'_>) {
+        if let Some(too_much) = self.shared.memory().emergency()
+            && !self.closing.is_evicted()
+            && (self.is_chosen_stall(cx) || self.directions.memory() > too_much)
+        {
             self.evict();
         }
-        // A timer would have to be allocated.
-        cx.waker().wake_by_ref();
-        Poll::Pending
     }
 
     /// Whether the connection is among the stalled ones that have to be closed.
@@ -209,20 +208,74 @@ impl<S: Socket> Pump<S> {
 
     /// Frees the memory of the connection at once. The next turn reports that.
     fn evict(&mut self) {
-        self.closing
-            .record(Ending::ours(Reason::TooManyConnections), &*self.gate);
+        self.handle(ClosingEvent::Evicted);
         self._entry = None;
         self.directions.reset();
         self.watch = None;
-        self.is_evicted = true;
     }
 
+    /// The parts of a turn, in order. Each is left out once the connection is over. Ready only for an event that is
+    /// about the broker connection.
     fn poll_turn(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> Poll<PumpEvent> {
-        if self.poll_notices(cx, meter).is_ready() {
-            self.closing
-                .record(Ending::ours(Reason::Drain), &*self.gate);
-            return Poll::Ready(PumpEvent::Over);
+        while !self.closing.is_over()
+            && let Poll::Ready(stage) = self.notices.poll_next(cx, &self.shared.lifecycle)
+        {
+            self.take_notice(stage, meter);
         }
+        if self.closing.is_over() {
+            return Poll::Pending;
+        }
+        if let Err(fault) = self.move_bytes(cx, meter) {
+            return Poll::Ready(PumpEvent::TlsRefused(fault));
+        }
+        let awaits_batch = self.directions.end_turn(&mut *self.gate);
+        if self.closing.is_over() {
+            return Poll::Pending;
+        }
+        if self.directions.need_broker() {
+            return Poll::Ready(PumpEvent::NeedsBroker);
+        }
+        self.check_handshake(cx);
+        if self.closing.is_over() {
+            return Poll::Pending;
+        }
+        let now = Instant::now();
+        if let Some(end) = self.rest.end_turn(now) {
+            self.timers.set_at_latest(Deadline::Rest, end);
+        }
+        if awaits_batch {
+            self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
+        }
+        self.check_timers(cx, now);
+        Poll::Pending
+    }
+
+    /// Handles new limits, or the next stage of the shutdown.
+    #[cold]
+    fn take_notice(&mut self, stage: ShutdownStage, meter: &mut Meter) {
+        match stage {
+            ShutdownStage::Running => {
+                // A silent connection would otherwise keep the old rules in memory.
+                self.gate.refresh(meter);
+                let ((connection, _), pacer) = (self.record.client(), self.directions.pacer());
+                Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
+            }
+            // New limits no longer matter.
+            ShutdownStage::Draining if self.closing.is_draining() => {}
+            ShutdownStage::Draining => {
+                self.handle(ClosingEvent::Drain);
+                if !self.closing.is_over() {
+                    let end = self.shared.lifecycle.next_end();
+                    self.timers.set(Deadline::HangUp, Some(end));
+                }
+            }
+            ShutdownStage::Cut => self.handle(ClosingEvent::Cut),
+        }
+    }
+
+    /// Runs the directions until nothing lets them move again. Fails if the broker has refused TLS.
+    #[inline]
+    fn move_bytes(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> io::Result<()> {
         loop {
             let (gate, closing) = (&mut *self.gate, &mut self.closing);
             self.directions.run(&mut Round {
@@ -233,59 +286,15 @@ impl<S: Socket> Pump<S> {
                 memory: &mut self.rest.allowance(self.shared.memory()),
             });
             if let Some(fault) = self.report_faults(meter) {
-                return Poll::Ready(PumpEvent::TlsRefused(fault));
+                return Err(fault);
             }
+            // Each of these may change what the directions can do, so the later ones wait for the next round.
             let runs_again = self.advance_closing(cx)
-                || self.settle_quotas()
-                || self.handshake.is_some() && self.lift_handshake_memory()
-                || self.directions.flush(cx);
+                || self.reconsider_quotas()
+                || self.lift_handshake_memory()
+                || self.flush(cx);
             if !runs_again {
-                break;
-            }
-        }
-        let awaits_batch = self.directions.end_turn(&mut *self.gate);
-        let [from_client, _] = self.directions.both();
-        if from_client.discarded() > MAX_DISCARDED {
-            let ceiling = Ceiling::new("discarded bytes", MAX_DISCARDED as usize);
-            self.record.exceeded(Some(ceiling), Some(&*self.gate));
-            return Poll::Ready(PumpEvent::Over);
-        }
-        if from_client.awaits() == Awaited::Sink && self.directions.socket(Side::Broker).is_none() {
-            return Poll::Ready(PumpEvent::NeedsBroker);
-        }
-        if self.closing.is_over() || self.poll_handshake(cx).is_ready() {
-            return Poll::Ready(PumpEvent::Over);
-        }
-        let now = Instant::now();
-        if let Some(end) = self.rest.end_turn(now) {
-            self.timers.set_at_latest(Deadline::Rest, end);
-        }
-        if awaits_batch {
-            self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
-        }
-        self.poll_time(cx, now).map(|()| PumpEvent::Over)
-    }
-
-    /// Handles new limits and shutdown stages; ready if the connection ends immediately.
-    #[inline]
-    fn poll_notices(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> Poll<()> {
-        loop {
-            let stage = ready!(self.notices.poll_next(cx, &self.shared.lifecycle));
-            let was_draining =
-                std::mem::replace(&mut self.is_draining, stage > ShutdownStage::Running);
-            match stage {
-                ShutdownStage::Running => {
-                    // A silent connection would otherwise keep the old rules in memory.
-                    self.gate.refresh(meter);
-                    let ((connection, _), pacer) = (self.record.client(), self.directions.pacer());
-                    Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
-                }
-                ShutdownStage::Draining if was_draining => {}
-                ShutdownStage::Draining if self.gate.phase() > Phase::Unidentified => {
-                    let turn = self.shared.lifecycle.next_end();
-                    self.timers.set(Deadline::HangUp, Some(turn));
-                }
-                ShutdownStage::Draining | ShutdownStage::Cut => return Poll::Ready(()),
+                return Ok(());
             }
         }
     }
@@ -302,8 +311,7 @@ impl<S: Socket> Pump<S> {
                     meter.reports.push(Report::Malformed { side, what });
                 }
                 Some(fault) if side == Side::Broker && !self.has_broker_spoken() => {
-                    self.closing
-                        .revise(Ending::by(side, Reason::UpstreamUnreachable));
+                    self.handle(ClosingEvent::TlsRefused);
                     return Some(fault);
                 }
                 Some(fault) => self.record.tls_failed(side, &fault, &*self.gate),
@@ -329,6 +337,7 @@ impl<S: Socket> Pump<S> {
         if self.closing.is_hanging_up() && self.directions.both().iter().all(|it| it.is_quiet()) {
             self.handle(ClosingEvent::Quiet);
         }
+        // A client whose stream has ended before any of it was forwarded gets no broker connection.
         let needs_no_broker = self.closing.stream(Side::Client) == StreamState::Sent
             && self.directions.socket(Side::Broker).is_none()
             && !self.closing.is_exhausted(Side::Broker);
@@ -338,38 +347,50 @@ impl<S: Socket> Pump<S> {
         needs_no_broker
     }
 
-    /// Ends the turn of a client under quotas; returns whether the directions have to run again.
+    /// Lets the pacer react to the state of the connection; returns whether the directions have to run again.
     #[inline]
-    fn settle_quotas(&mut self) -> bool {
+    fn reconsider_quotas(&mut self) -> bool {
         let awaits = self.directions.of(Side::Client).awaits();
         let Some(pacer) = self.directions.pacer() else {
             return false;
         };
-        let is_ending = self.is_draining || self.closing.is_lingering();
-        let settlement = pacer.settle(awaits, is_ending, &mut self.closing, &mut *self.gate);
+        let consequence = pacer.reconsider(awaits, &mut self.closing, &mut *self.gate);
         self.timers.set(Deadline::Quota, pacer.deadline());
         self.record.restrained(pacer.take_events(), &*self.gate);
-        match settlement {
-            Settlement::Stays | Settlement::Moves => {}
-            Settlement::Exempt => *self.directions.pacer() = None,
-            Settlement::TurnedAway => {
-                self.end_without_broker(Ending::ours(Reason::TooManyConnections))
+        match consequence {
+            Consequence::None | Consequence::RunAgain => {}
+            Consequence::Exempt => *self.directions.pacer() = None,
+            Consequence::Rejected => {
+                self.end_without_broker(Ending::ours(Reason::TooManyConnections));
             }
         }
-        settlement != Settlement::Stays
+        consequence != Consequence::None
     }
 
     /// Returns whether the client may now read more than before.
+    #[inline]
     fn lift_handshake_memory(&mut self) -> bool {
-        self.gate.phase() == Phase::Accepted && self.directions.of(Side::Client).source().accept()
+        self.handshake.is_some()
+            && self.gate.phase() == Phase::Accepted
+            && self.directions.of(Side::Client).source().accept()
     }
 
-    /// Ready if the handshake ends the connection.
+    /// Flushes both sockets; returns whether one has failed.
     #[inline]
-    fn poll_handshake(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    fn flush(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(failed) = self.directions.flush(cx) else {
+            return false;
+        };
+        self.handle(ClosingEvent::HungUp(failed, Reason::Reset));
+        true
+    }
+
+    /// Applies the limits of the handshake, until the broker has accepted the client.
+    #[inline]
+    fn check_handshake(&mut self, cx: &mut Context<'_>) {
         let has_spoken = self.has_broker_spoken();
         let Some(handshake) = &mut self.handshake else {
-            return Poll::Pending;
+            return;
         };
         if self.gate.is_accepted() {
             self.handshake = None;
@@ -379,23 +400,23 @@ impl<S: Socket> Pump<S> {
                     self.directions.set(side, SocketOption::KeepAlive);
                 }
             }
-            return Poll::Pending;
+            return;
         }
         handshake.update(&*self.gate, has_spoken, self.closing.is_lingering());
         let pacer = self.directions.pacer();
         if pacer.as_ref().is_some_and(|it| it.holds_names()) {
             handshake.allow_eviction();
         }
-        let ending = ready!(handshake.poll(cx));
-        self.record
-            .exceeded(handshake.exceeded(), Some(&*self.gate));
-        self.closing.record(ending, &*self.gate);
-        Poll::Ready(())
+        if let Poll::Ready(ending) = handshake.poll(cx) {
+            self.record
+                .exceeded(handshake.exceeded(), Some(&*self.gate));
+            self.handle(ClosingEvent::HandshakeFailed(ending));
+        }
     }
 
-    /// Sets the timers for the next sleep, and handles one that has fired; ready if that ends the connection.
+    /// Sets the timers for the next sleep, and handles one that has fired.
     #[inline]
-    fn poll_time(&mut self, cx: &mut Context<'_>, now: Instant) -> Poll<()> {
+    fn check_timers(&mut self, cx: &mut Context<'_>, now: Instant) {
         let tick = self.gate.next_tick(now.into_std());
         self.timers.set(Deadline::Gate, tick.map(Instant::from_std));
         if self.closing.is_lingering() {
@@ -411,27 +432,30 @@ impl<S: Socket> Pump<S> {
                 .set_at_latest(Deadline::Watch, now + watch.pause(awaits));
             if self.is_chosen_stall(cx) {
                 self.evict();
-                cx.waker().wake_by_ref();
-                return Poll::Pending;
+                return cx.waker().wake_by_ref();
             }
         }
-        match ready!(self.timers.poll(cx)) {
-            Deadline::Cut => return Poll::Ready(()),
+        let Poll::Ready(deadline) = self.timers.poll(cx) else {
+            return;
+        };
+        match deadline {
+            Deadline::Cut => self.handle(ClosingEvent::Cut),
             Deadline::Linger => {
+                // The look starts the timer again if the last bytes of a peer are still moving.
                 self.look(now);
                 if self.timers.get(Deadline::Linger).is_none() {
-                    return Poll::Ready(());
+                    self.handle(ClosingEvent::LingerExpired);
                 }
             }
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
+            // The next turn tries again.
             Deadline::Quota | Deadline::Rest => {}
             Deadline::HangUp => self.hang_up(now),
             Deadline::Batch => self.directions.end_batches(),
         }
         // The timer may have caused output, and the next timer is not being waited for yet.
         cx.waker().wake_by_ref();
-        Poll::Pending
     }
 
     /// Begins the shutdown of this connection, once the backlog of a delayed client has stopped arriving.
@@ -444,7 +468,7 @@ impl<S: Socket> Pump<S> {
         }
         self.timers
             .set(Deadline::Cut, Some(last_end.max(now) + linger));
-        self.handle(ClosingEvent::Shutdown);
+        self.handle(ClosingEvent::HangUp);
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.
@@ -476,8 +500,6 @@ impl<S: Socket> Pump<S> {
         if findings.client == ClientState::Hung && !self.closing.is_unreachable(Side::Client) {
             self.record
                 .incident(Incident::Unresponsive, Some(&*self.gate));
-            self.closing
-                .record(Ending::by(Side::Client, Reason::Reset), &*self.gate);
             // This frees the client's unsent bytes as soon as its socket is closed.
             self.directions.set(Side::Client, SocketOption::Abort);
             self.directions.of(Side::Client).source().abandon();
@@ -494,8 +516,6 @@ impl<S: Socket> Pump<S> {
     }
 }
 
-/// The maximum number of bytes to read and discard from a client after its connection was ended.
-const MAX_DISCARDED: u64 = 64 << 20;
 /// The longest wait for a batch of refused bytes. A sender may slow down, or give up its message.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
 /// A backlog that has not grown for this long has arrived.

@@ -5,7 +5,7 @@
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Poll, ready};
 
 use gate::{Ending, Reason};
 
@@ -34,11 +34,7 @@ pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
             // This closes the sockets.
             running = None;
         }
-        if shared.memory().emergency().is_some() {
-            // A timer would have to be allocated.
-            cx.waker().wake_by_ref();
-            return Poll::Pending;
-        }
+        ready!(shared.memory().poll_no_emergency(cx));
         if let Some((start, _)) = &mut running {
             return start.as_mut().poll(cx);
         }

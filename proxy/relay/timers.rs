@@ -12,7 +12,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 /// A deadline, by what happens when it has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deadline {
-    /// It is this connection's turn to end during a shutdown.
+    /// The shutdown has reached this connection.
     HangUp,
     /// The gate needs a call without new input.
     Gate,

@@ -60,8 +60,8 @@ impl Core {
         &mut self.pacer
     }
 
-    /// Begins the next step. The gate's own bytes are appended to `inject`. The task is woken for its turn under
-    /// a rate.
+    /// Begins the next step. The gate's own bytes are appended to `inject`. Under a rate, the task is woken when
+    /// it is first in the queue.
     #[inline]
     pub(super) fn decide(
         &mut self,

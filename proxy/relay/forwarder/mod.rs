@@ -7,29 +7,40 @@
 //!                               gate
 //! ```
 //!
-//! The source reads only as fast as the sink accepts bytes. All that bears on the end of the connection is
-//! reported to [`Closing`].
+//! A forwarder makes one small move after the other, until it has to wait. The source reads only as fast as the sink
+//! accepts bytes. All that bears on the end of the connection is reported to [`Closing`](super::closing::Closing).
+//!
+//! ```text
+//! A message of 100,000 bytes arrives, and the first read returns 16,000 of them:
+//!     no step, no input           the gate needs more          read
+//!     no step, input              the gate sees the head       begin Forward(100,000)
+//!     Forward(100,000), input                                  write 16,000
+//!     Forward(84,000), no input                                splice, or read and write, until the step is complete
+//! ```
+//!
+//! Each move needs the source, the core and the sink, which is why the file is long.
 
 mod core;
 mod pacer;
 mod read_ahead;
+mod round;
 mod sink;
 mod source;
 
 use std::task::{Context, Poll, ready};
 
-use gate::{Gate, Meter, Reason, Side, Step};
+use gate::{Gate, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
 use self::core::{Core, Ruling, Run};
 use self::pacer::paced;
-pub(super) use self::pacer::{Pacer, Settlement};
+pub(super) use self::pacer::{Consequence, Pacer};
+pub(super) use self::round::{Round, Sockets};
 use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
-use super::closing::{Closing, ClosingEvent, StreamState};
-use crate::memory::Allowance;
+use super::closing::{ClosingEvent, StreamState};
 use crate::transport::Socket;
 
 /// One direction of a connection.
@@ -37,11 +48,10 @@ pub(super) struct Forwarder<S: Socket> {
     source: Source,
     core: Core,
     sink: Sink<S>,
+    /// What it waited for at the end of its latest run.
     awaits: Awaited,
     /// Bytes forwarded since the last [`Forwarder::take_carried`], without the gate's own.
     carried: u64,
-    /// Bytes that were received after the end of the stream, or were undecided then.
-    discarded: u64,
 }
 
 /// What a forwarder waits for.
@@ -58,21 +68,6 @@ pub(super) enum Awaited {
     RateAndMemory,
 }
 
-/// What the two directions share while their task runs.
-pub(super) struct Round<'a, 'b, 'm> {
-    pub(super) cx: &'a mut Context<'b>,
-    pub(super) gate: &'a mut dyn Gate,
-    pub(super) meter: &'a mut Meter,
-    pub(super) closing: &'a mut Closing,
-    pub(super) memory: &'a mut Allowance<'m>,
-}
-
-impl Round<'_, '_, '_> {
-    fn report(&mut self, event: ClosingEvent) {
-        self.closing.handle(event, self.gate);
-    }
-}
-
 impl<S: Socket> Forwarder<S> {
     /// A forwarder for the bytes that `from` sends. The source may already hold some.
     pub(super) fn new(from: Side, source: Source) -> Self {
@@ -82,152 +77,209 @@ impl<S: Socket> Forwarder<S> {
             sink: Sink::new(),
             awaits: Awaited::Input,
             carried: 0,
-            discarded: 0,
         }
     }
 
-    /// Continues until it has to wait; returns whether anything has happened.
+    /// Makes moves until it has to wait; returns whether anything has happened.
+    ///
+    /// Each `poll_` method below is ready after one move. One that waits for more than input sets `awaits`.
     #[inline]
     pub(super) fn run(
         &mut self,
         round: &mut Round<'_, '_, '_>,
-        mut sender: Option<&mut S>,
-        mut receiver: Option<&mut S>,
+        mut sockets: Sockets<'_, S>,
     ) -> bool {
-        let (from, mut has_moved) = (self.core.from(), false);
+        let (from, to) = (self.core.from(), self.core.from().other());
+        let mut has_moved = false;
         loop {
-            if self.sink.has_failed() != round.closing.is_unreachable(from.other()) {
-                self.sink.fail();
-                round.report(ClosingEvent::HungUp(from.other(), Reason::Reset));
-                has_moved = true;
+            // The steps go on without a receiver, because the gate may still need the sender's answers.
+            if round.closing.is_unreachable(to) {
+                self.sink.close();
             }
             self.awaits = Awaited::Input;
-            let (sender, receiver) = (sender.as_deref_mut(), receiver.as_deref_mut());
-            let moved = match round.closing.stream(from) {
-                StreamState::Open | StreamState::Settling => {
-                    self.poll_relay(round, sender, receiver)
-                }
-                StreamState::Flushing | StreamState::Sent => self.poll_end(round, sender, receiver),
+            let next_move = match round.closing.stream(from) {
+                StreamState::Open | StreamState::Parting => self.poll_open(round, &mut sockets),
+                StreamState::Flushing | StreamState::Sent => self.poll_ended(round, &mut sockets),
             };
-            if moved.is_ready() {
-                has_moved = true;
-            } else if self.sink.has_failed() == round.closing.is_unreachable(from.other()) {
-                if self.sink.is_blocked() {
-                    self.awaits = Awaited::Sink;
-                }
-                return has_moved;
+            if self.sink.take_failure() {
+                round.report(ClosingEvent::HungUp(to, Reason::Reset));
+            } else if next_move.is_pending() {
+                break;
             }
+            has_moved = true;
         }
+        if self.sink.is_blocked() {
+            self.awaits = Awaited::Sink;
+        }
+        has_moved
     }
 
-    /// Begins a step, or moves some of its bytes.
+    /// The next move while the gate decides on the stream: begin a step, use input for it, or take more input.
     #[inline(always)]
-    fn poll_relay(
+    fn poll_open(
         &mut self,
         round: &mut Round<'_, '_, '_>,
-        sender: Option<&mut S>,
-        mut receiver: Option<&mut S>,
+        sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
-        let (from, input) = (self.core.from(), self.source.input());
+        let has_input = !self.source.input().is_empty();
         let need = match self.core.run() {
-            Run::Forward(left) if input.is_empty() => Need::Forward(left),
-            Run::Withhold(left) if input.is_empty() => Need::Drop(left),
-            Run::Forward(left) => {
-                let most = at_most(left);
-                let len = ready!(self.sink.poll_write(round.cx, receiver, input, most));
-                self.source.consume(len);
-                self.advance(len);
+            Run::Undecided => match ready!(self.poll_step(round, sockets)) {
+                Some(need) => need,
+                None => return Poll::Ready(()),
+            },
+            Run::Forward(left) if has_input => return self.poll_forward(round.cx, left, sockets),
+            Run::Forward(left) => Need::Forward(left),
+            Run::Withhold(left) if has_input => {
+                self.withhold(left, round.gate);
                 return Poll::Ready(());
             }
-            Run::Withhold(left) => {
-                let dropped = input.get(..at_most(left)).unwrap_or(input);
-                let len = dropped.len();
-                self.sink
-                    .lose(round.gate.lost_of(from, dropped, len as u64));
-                self.source.consume(len);
-                self.advance(len);
-                return Poll::Ready(());
-            }
-            Run::Undecided => {
-                if self.sink.is_full() || self.sink.is_blocked() {
-                    ready!(self.sink.poll_flush(round.cx, receiver.as_deref_mut()));
-                }
-                let mut inject = Vec::new();
-                let ruling =
-                    self.core
-                        .decide(round.cx, input, round.gate, round.meter, &mut inject);
-                let Ruling::Step(step) = ruling else {
-                    return self.poll_delayed(round, sender, receiver);
-                };
-                self.source.answered(step);
-                match step {
-                    Step::Forward(_) | Step::Withhold(_) => return Poll::Ready(()),
-                    Step::Inject => {
-                        self.sink.inject(&inject);
-                        return Poll::Ready(());
-                    }
-                    Step::End(ending) => {
-                        round.report(ClosingEvent::StreamEnded(from, ending));
-                        return Poll::Ready(());
-                    }
-                    Step::More(_) if !round.closing.is_exhausted(from) => {
-                        match round.gate.drop_unseen(from, 0) {
-                            0 => Need::Input,
-                            left => Need::Drop(left),
-                        }
-                    }
-                    Step::More(_) | Step::Wait => {
-                        self.awaits = Awaited::Gate;
-                        ready!(self.sink.poll_flush(round.cx, receiver));
-                        return Poll::Pending;
-                    }
-                }
-            }
+            Run::Withhold(left) => Need::Drop(left),
         };
-        self.core.pacer().iter_mut().for_each(|it| it.drained());
-        let Some(sender) = sender else {
-            ready!(self.sink.poll_flush(round.cx, receiver));
-            return Poll::Pending;
-        };
-        let sink = &mut self.sink;
-        let arrival =
-            ready!(
-                self.source
-                    .poll_receive(round.cx, need, sender, sink, receiver, round.memory)
-            );
-        if let (Need::Drop(_), Arrival::Passed(len)) = (need, arrival) {
-            sink.lose(round.gate.lost_of(from, &[], len as u64));
+        self.poll_receive(need, round, sockets)
+    }
+
+    /// Asks the gate for the next step, and begins it. If the gate lacks bytes, this returns what they are for.
+    #[inline(always)]
+    fn poll_step(
+        &mut self,
+        round: &mut Round<'_, '_, '_>,
+        sockets: &mut Sockets<'_, S>,
+    ) -> Poll<Option<Need>> {
+        // Each step may add the gate's own bytes, which must not pile up in front of a slow receiver.
+        if self.sink.is_full() || self.sink.is_blocked() {
+            ready!(self.sink.poll_flush(round.cx, sockets.receiver()));
         }
-        match arrival {
-            Arrival::Input => {}
-            Arrival::Passed(len) if self.core.run() == Run::Undecided => {
-                _ = round.gate.drop_unseen(from, len as u64)
-            }
-            Arrival::Passed(len) => self.advance(len),
-            Arrival::End(reason) => {
-                let event = match need {
-                    Need::Forward(_) => {
-                        self.core.pacer().iter_mut().for_each(|it| it.cut_off());
-                        ClosingEvent::CutOff(from, reason)
-                    }
-                    Need::Input | Need::Drop(_) => ClosingEvent::Exhausted(from, reason),
+        let (from, input, mut inject) = (self.core.from(), self.source.input(), Vec::new());
+        let ruling = self
+            .core
+            .decide(round.cx, input, round.gate, round.meter, &mut inject);
+        let Ruling::Step(step) = ruling else {
+            ready!(self.poll_delayed(round, sockets));
+            return Poll::Ready(None);
+        };
+        self.source.answered(step);
+        match step {
+            // The core keeps these, and the next moves carry them out.
+            Step::Forward(_) | Step::Withhold(_) => {}
+            Step::Inject => self.sink.inject(&inject),
+            Step::End(ending) => round.report(ClosingEvent::StreamEnded(from, ending)),
+            Step::More(_) if !round.closing.is_exhausted(from) => {
+                // Within a refused frame, the gate only counts the next bytes, so they need not be read.
+                let need = match round.gate.drop_unseen(from, 0) {
+                    0 => Need::Input,
+                    left => Need::Drop(left),
                 };
-                self.discard(round.gate);
-                round.report(event);
+                return Poll::Ready(Some(need));
             }
+            // After the sender's last byte, only the other direction can lead to a further step.
+            Step::More(_) | Step::Wait => return self.wait_for(Awaited::Gate, round.cx, sockets),
+        }
+        Poll::Ready(None)
+    }
+
+    /// Hands input to the sink, at most the `left` bytes of the step.
+    #[inline(always)]
+    fn poll_forward(
+        &mut self,
+        cx: &mut Context<'_>,
+        left: u64,
+        sockets: &mut Sockets<'_, S>,
+    ) -> Poll<()> {
+        let (input, most) = (self.source.input(), at_most(left));
+        let len = ready!(self.sink.poll_write(cx, sockets.receiver(), input, most));
+        self.source.consume(len);
+        self.forwarded(len);
+        Poll::Ready(())
+    }
+
+    /// Drops input, at most the `left` bytes of the step.
+    #[inline]
+    fn withhold(&mut self, left: u64, gate: &mut dyn Gate) {
+        let input = self.source.input();
+        let dropped = input.get(..at_most(left)).unwrap_or(input);
+        let len = dropped.len();
+        self.sink
+            .lose(gate.lost_of(self.core.from(), dropped, len as u64));
+        self.source.consume(len);
+        self.core.advance(len);
+    }
+
+    /// Takes bytes from the sender's socket. They become input, unless the kernel forwards or drops them itself.
+    #[inline(always)]
+    fn poll_receive(
+        &mut self,
+        need: Need,
+        round: &mut Round<'_, '_, '_>,
+        sockets: &mut Sockets<'_, S>,
+    ) -> Poll<()> {
+        if let Some(pacer) = self.core.pacer() {
+            pacer.drained();
+        }
+        let (Some(sender), receiver) = sockets.both() else {
+            // The broker has not been dialled yet.
+            return self.wait_for(Awaited::Input, round.cx, sockets);
+        };
+        let (source, sink) = (&mut self.source, &mut self.sink);
+        let arrival = source.poll_receive(round.cx, need, sender, sink, receiver, round.memory);
+        match (ready!(arrival), need) {
+            (Arrival::Input, _) => {}
+            (Arrival::Passed(len), Need::Forward(_)) => self.forwarded(len),
+            (Arrival::Passed(len), Need::Drop(_)) => self.dropped_unseen(len, round.gate),
+            (Arrival::Passed(_), Need::Input) => {
+                unreachable!("the gate sees the bytes that it needs")
+            }
+            (Arrival::End(reason), _) => self.input_ended(reason, round),
         }
         Poll::Ready(())
     }
 
-    /// Reads ahead while the next message waits for its rate.
+    /// Records bytes of the current step that the sink has taken.
+    #[inline]
+    fn forwarded(&mut self, len: usize) {
+        debug_assert!(matches!(self.core.run(), Run::Forward(_)));
+        // A closed sink counts them as lost.
+        if self.sink.is_open() {
+            self.carried += len as u64;
+        }
+        self.core.advance(len);
+    }
+
+    /// Records bytes that the kernel has dropped.
+    fn dropped_unseen(&mut self, len: usize, gate: &mut dyn Gate) {
+        let from = self.core.from();
+        self.sink.lose(gate.lost_of(from, &[], len as u64));
+        match self.core.run() {
+            Run::Withhold(_) => self.core.advance(len),
+            // The gate drops a refused frame without a step, so that it can inject its own frames meanwhile.
+            Run::Undecided => _ = gate.drop_unseen(from, len as u64),
+            Run::Forward(_) => unreachable!("no byte of a forwarded frame is dropped"),
+        }
+    }
+
+    /// Reports that the sender's last byte has been read.
+    #[cold]
+    fn input_ended(&mut self, reason: Reason, round: &mut Round<'_, '_, '_>) {
+        let from = self.core.from();
+        let event = if let Run::Forward(_) = self.core.run() {
+            if let Some(pacer) = self.core.pacer() {
+                pacer.cut_off();
+            }
+            ClosingEvent::CutOff(from, reason)
+        } else {
+            ClosingEvent::Exhausted(from, reason)
+        };
+        self.discard(round.gate);
+        round.report(event);
+    }
+
+    /// Reads ahead while the next message waits for its rate. Ready if that makes a step possible.
     #[cold]
     fn poll_delayed(
         &mut self,
         round: &mut Round<'_, '_, '_>,
-        sender: Option<&mut S>,
-        receiver: Option<&mut S>,
+        sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
-        let (Some(sender), Some(pacer)) = (sender, self.core.pacer()) else {
+        let ((Some(sender), receiver), Some(pacer)) = (sockets.both(), self.core.pacer()) else {
             unreachable!("only a client with a pacer is delayed");
         };
         self.source.answered(Step::Wait);
@@ -241,34 +293,55 @@ impl<S: Socket> Forwarder<S> {
         if pacer.looked_ahead(lookout, paced(round.gate)) {
             return Poll::Ready(());
         }
-        self.awaits = if lookout.is_full {
+        let awaited = if lookout.is_full {
             Awaited::RateAndMemory
         } else {
             Awaited::Rate
         };
-        ready!(self.sink.poll_flush(round.cx, receiver));
+        self.wait_for(awaited, round.cx, sockets)
+    }
+
+    /// Always pending. The sink is flushed first, so that the bytes that it has gathered do not wait too.
+    fn wait_for<T>(
+        &mut self,
+        awaited: Awaited,
+        cx: &mut Context<'_>,
+        sockets: &mut Sockets<'_, S>,
+    ) -> Poll<T> {
+        self.awaits = awaited;
+        ready!(self.sink.poll_flush(cx, sockets.receiver()));
         Poll::Pending
     }
 
-    /// Sends the last output, shuts the sink, and discards input.
-    fn poll_end(
+    /// The next move after the stream has ended: send the last output, shut the sink, or discard input.
+    fn poll_ended(
         &mut self,
         round: &mut Round<'_, '_, '_>,
-        sender: Option<&mut S>,
-        mut receiver: Option<&mut S>,
+        sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
         let from = self.core.from();
-        self.discard(round.gate);
-        let is_flushing = round.closing.stream(from) == StreamState::Flushing;
-        if is_flushing && (self.sink.poll_flush(round.cx, receiver.as_deref_mut())).is_ready() {
+        let discarded = self.discard(round.gate);
+        if discarded > 0 {
+            round.report(ClosingEvent::Discarded(from, discarded));
+        }
+        // Reading goes on while the sink is blocked, because some peers read only when they have written all.
+        if round.closing.stream(from) == StreamState::Flushing
+            && self
+                .sink
+                .poll_flush(round.cx, sockets.receiver())
+                .is_ready()
+        {
             round.report(ClosingEvent::Flushed(from));
             return Poll::Ready(());
         }
         if round.closing.shuts(from) {
-            self.sink.shut(round.cx, receiver);
+            self.sink.shut(round.cx, sockets.receiver());
+        }
+        if round.closing.is_exhausted(from) {
+            return Poll::Pending;
         }
         // Without a broker there is no further input.
-        let Some(sender) = sender.filter(|_| !round.closing.is_exhausted(from)) else {
+        let (Some(sender), _) = sockets.both() else {
             return Poll::Pending;
         };
         if let Err(reason) = ready!(self.source.poll_read(round.cx, sender, LARGE)) {
@@ -277,32 +350,24 @@ impl<S: Socket> Forwarder<S> {
         Poll::Ready(())
     }
 
-    #[inline]
-    fn advance(&mut self, len: usize) {
-        if matches!(self.core.run(), Run::Forward(_)) && !self.sink.has_failed() {
-            self.carried += len as u64;
-        }
-        self.core.advance(len);
-    }
-
-    /// Gives up the current step, and drops the input. The gate says how much of it is a loss.
-    pub(super) fn discard(&mut self, gate: &mut dyn Gate) {
+    /// Gives up the current step, drops the input, and returns its length. The gate says how much of it is a loss.
+    pub(super) fn discard(&mut self, gate: &mut dyn Gate) -> usize {
         let (from, mut unfinished) = (self.core.from(), self.core.abandon());
         for part in self.source.parts() {
             self.sink.lose(gate.discard(from, unfinished.take(), part));
         }
-        self.discarded += self.source.clear() as u64;
+        self.source.clear()
     }
 
-    /// Sends what TLS or WebSocket have to say on their own; returns whether the forwarder has to run again.
+    /// Sends what TLS or WebSocket have to say on their own; returns whether the receiver's socket has failed.
     #[inline]
     pub(super) fn flush(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) -> bool {
-        let may_hold =
-            receiver.as_ref().is_some_and(|it| !it.is_plain()) && self.awaits != Awaited::Sink;
-        may_hold
-            && !self.sink.has_failed()
+        let is_wrapped = receiver.as_ref().is_some_and(|socket| !socket.is_plain());
+        // A blocked sink has just tried, and its socket wakes the task.
+        is_wrapped
+            && self.awaits != Awaited::Sink
             && self.sink.poll_flush(cx, receiver).is_ready()
-            && self.sink.has_failed()
+            && self.sink.take_failure()
     }
 
     /// See [`Sink::shut`].
@@ -315,19 +380,20 @@ impl<S: Socket> Forwarder<S> {
     pub(super) fn end_turn(&mut self, sender: Option<&S>, gate: &mut dyn Gate) -> bool {
         self.source.shrink();
         self.sink.shrink();
+        let is_idle = self.core.run() == Run::Undecided && self.awaits == Awaited::Input;
         // At the end of a time slice, a socket is pending although it has input.
-        if let (Run::Undecided, Awaited::Input, Some(pacer)) =
-            (self.core.run(), self.awaits, self.core.pacer())
+        if let Some(pacer) = self.core.pacer()
+            && is_idle
             && has_budget_remaining()
         {
             pacer.caught_up();
         }
         let from = self.core.from();
-        let refused = || {
-            gate.drop_unseen(from, 0)
-                .saturating_add(gate.refused_ahead(from))
+        let refused_bytes = || {
+            let in_this_frame = gate.drop_unseen(from, 0);
+            in_this_frame.saturating_add(gate.refused_ahead(from))
         };
-        sender.is_some_and(|sender| self.source.await_batch(sender, refused))
+        sender.is_some_and(|sender| self.source.await_batch(sender, refused_bytes))
     }
 
     #[inline]
@@ -360,8 +426,11 @@ impl<S: Socket> Forwarder<S> {
     /// Whether a delayed sender has bytes on their way, or has sent some since the last call.
     pub(super) fn has_backlog(&mut self) -> bool {
         let (is_quiet, received) = (self.is_quiet(), self.source.received());
-        let pacer = self.core.pacer().as_mut();
-        pacer.is_some_and(|it| (it.has_received(received) || !is_quiet) && it.is_behind())
+        let Some(pacer) = self.core.pacer() else {
+            return false;
+        };
+        let has_received = pacer.has_received(received);
+        pacer.is_behind() && (has_received || !is_quiet)
     }
 
     /// Bytes forwarded since the last call.
@@ -375,22 +444,18 @@ impl<S: Socket> Forwarder<S> {
         self.source.first_bytes()
     }
 
-    pub(super) fn discarded(&self) -> u64 {
-        self.discarded
-    }
-
     /// The bytes in its own buffers.
     pub(super) fn held(&self) -> usize {
         self.source.held() + self.sink.held()
     }
 
-    /// Frees its own buffers, because the connection is reset. Their bytes count as lost.
+    /// Frees its own buffers, because the connection is reset. All their bytes count as lost: memory is short, and
+    /// the gate would have to allocate to say more.
     pub(super) fn free(&mut self) {
-        // The gate is not asked, because it would allocate.
         self.core.abandon();
         self.sink.lose(self.source.clear() as u64);
         self.source.shrink();
-        self.sink.fail();
+        self.sink.close();
     }
 
     /// The lost bytes, with those that have not reached the receiver's socket. Call [`Forwarder::discard`] first.

@@ -51,16 +51,16 @@ pub(super) enum Permit {
     Step(Step),
 }
 
-/// What follows from the end of a turn.
+/// What the pump has to do after [`Pacer::reconsider`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::relay) enum Settlement {
-    Stays,
+pub(in crate::relay) enum Consequence {
+    None,
     /// The directions have to run again.
-    Moves,
+    RunAgain,
     /// The client needs no pacer any more.
     Exempt,
     /// The connection is to be closed without a word.
-    TurnedAway,
+    Rejected,
 }
 
 impl Pacer {
@@ -139,9 +139,9 @@ impl Pacer {
         if input.is_empty() {
             return Permit::Bytes(0);
         }
-        let now = self.tenant.now();
+        let now = self.tenant.throttle().now();
         let safe = self.tenant.safe_len(now);
-        if safe >= input.len() && !self.tenant.counts_bytes() {
+        if safe >= input.len() && !self.tenant.throttle().counts_bytes() {
             return Permit::Bytes(safe);
         }
         let (len, role) = match gate.outline(input) {
@@ -174,12 +174,13 @@ impl Pacer {
         let (gate, role, [messages, released]) = (paced(gate), self.role, self.passed);
         let has_begun = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
         if has_begun && role == Some(FrameRole::Message) {
-            self.tenant.begun();
+            self.tenant.throttle().begun();
         }
         let [now_messages, now_released] = passed(meter, gate);
         self.tenant
+            .throttle()
             .charge(now_messages - messages, now_released - released);
-        let needs_free = self.tenant.counts_bytes() || self.has_overflowed;
+        let needs_free = self.tenant.throttle().counts_bytes() || self.has_overflowed;
         self.free = match step {
             Step::Forward(len) if role.is_some() && needs_free => control_len(gate, shown, len),
             _ => 0,
@@ -201,14 +202,14 @@ impl Pacer {
     pub(super) fn forwarded(&mut self, len: u64) {
         let free = self.free.min(len);
         self.free -= free;
-        self.tenant.charge(0, len - free);
+        self.tenant.throttle().charge(0, len - free);
     }
 
     /// Records that the client's bytes have ended in a frame that was forwarded in part.
     pub(super) fn cut_off(&mut self) {
         // After a cut in an acknowledgement, the last message is whole.
         if self.has_overflowed && self.free == 0 {
-            self.tenant.waive_last_message();
+            self.tenant.throttle().waive_last_message();
         }
     }
 
@@ -221,20 +222,20 @@ impl Pacer {
                     .report(Restraint::Overflow(None), Arc::clone(rule));
             }
         }
-        lookout.has_left && self.tenant.hurry(Hurry::All)
-            || lookout.has_cancelled && self.tenant.hurry(Hurry::ReadAhead)
+        lookout.has_left && self.tenant.throttle().hurry(Hurry::All)
+            || lookout.has_cancelled && self.tenant.throttle().hurry(Hurry::ReadAhead)
             || lookout.has_overtaken
     }
 
     /// Records that the next bytes have to come from the socket.
     #[inline]
     pub(super) fn drained(&mut self) {
-        self.tenant.slow_down();
+        self.tenant.throttle().slow_down();
     }
 
     /// Records that all bytes of the client have been read and processed.
     pub(super) fn caught_up(&mut self) {
-        if !self.tenant.is_hurried() {
+        if !self.tenant.throttle().is_hurried() {
             (self.lag, self.has_overflowed) = (None, false);
         }
     }
@@ -250,46 +251,50 @@ impl Pacer {
         }
     }
 
-    /// Ends a turn, and with it the delays and holds that the state of the connection no longer allows.
-    pub(in crate::relay) fn settle(
+    /// Ends the delays and holds that the state of the connection no longer allows. Called when both directions wait.
+    pub(in crate::relay) fn reconsider(
         &mut self,
         awaits: Awaited,
-        is_ending: bool,
         closing: &mut Closing,
         gate: &mut dyn Gate,
-    ) -> Settlement {
+    ) -> Consequence {
         let is_delayed = matches!(awaits, Awaited::Rate | Awaited::RateAndMemory);
+        let is_ending = closing.is_draining() || closing.is_lingering();
         self.tenant.update(paced(gate));
         if !is_delayed {
-            self.tenant.stand_back();
+            self.tenant.throttle().stand_back();
         }
         if is_ending {
             self.tenant.leave_places();
         }
-        if let Some(rule) = self.tenant.turn_away() {
+        if let Some(rule) = self.tenant.take_expired_hold() {
             self.held_step = None;
-            return match paced(gate).client_turned_away(&rule) {
-                true => Settlement::Moves,
-                false => Settlement::TurnedAway,
+            let gate_has_words = paced(gate).client_turned_away(&rule);
+            return match gate_has_words {
+                true => Consequence::RunAgain,
+                false => Consequence::Rejected,
             };
         }
         if is_delayed && closing.has_left(Side::Broker) {
             // The backlog has no receiver, and must not be counted as if it had.
             closing.handle(ClosingEvent::HungUp(Side::Broker, Reason::Reset), gate);
-            return Settlement::Moves;
+            return Consequence::RunAgain;
         }
-        let is_admitted = self.holds_names()
+        // Messages that still wait at the end of the connection would be lost.
+        let must_hurry = is_ending || closing.has_left(Side::Client);
+        if must_hurry && self.tenant.throttle().hurry(Hurry::All) {
+            return Consequence::RunAgain;
+        }
+        let was_just_admitted = self.holds_names()
             && !self.tenant.is_held()
             && closing.stream(Side::Client) == StreamState::Open
             && awaits == Awaited::Gate;
-        if (is_ending || closing.has_left(Side::Client)) && self.tenant.hurry(Hurry::All)
-            || is_admitted
-        {
-            Settlement::Moves
+        if was_just_admitted {
+            Consequence::RunAgain
         } else if self.tenant.is_exempt() && !self.is_behind() && !self.holds_names() {
-            Settlement::Exempt
+            Consequence::Exempt
         } else {
-            Settlement::Stays
+            Consequence::None
         }
     }
 }

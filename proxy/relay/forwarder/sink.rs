@@ -9,24 +9,20 @@ use std::task::{Context, Poll, ready};
 use crate::relay::buffers::Buffer;
 use crate::transport::Socket;
 
-/// The output of one direction. Its calls are pending without a socket, and drop their bytes after a failure.
+/// The output of one direction. Its calls are pending without a socket, and drop their bytes once it is closed.
 pub(super) struct Sink<S: Socket> {
     /// Bytes that precede all others, with their number.
     pipe: Option<(S::Pipe, u32)>,
     /// Bytes that are written next.
     gathered: Buffer,
-    state: SinkState,
+    /// False once the stream to the receiver has ended, for whatever reason.
+    is_open: bool,
+    /// Whether a call has failed since [`Sink::take_failure`].
+    has_new_failure: bool,
     /// Whether the last call had to wait for the socket.
     is_blocked: bool,
     /// Bytes that were dropped because the receiver had left, or the gate had ended the connection.
     lost: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SinkState {
-    Open,
-    Shut,
-    Failed,
 }
 
 impl<S: Socket> Sink<S> {
@@ -34,7 +30,8 @@ impl<S: Socket> Sink<S> {
         Self {
             pipe: None,
             gathered: Buffer::default(),
-            state: SinkState::Open,
+            is_open: true,
+            has_new_failure: false,
             is_blocked: false,
             lost: 0,
         }
@@ -57,8 +54,15 @@ impl<S: Socket> Sink<S> {
     }
 
     #[inline]
-    pub(super) fn has_failed(&self) -> bool {
-        self.state == SinkState::Failed
+    pub(super) fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// Whether a call has failed; true once. Only [`Closing`](crate::relay::closing::Closing) remembers that the
+    /// receiver is unreachable.
+    #[inline]
+    pub(super) fn take_failure(&mut self) -> bool {
+        std::mem::take(&mut self.has_new_failure)
     }
 
     /// The bytes that were dropped, or would be if the socket were closed now.
@@ -73,7 +77,7 @@ impl<S: Socket> Sink<S> {
 
     /// Adds the gate's own bytes.
     pub(super) fn inject(&mut self, bytes: &[u8]) {
-        if self.state == SinkState::Open {
+        if self.is_open {
             self.gathered.append(bytes);
         }
     }
@@ -89,7 +93,7 @@ impl<S: Socket> Sink<S> {
     ) -> Poll<usize> {
         let bytes = input.get(..wanted).unwrap_or(input);
         let has_company = bytes.len() < input.len() || !self.gathered.is_empty();
-        if self.state != SinkState::Open {
+        if !self.is_open {
             self.lost += bytes.len() as u64;
         } else if has_company && self.gathered.len() + bytes.len() <= MAX_GATHERED {
             self.gathered.append(bytes);
@@ -106,7 +110,7 @@ impl<S: Socket> Sink<S> {
         socket: &S,
         fill: impl FnOnce(&mut S::Pipe) -> Poll<std::io::Result<usize>>,
     ) -> Option<Poll<std::io::Result<usize>>> {
-        if self.state != SinkState::Open || !self.gathered.is_empty() || !socket.is_plain() {
+        if !self.is_open || !self.gathered.is_empty() || !socket.is_plain() {
             return None;
         }
         let (mut pipe, mut len) = self.pipe.take().or_else(|| Some((socket.pipe()?, 0)))?;
@@ -148,19 +152,19 @@ impl<S: Socket> Sink<S> {
     /// Ends the stream to the receiver, as far as the socket takes that now. Bytes that still wait are not sent.
     /// Returns whether this call has ended the stream.
     pub(super) fn shut(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> bool {
-        let open = socket.filter(|_| self.state == SinkState::Open);
+        let open = socket.filter(|_| self.is_open);
         let has_shut = open.is_some_and(|it| Pin::new(it).poll_shutdown(cx).is_ready());
         if has_shut {
-            self.state = SinkState::Shut;
+            self.is_open = false;
         }
         has_shut
     }
 
     /// Drops all output from now on.
-    pub(super) fn fail(&mut self) {
+    pub(super) fn close(&mut self) {
         self.lost = self.lost();
         (self.pipe, self.gathered) = Default::default();
-        (self.state, self.is_blocked) = (SinkState::Failed, false);
+        (self.is_open, self.is_blocked) = (false, false);
     }
 
     /// Frees unused memory before the task sleeps.
@@ -173,7 +177,7 @@ impl<S: Socket> Sink<S> {
     #[inline]
     fn poll_drain(&mut self, cx: &mut Context<'_>, mut socket: Option<&mut S>) -> Poll<()> {
         self.is_blocked = false;
-        while self.held() > 0 && self.state == SinkState::Open {
+        while self.held() > 0 && self.is_open {
             ready!(
                 self.poll_call(socket.as_deref_mut(), |socket, sink| match &mut sink.pipe {
                     Some((pipe, len)) => {
@@ -200,14 +204,15 @@ impl<S: Socket> Sink<S> {
         socket: Option<&mut S>,
         call: impl FnOnce(&mut S, &mut Self) -> Poll<std::io::Result<usize>>,
     ) -> Poll<usize> {
-        if self.state != SinkState::Open {
+        if !self.is_open {
             return Poll::Ready(0);
         }
         let result = socket.map_or(Poll::Pending, |socket| call(socket, self));
         self.is_blocked = result.is_pending();
         let len = ready!(result).unwrap_or(0);
         if len == 0 {
-            self.fail();
+            self.has_new_failure = true;
+            self.close();
         }
         Poll::Ready(len)
     }

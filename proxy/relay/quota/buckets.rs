@@ -12,9 +12,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use gate::policy::Quota;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// Nanoseconds since the start of the program.
 pub(super) type Nanos = u64;
+
+#[inline]
+pub(super) fn nanos_since(start: Instant) -> Nanos {
+    start.elapsed().as_nanos() as Nanos
+}
 
 /// The allowance of one owner under one rule.
 #[derive(Debug)]
@@ -25,8 +31,8 @@ pub(super) struct Bucket {
     period: Nanos,
     /// The nanoseconds that a byte or a message costs.
     cost: f64,
-    /// Connections that have to wait take turns.
-    turn: Arc<Semaphore>,
+    /// The connections that wait for credit, in the order in which they came.
+    queue: Arc<Semaphore>,
 }
 
 impl Bucket {
@@ -37,7 +43,7 @@ impl Bucket {
             paid_at: AtomicU64::new(0),
             period,
             cost: period as f64 / quota.amount as f64,
-            turn: Arc::new(Semaphore::new(1)),
+            queue: Arc::new(Semaphore::new(1)),
         }
     }
 
@@ -123,8 +129,8 @@ impl Bucket {
         (amount as f64 * self.cost) as Nanos
     }
 
-    pub(super) fn turn(&self) -> Arc<Semaphore> {
-        Arc::clone(&self.turn)
+    pub(super) fn queue(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.queue)
     }
 }
 

@@ -27,16 +27,24 @@ pub(super) struct PlaceRequest {
     pub(super) holder: u64,
     pub(super) standing: Standing,
     pub(super) most: u64,
-    /// The worst shortage that does not stop the request.
-    pub(super) overrides: Option<Shortage>,
+    pub(super) leniency: Leniency,
 }
 
 /// Why no place is free.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shortage {
     /// The broker may still refuse some of the holders.
     Claimed,
     Taken,
+}
+
+/// When a request gets a place over the limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Leniency {
+    Never,
+    /// If only claims are in its way.
+    OverClaims,
+    Always,
 }
 
 /// A place or a claim, which is given up when this is dropped.
@@ -44,38 +52,31 @@ pub(super) enum Shortage {
 pub(super) struct Place {
     places: Arc<Places>,
     request: PlaceRequest,
+    is_over_limit: bool,
 }
 
 impl Places {
-    /// Returns the place, if the request gets one, and the shortage, if there is one.
-    pub(super) fn request(
-        self: &Arc<Self>,
-        mut request: PlaceRequest,
-    ) -> (Option<Place>, Option<Shortage>) {
+    /// Takes or claims a place, as the standing of the request says.
+    pub(super) fn request(self: &Arc<Self>, mut request: PlaceRequest) -> Result<Place, Shortage> {
         let mut owners = self.lock();
         let own = owners.entry(request.owner).or_default();
-        let (taken, claimed) = (own.taken.len() as u64, own.claimed.len() as u64);
-        let shortage = if own.taken.contains_key(&request.holder) {
+        if own.taken.contains_key(&request.holder) {
             // The place must not become free between the old connection and the new one.
             request.standing = Standing::Accepted;
-            None
-        } else if taken >= request.most {
-            Some(Shortage::Taken)
-        } else {
-            let is_new =
-                request.standing < Standing::Accepted && !own.claimed.contains_key(&request.holder);
-            (is_new && taken + claimed >= request.most).then_some(Shortage::Claimed)
-        };
-        let place = (shortage <= request.overrides).then(|| {
-            *own.holders(request.standing)
-                .entry(request.holder)
-                .or_default() += 1;
-            Place {
-                places: Arc::clone(self),
-                request,
+        }
+        let shortage = own.shortage(&request);
+        match (shortage, request.leniency) {
+            (None, _) | (Some(Shortage::Claimed), Leniency::OverClaims) | (_, Leniency::Always) => {
             }
-        });
-        (place, shortage)
+            (Some(shortage), _) => return Err(shortage),
+        }
+        let holders = own.holders(request.standing);
+        *holders.entry(request.holder).or_default() += 1;
+        Ok(Place {
+            places: Arc::clone(self),
+            request,
+            is_over_limit: shortage.is_some(),
+        })
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
@@ -84,11 +85,34 @@ impl Places {
 }
 
 impl OwnerPlaces {
+    /// Why the limit leaves no place for a request.
+    fn shortage(&self, request: &PlaceRequest) -> Option<Shortage> {
+        let (taken, claimed) = (self.taken.len() as u64, self.claimed.len() as u64);
+        let is_new_claim =
+            request.standing < Standing::Accepted && !self.claimed.contains_key(&request.holder);
+        if self.taken.contains_key(&request.holder) {
+            None
+        } else if taken >= request.most {
+            Some(Shortage::Taken)
+        } else if is_new_claim && taken + claimed >= request.most {
+            Some(Shortage::Claimed)
+        } else {
+            None
+        }
+    }
+
     fn holders(&mut self, standing: Standing) -> &mut HashMap<u64, u32> {
         match standing {
             Standing::Accepted => &mut self.taken,
             _ => &mut self.claimed,
         }
+    }
+}
+
+impl Place {
+    /// Whether only the leniency of its request has granted it.
+    pub(super) fn is_over_limit(&self) -> bool {
+        self.is_over_limit
     }
 }
 
@@ -120,14 +144,11 @@ mod tests {
                 holder,
                 standing: Standing::Claimed,
                 most: 2,
-                overrides: None,
+                leniency: Leniency::Never,
             })
         });
-        let results = claims.map(|(place, shortage)| (place.is_some(), shortage));
-        assert_eq!(
-            results,
-            [(true, None), (true, None), (false, Some(Shortage::Claimed))]
-        );
+        let results = claims.map(|claim| claim.map(|place| place.is_over_limit()));
+        assert_eq!(results, [Ok(false), Ok(false), Err(Shortage::Claimed)]);
         assert!(places.lock().is_empty());
     }
 }

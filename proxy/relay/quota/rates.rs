@@ -23,20 +23,27 @@ pub(super) struct Rates {
     rates: Vec<Rate>,
     /// The number of rates that the next message has passed.
     passed: usize,
-    /// The messages and the bytes that were charged.
-    charged: [u64; 2],
-    /// The same when the last message began.
-    charged_before: [u64; 2],
-    turn: Turn,
+    /// All that was charged.
+    charged: Amount,
+    /// The same when the last message began; `charged_before <= charged` in both fields.
+    charged_before: Amount,
+    position: Position,
 }
 
-/// The connection's place among those that wait for one bucket.
+/// Traffic in the units of both kinds of rate.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Amount {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+}
+
+/// The connection's position among those that wait for one bucket.
 ///
 /// ```text
 /// None --no credit--> Queued --> First --credit--> Passing --the message is charged--> None
 /// ```
 #[derive(Debug, Default)]
-enum Turn {
+enum Position {
     #[default]
     None,
     Queued(PollSemaphore),
@@ -72,8 +79,8 @@ impl Rates {
     /// A number of bytes that cannot contain more than the credit allows.
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
-        // Connections that take turns at a bucket send one message at a time.
-        if !matches!(self.turn, Turn::None) {
+        // Connections that queue at a bucket send one message at a time.
+        if !matches!(self.position, Position::None) {
             return 0;
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
@@ -85,29 +92,29 @@ impl Rates {
             .unwrap_or(usize::MAX)
     }
 
-    /// The rule for which the next message has to wait, if any. The task is woken for its turn, and has to
-    /// wake itself at [`Rates::deadline`].
+    /// The rule for which the next message has to wait, if any. The task is woken when it is first in the
+    /// queue, and has to wake itself at [`Rates::deadline`].
     pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&Arc<str>> {
         while let Some(Rate { bucket, rule, .. }) = self.rates.get(self.passed) {
-            if let Turn::Queued(queue) = &mut self.turn {
+            if let Position::Queued(queue) = &mut self.position {
                 match queue.poll_acquire(cx) {
-                    Poll::Ready(Some(permit)) => self.turn = Turn::First(permit),
+                    Poll::Ready(Some(permit)) => self.position = Position::First(permit),
                     _ => return Some(rule),
                 }
             }
             if bucket.credit(now) > 0 {
                 self.passed += 1;
-                self.turn = match std::mem::take(&mut self.turn) {
-                    Turn::First(_permit) => Turn::Passing {
+                self.position = match std::mem::take(&mut self.position) {
+                    Position::First(_permit) => Position::Passing {
                         until: now + MAX_PASSING,
                         _permit,
                     },
-                    turn => turn,
+                    position => position,
                 };
-            } else if let Turn::First(_) = self.turn {
+            } else if let Position::First(_) = self.position {
                 return Some(rule);
             } else {
-                self.turn = Turn::Queued(PollSemaphore::new(bucket.turn()));
+                self.position = Position::Queued(PollSemaphore::new(bucket.queue()));
             }
         }
         None
@@ -119,45 +126,49 @@ impl Rates {
     }
 
     /// The messages and the bytes that were charged since [`Rates::begun`].
-    pub(super) fn last_charge(&self) -> [u64; 2] {
-        let ([messages, bytes], before) = (self.charged, self.charged_before);
-        [messages - before[0], bytes - before[1]]
+    pub(super) fn last_charge(&self) -> Amount {
+        Amount {
+            messages: self.charged.messages - self.charged_before.messages,
+            bytes: self.charged.bytes - self.charged_before.bytes,
+        }
     }
 
-    /// When the task has to run again. Gives up a turn that has lasted too long.
+    /// When the task has to run again. Lets the queue move on if a message takes too long to pass.
     pub(super) fn deadline(&mut self, now: impl FnOnce() -> Nanos) -> Option<Nanos> {
-        let deadline = match self.turn {
-            Turn::None | Turn::Queued(_) => return None,
-            Turn::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
-            Turn::Passing { until, .. } => until,
+        let deadline = match self.position {
+            Position::None | Position::Queued(_) => return None,
+            Position::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
+            Position::Passing { until, .. } => until,
         };
-        if deadline <= now() && matches!(self.turn, Turn::Passing { .. }) {
-            self.turn = Turn::None;
+        if deadline <= now() && matches!(self.position, Position::Passing { .. }) {
+            self.position = Position::None;
         }
         Some(deadline)
     }
 
     /// Leaves the queue, because the connection is held up by something else.
     pub(super) fn stand_back(&mut self) {
-        if matches!(self.turn, Turn::Queued(_) | Turn::First(_)) {
-            self.turn = Turn::None;
+        if matches!(self.position, Position::Queued(_) | Position::First(_)) {
+            self.position = Position::None;
         }
     }
 
     /// Charges messages and bytes that have passed, with one of the methods of a bucket.
     #[inline]
-    pub(super) fn charge(&mut self, [messages, bytes]: [u64; 2], charge: impl Fn(&Bucket, u64)) {
-        self.charged[0] = self.charged[0].saturating_add(messages);
-        self.charged[1] = self.charged[1].saturating_add(bytes);
+    pub(super) fn charge(&mut self, amount: Amount, charge: impl Fn(&Bucket, u64)) {
+        let Amount { messages, bytes } = amount;
+        self.charged.messages = self.charged.messages.saturating_add(messages);
+        self.charged.bytes = self.charged.bytes.saturating_add(bytes);
         for rate in &self.rates {
             let is_bytes = rate.kind == QuotaKind::Bytes;
-            if let amount @ 1.. = if is_bytes { bytes } else { messages } {
-                charge(&rate.bucket, amount);
+            let units = if is_bytes { bytes } else { messages };
+            if units > 0 {
+                charge(&rate.bucket, units);
             }
         }
         let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);
-        if is_charged && matches!(self.turn, Turn::Passing { .. }) {
-            self.turn = Turn::None;
+        if is_charged && matches!(self.position, Position::Passing { .. }) {
+            self.position = Position::None;
         }
     }
 
@@ -174,7 +185,7 @@ impl Rates {
         now: Nanos,
         most: u64,
     ) -> Option<(Arc<str>, Option<String>, u64)> {
-        let [messages, bytes] = self.charged;
+        let Amount { messages, bytes } = self.charged;
         self.rates.iter().find_map(|rate| {
             let (size, unit) = match rate.kind {
                 QuotaKind::Bytes => (1, "B"),

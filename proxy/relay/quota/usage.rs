@@ -9,7 +9,7 @@ use gate::internal::Share;
 use gate::policy::{AddressSyntax, Identity, Policy, Quota, Selector};
 use tokio::time::Instant;
 
-use super::buckets::Buckets;
+use super::buckets::{Buckets, Nanos, nanos_since};
 use super::places::Places;
 
 /// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
@@ -33,6 +33,10 @@ impl Default for QuotaUsage {
 }
 
 impl QuotaUsage {
+    pub(super) fn now(&self) -> Nanos {
+        nanos_since(self.start)
+    }
+
     /// The key of a client whose new connection replaces its old one at the broker.
     pub(super) fn holder(&self, gate: &dyn Paced, who: &Identity<'_>) -> Option<u64> {
         let takes_over = gate.takes_over() && who.client.is_some();

@@ -1,0 +1,81 @@
+//! What quotas have done to one client, until the pump counts and logs it.
+//!
+//! A client over its rate may be delayed many times a second. Each delay is counted, but only one a minute is logged.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::policy::Mode;
+use tokio::time::Instant;
+
+use crate::telemetry::{QuotaEvent, Restraint};
+
+/// The events of one client.
+#[derive(Debug)]
+pub(super) struct Events {
+    mode: Mode,
+    waiting: Vec<QuotaEvent>,
+    delays: LogPause,
+    overflows: LogPause,
+}
+
+/// When the next event of a kind is logged; none before the first.
+#[derive(Debug, Default)]
+struct LogPause(Option<Instant>);
+
+impl Events {
+    pub(super) fn new(mode: Mode) -> Self {
+        Self {
+            mode,
+            waiting: Vec::new(),
+            delays: LogPause::default(),
+            overflows: LogPause::default(),
+        }
+    }
+
+    pub(super) fn set_mode(&mut self, mode: Mode) {
+        self.mode = mode;
+    }
+
+    pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+        let is_logged = match restraint {
+            Restraint::Delayed => self.delays.restart_if_over(),
+            Restraint::Overflow(_) => self.overflows.restart_if_over(),
+            // A connection has each of these once.
+            Restraint::Held | Restraint::TurnedAway | Restraint::Ended(_) => true,
+        };
+        self.waiting.push(QuotaEvent {
+            restraint,
+            rule,
+            mode: self.mode,
+            is_logged,
+        });
+    }
+
+    /// Reports the overflow that a dry run foresees. It is always logged, because it names a larger burst than the
+    /// line before.
+    pub(super) fn report_forecast(&mut self, burst: Option<String>, rule: Arc<str>) {
+        self.overflows = LogPause::default();
+        self.report(Restraint::Overflow(burst), rule);
+    }
+
+    /// The events since the last call.
+    pub(super) fn take(&mut self) -> Vec<QuotaEvent> {
+        std::mem::take(&mut self.waiting)
+    }
+}
+
+impl LogPause {
+    /// Returns whether the pause is over. If it is, the next one begins.
+    fn restart_if_over(&mut self) -> bool {
+        let now = Instant::now();
+        let is_over = self.0.is_none_or(|end| now >= end);
+        if is_over {
+            self.0 = Some(now + LOG_INTERVAL);
+        }
+        is_over
+    }
+}
+
+/// The shortest time between two log lines about the delays of one connection.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);

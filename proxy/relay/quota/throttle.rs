@@ -1,0 +1,204 @@
+//! Decides whether a client's next message is delayed, and charges the messages that pass.
+//!
+//! `rates` knows whether the buckets have credit. This file adds the two cases in which a message passes without it:
+//!
+//! - A dry run delays nothing, and only reports what it would have done.
+//! - In a *hurry*, waiting would lose messages, for example because the client has left. They pass at once, and
+//!   their owner pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
+
+use std::sync::Arc;
+use std::task::Context;
+use std::time::Duration;
+
+use gate::policy::Mode;
+use tokio::time::Instant;
+
+use super::buckets::{Bucket, Nanos, nanos_since};
+use super::events::Events;
+use super::rates::{Amount, Rates};
+use crate::telemetry::Restraint;
+
+/// The rates of one client, and how they apply now.
+#[derive(Debug)]
+pub(in crate::relay) struct Throttle {
+    /// The time from which buckets count.
+    start: Instant,
+    mode: Mode,
+    rates: Rates,
+    hurry: Hurry,
+    /// Whether the delay of the next message has been reported.
+    is_reported: bool,
+    /// In a dry run: the backlog in bytes that the burst of the latest forecast would hold.
+    forecast: u64,
+}
+
+/// The messages that pass without their delay, as debt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::relay) enum Hurry {
+    None,
+    /// Those that were read ahead, because the cancel of a consumer waits behind them.
+    ReadAhead,
+    /// All further ones, because the connection ends.
+    All,
+}
+
+impl Throttle {
+    pub(super) fn new(start: Instant, mode: Mode) -> Self {
+        Self {
+            start,
+            mode,
+            rates: Rates::default(),
+            hurry: Hurry::None,
+            is_reported: false,
+            forecast: 0,
+        }
+    }
+
+    pub(super) fn set_mode(&mut self, mode: Mode) {
+        self.mode = mode;
+    }
+
+    pub(super) fn set_rates(&mut self, rates: Rates) {
+        self.rates = rates;
+    }
+
+    pub(super) fn has_rates(&self) -> bool {
+        !self.rates.is_empty()
+    }
+
+    /// Whether one of the rates is for bytes.
+    #[inline]
+    pub(in crate::relay) fn counts_bytes(&self) -> bool {
+        self.rates.counts_bytes()
+    }
+
+    /// The time for the calls of one step.
+    #[inline]
+    pub(in crate::relay) fn now(&self) -> Nanos {
+        nanos_since(self.start)
+    }
+
+    /// See [`Rates::safe_len`].
+    #[inline]
+    pub(super) fn safe_len(&self, now: Nanos) -> usize {
+        self.rates.safe_len(now)
+    }
+
+    /// The rule for which the next message has to wait, if any. At most `max_ahead` bytes can be read ahead.
+    pub(super) fn poll_delay(
+        &mut self,
+        cx: &mut Context<'_>,
+        now: Nanos,
+        max_ahead: usize,
+        events: &mut Events,
+    ) -> Option<Arc<str>> {
+        if self.is_hurried() {
+            return None;
+        }
+        let rule = match self.mode {
+            Mode::Enforce => self.rates.poll_blocking(cx, now),
+            Mode::DryRun => self.rates.exhausted(now),
+        };
+        let rule = Arc::clone(rule?);
+        // The pacer asks again and again while one message waits.
+        if !self.is_reported {
+            self.is_reported = true;
+            events.report(Restraint::Delayed, Arc::clone(&rule));
+        }
+        if self.is_dry_run() {
+            self.forecast_overflow(now, max_ahead, events);
+            return None;
+        }
+        Some(rule)
+    }
+
+    /// Records that the gate has begun the next message.
+    pub(in crate::relay) fn begun(&mut self) {
+        self.is_reported = false;
+        self.rates.begun();
+    }
+
+    /// Charges messages and bytes that have passed.
+    #[inline]
+    pub(in crate::relay) fn charge(&mut self, messages: u64, bytes: u64) {
+        if messages == 0 && bytes == 0 || self.rates.is_empty() {
+            return;
+        }
+        let charge = match self.mode {
+            Mode::DryRun => Bucket::charge_dry,
+            Mode::Enforce if self.is_hurried() => Bucket::charge_backlog,
+            Mode::Enforce => Bucket::charge,
+        };
+        let (amount, now) = (Amount { messages, bytes }, self.now());
+        self.rates
+            .charge(amount, |bucket, units| charge(bucket, now, units));
+    }
+
+    /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
+    /// the attempts would otherwise use up the rate.
+    pub(in crate::relay) fn waive_last_message(&mut self) {
+        let last = self.rates.last_charge();
+        // Several messages that have passed in one step cannot be told apart.
+        if last.messages > 1 {
+            return;
+        }
+        // A message that has passed in a hurry is debt already.
+        let (now, is_debt) = (self.now(), self.is_hurried());
+        self.rates.charge(last, |bucket, units| {
+            bucket.waive(units);
+            bucket.owe(now, if is_debt { 0 } else { units });
+        });
+    }
+
+    /// Begins a hurry. Returns whether more messages pass at once than before.
+    pub(in crate::relay) fn hurry(&mut self, hurry: Hurry) -> bool {
+        let lets_more_pass = match (self.hurry, hurry) {
+            (Hurry::None | Hurry::ReadAhead, Hurry::All) => true,
+            // Cancelling a consumer again and again would otherwise be a way around the rate.
+            (Hurry::None, Hurry::ReadAhead) => !self.rates.is_indebted(self.now()),
+            _ => false,
+        };
+        if lets_more_pass {
+            self.rates.stand_back();
+            self.hurry = hurry;
+        }
+        lets_more_pass
+    }
+
+    /// Ends [`Hurry::ReadAhead`].
+    #[inline]
+    pub(in crate::relay) fn slow_down(&mut self) {
+        if self.hurry == Hurry::ReadAhead {
+            self.hurry = Hurry::None;
+        }
+    }
+
+    pub(in crate::relay) fn is_hurried(&self) -> bool {
+        self.hurry != Hurry::None
+    }
+
+    /// Lets the owner's other connections go first, because this one cannot send now.
+    pub(in crate::relay) fn stand_back(&mut self) {
+        self.rates.stand_back();
+    }
+
+    /// See [`Rates::deadline`].
+    pub(super) fn deadline(&mut self) -> Option<Instant> {
+        let start = self.start;
+        let deadline = self.rates.deadline(|| nanos_since(start))?;
+        Some(start + Duration::from_nanos(deadline))
+    }
+
+    pub(super) fn is_dry_run(&self) -> bool {
+        self.mode == Mode::DryRun
+    }
+
+    /// Reports if the messages that would wait no longer fit into the read-ahead, nor into the latest forecast.
+    fn forecast_overflow(&mut self, now: Nanos, max_ahead: usize, events: &mut Events) {
+        let room = self.forecast.max(max_ahead as u64);
+        if let Some((rule, burst, bytes)) = self.rates.overflowing(now, room) {
+            self.forecast = bytes;
+            events.report_forecast(burst, rule);
+        }
+    }
+}
