@@ -101,6 +101,15 @@ impl<Source: Copy + PartialEq> Jobs<Source> {
     /// If there are too many runs, the two oldest become one, and the deliveries between them count as open again. That
     /// can cost a worker its channel after a refusal, whereas forgetting a run could cost it a job.
     fn insert(&mut self, at: usize, run: Run<Source>) {
+        debug_assert!(run.first <= run.last, "no run is empty");
+        debug_assert!(self.runs.len() < MAX_RUNS);
+        debug_assert!(
+            self.runs
+                .range(..at)
+                .next_back()
+                .is_none_or(|before| before.last < run.first),
+            "the runs ascend"
+        );
         self.runs.insert(at, run);
         if self.runs.len() == MAX_RUNS
             && let Some(oldest) = self.runs.pop_front()

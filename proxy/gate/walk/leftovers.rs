@@ -77,7 +77,10 @@ pub(super) fn lost_of<P: FrameHandler>(protocol: &mut P, from: Side, seen: &[u8]
     let Some(mut leftovers) = protocol.stream_mut(from).leftovers.take() else {
         return 0;
     };
+    debug_assert!(seen.is_empty() || seen.len() as u64 == len);
+    let undecided = len + leftovers.head.len() as u64;
     let lost = leftovers.advance(protocol, from, seen, len);
+    debug_assert!(lost <= undecided, "a byte is lost once");
     protocol.stream_mut(from).leftovers = Some(leftovers);
     lost
 }

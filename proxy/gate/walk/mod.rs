@@ -42,6 +42,8 @@ fn step<P: FrameHandler>(
             .or_else(|| last_step(protocol, from, input))
             .or_else(|| walk(protocol, from, input, meter));
         if let Some(step) = step {
+            debug_assert!(!matches!(step, Step::Forward(0) | Step::Withhold(0)));
+            debug_assert!(step != Step::Inject || !inject.is_empty());
             if matches!(step, Step::Forward(_) | Step::Inject) {
                 protocol.stream_mut(from.other()).keep_alive.sent();
             }
@@ -156,6 +158,12 @@ fn carry_out<P: FrameHandler>(
 
 /// Counts bytes of the frame that is being dropped, and returns how many are left.
 fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u64 {
+    let stream = protocol.stream(from);
+    debug_assert!(
+        bytes <= stream.dropping,
+        "no more than the frame is dropped"
+    );
+    debug_assert!(stream.dropping == 0 || stream.decision.is_some());
     if bytes > 0 {
         protocol.stream_mut(from).dropping -= bytes;
         protocol.stream_mut(from.other()).keep_alive.dropped();
@@ -182,6 +190,10 @@ fn send_frames<P: FrameHandler>(
     std::mem::swap(inject, &mut stream.to_send);
     stream.is_stalled = false;
     let released = std::mem::take(&mut stream.released);
+    debug_assert!(
+        released <= inject.len(),
+        "released bytes are among the injected ones"
+    );
     meter.released(to.other().direction(), released as u64);
     Some(Step::Inject)
 }

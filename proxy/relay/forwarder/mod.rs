@@ -241,6 +241,7 @@ impl<S: Socket> Forwarder<S> {
         if self.sink.is_open() {
             self.carried += len as u64;
         }
+        debug_assert!(self.carried <= self.source.received());
         self.core.advance(len);
     }
 
@@ -460,6 +461,7 @@ impl<S: Socket> Forwarder<S> {
 
     /// The lost bytes, with those that have not reached the receiver's socket. Call [`Forwarder::discard`] first.
     pub(super) fn lost(&self) -> u64 {
+        debug_assert_eq!(self.source.held(), 0, "the gate has seen all input");
         self.sink.lost()
     }
 }

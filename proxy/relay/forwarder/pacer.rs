@@ -177,6 +177,10 @@ impl Pacer {
             self.tenant.throttle().begun();
         }
         let [now_messages, now_released] = passed(meter, gate);
+        debug_assert!(
+            now_messages >= messages,
+            "a message that has passed stays charged"
+        );
         self.tenant
             .throttle()
             .charge(now_messages - messages, now_released - released);
@@ -185,12 +189,20 @@ impl Pacer {
             Step::Forward(len) if role.is_some() && needs_free => control_len(gate, shown, len),
             _ => 0,
         };
+        debug_assert!(
+            self.free == 0 || matches!(step, Step::Forward(len) if self.free <= len),
+            "free bytes are a part of their step"
+        );
         if !has_begun {
             return step;
         }
         // The step may forward the client's names.
         self.tenant.update(gate);
         if self.tenant.is_held() {
+            debug_assert!(
+                self.held_step.is_none(),
+                "a held client takes no further step"
+            );
             self.held_step = Some((step, std::mem::take(inject)));
             return Step::Wait;
         }

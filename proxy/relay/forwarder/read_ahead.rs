@@ -107,6 +107,7 @@ impl ReadAhead {
             at += len;
         }
         self.buffer.extract(&frames, front);
+        debug_assert!(front.len() <= at, "only scanned frames overtake");
         self.scanned = at - front.len();
         Lookout {
             has_overtaken: !frames.is_empty(),

@@ -227,6 +227,10 @@ impl Admission {
             // Anybody can send a name, so its owner is charged nothing until the broker has accepted it.
             Standing::Unnamed | Standing::Claimed => Rates::default(),
         };
+        debug_assert!(
+            self.hold.is_none() || standing > self.standing,
+            "a held client asks for more"
+        );
         // The old places are freed only now, so that no other client can take them in between.
         self.places = places;
         self.standing = standing;

@@ -38,6 +38,7 @@ pub(super) struct Bucket {
 impl Bucket {
     fn new(quota: &Quota) -> Self {
         let period = Nanos::try_from(quota.period.as_nanos()).unwrap_or(Nanos::MAX);
+        debug_assert!(quota.amount > 0, "an unlimited rule has no bucket");
         Self {
             full_at: AtomicU64::new(0),
             paid_at: AtomicU64::new(0),
@@ -72,6 +73,7 @@ impl Bucket {
     pub(super) fn charge_backlog(&self, now: Nanos, amount: u64) {
         let paid = amount.min(self.credit(now));
         let debt = self.owe(now, amount - paid);
+        debug_assert!(debt <= MAX_DEBT);
         postpone(
             &self.full_at,
             now,

@@ -26,6 +26,7 @@ pub(super) struct PlaceRequest {
     /// The same for connections that take over from each other.
     pub(super) holder: u64,
     pub(super) standing: Standing,
+    /// The limit; at least 1.
     pub(super) most: u64,
     pub(super) leniency: Leniency,
 }
@@ -68,7 +69,10 @@ impl Places {
         match (shortage, request.leniency) {
             (None, _) | (Some(Shortage::Claimed), Leniency::OverClaims) | (_, Leniency::Always) => {
             }
-            (Some(shortage), _) => return Err(shortage),
+            (Some(shortage), _) => {
+                debug_assert!(!own.is_empty(), "no entry is left without a place");
+                return Err(shortage);
+            }
         }
         let holders = own.holders(request.standing);
         *holders.entry(request.holder).or_default() += 1;
@@ -101,6 +105,10 @@ impl OwnerPlaces {
         }
     }
 
+    fn is_empty(&self) -> bool {
+        self.taken.is_empty() && self.claimed.is_empty()
+    }
+
     fn holders(&mut self, standing: Standing) -> &mut HashMap<u64, u32> {
         match standing {
             Standing::Accepted => &mut self.taken,
@@ -122,10 +130,11 @@ impl Drop for Place {
         let mut owners = self.places.lock();
         let own = owners.entry(owner).or_default();
         let holders = own.holders(self.request.standing);
+        debug_assert!(holders.contains_key(&holder), "a place is given up once");
         if let Some(connections @ 2..) = holders.remove(&holder) {
             holders.insert(holder, connections - 1);
         }
-        if own.taken.is_empty() && own.claimed.is_empty() {
+        if own.is_empty() {
             owners.remove(&owner);
         }
     }

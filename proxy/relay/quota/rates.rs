@@ -104,6 +104,7 @@ impl Rates {
             }
             if bucket.credit(now) > 0 {
                 self.passed += 1;
+                debug_assert!(self.passed <= self.rates.len());
                 self.position = match std::mem::take(&mut self.position) {
                     Position::First(_permit) => Position::Passing {
                         until: now + MAX_PASSING,
@@ -127,6 +128,8 @@ impl Rates {
 
     /// The messages and the bytes that were charged since [`Rates::begun`].
     pub(super) fn last_charge(&self) -> Amount {
+        debug_assert!(self.charged_before.messages <= self.charged.messages);
+        debug_assert!(self.charged_before.bytes <= self.charged.bytes);
         Amount {
             messages: self.charged.messages - self.charged_before.messages,
             bytes: self.charged.bytes - self.charged_before.bytes,

@@ -27,6 +27,7 @@ impl Connection {
             }
             None => {}
         }
+        debug_assert!(self.channels.len() < Self::MOST_CHANNELS);
         let state = self.channels.entry(channel).or_default();
         state.awaited = 1;
         // The client believes that this channel still has confirms, and would wait for the next one for ever.

@@ -40,10 +40,17 @@ impl Confirms {
     pub(super) fn forward(&mut self) {
         self.latest.last += 1;
         self.latest.open += 1;
+        self.latest.debug_check();
     }
 
     /// Counts a publish that is refused. Returns its number.
     pub(super) fn refuse(&mut self) -> u64 {
+        debug_assert!(
+            self.earlier
+                .back()
+                .is_none_or(|it| it.last <= self.latest.after && it.offset < self.latest.offset),
+            "the stretches are in order, each with a larger offset"
+        );
         if self.latest.open > 0 {
             self.earlier.push_back(self.latest);
         }
@@ -77,6 +84,7 @@ impl Confirms {
             true => stretch.open.min(stretch.last.saturating_sub(tag)),
             false => stretch.open.saturating_sub((tag <= stretch.last).into()),
         };
+        stretch.debug_check();
         let number = tag.saturating_add(stretch.offset);
         if stretch.open == 0 {
             self.earlier.remove(at);
@@ -90,6 +98,14 @@ impl Confirms {
     /// The memory in bytes that grows with unconfirmed publishes.
     pub(super) fn weight(&self) -> usize {
         self.earlier.len() * size_of::<Forwarded>()
+    }
+}
+
+impl Forwarded {
+    #[inline]
+    fn debug_check(&self) {
+        debug_assert!(self.after <= self.last, "{self:?}");
+        debug_assert!(self.open <= self.last - self.after, "{self:?}");
     }
 }
 

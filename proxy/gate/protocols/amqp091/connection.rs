@@ -177,6 +177,7 @@ impl Connection {
     /// Updates the memory of a channel. Ends the connection if all channels together use too much.
     pub(super) fn weigh(&mut self, channel: Channel) -> Result<(), Halt> {
         if let Some(state) = self.channels.get_mut(&channel) {
+            debug_assert!(state.kept <= self.kept, "the sum includes each channel");
             let weight = state.weight();
             self.kept = self.kept - state.kept + weight;
             state.kept = weight;
@@ -193,6 +194,7 @@ impl Connection {
         if let Some(state) = self.channels.remove(&channel) {
             self.kept -= state.kept;
         }
+        debug_assert!(!self.channels.is_empty() || self.kept == 0);
     }
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.

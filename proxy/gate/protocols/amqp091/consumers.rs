@@ -153,6 +153,14 @@ impl Consumers {
                 self.weight -= tag.len();
             }
         }
+        debug_assert!(
+            self.cancelled.len() <= self.known.len(),
+            "a cancelled consumer is known"
+        );
+        debug_assert_eq!(
+            self.weight == 0,
+            self.known.is_empty() && self.consumes.is_empty()
+        );
     }
 
     /// Appends the name of the queue that a message comes from, if it is known.
@@ -203,6 +211,7 @@ impl Consumers {
         if let Some(get) = self.gets.pop_front() {
             self.get_queues.drain(..get.queue_len);
         }
+        debug_assert!(!self.gets.is_empty() || self.get_queues.is_empty());
     }
 
     /// Records that the answer to a basic.get is dropped. Returns that basic.get.

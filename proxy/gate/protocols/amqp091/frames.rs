@@ -178,6 +178,10 @@ impl Connection {
         header: &FrameHeader,
         input: &[u8],
     ) -> Result<usize, Halt> {
+        debug_assert!(
+            self.sides.of(from).partial.is_none(),
+            "a frame begins after the one before"
+        );
         if let Parsed::Value(frame) = header.whole(input)? {
             self.frame_ended(from, header)?;
             return Ok(frame.len());

@@ -46,6 +46,7 @@ impl Prefetch {
 
     /// Counts a delivery in the transaction with this number.
     pub(super) fn add(&mut self, transaction: u64, delivered: Delivered) -> Fill {
+        debug_assert!(transaction >= self.transaction, "transactions ascend");
         if transaction != self.transaction {
             *self = Self {
                 transaction,

@@ -68,6 +68,7 @@ impl LinkCredit {
     /// Counts such deliveries that the broker has settled, or that it is not sent after all.
     pub(super) fn settle(&mut self, deliveries: u64) {
         let deliveries = u32::try_from(deliveries).unwrap_or(u32::MAX);
+        debug_assert!(deliveries <= self.unsettled, "a delivery is settled once");
         self.unsettled = self.unsettled.saturating_sub(deliveries);
     }
 
@@ -138,7 +139,16 @@ impl LinkCredit {
     /// that is less. Credits are compared by the sum of delivery-count and link-credit.
     pub(super) fn advertise(&mut self) -> Option<Grant> {
         self.withheld = self.withheld_now();
+        debug_assert!(
+            self.withheld == 0 || self.unsettled > 0,
+            "credit is withheld only for unsettled deliveries"
+        );
         let grant = self.grant?;
+        debug_assert!(self.withheld <= grant.link_credit, "{self:?}");
+        debug_assert!(
+            self.withheld == 0 || !grant.drain,
+            "a drain gets all credit"
+        );
         let differs = self.refused != 0 || self.withheld != 0;
         let delivery_count = match self.allowed() {
             Some((known, _)) if differs => Some(known),

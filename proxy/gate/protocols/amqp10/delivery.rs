@@ -246,6 +246,10 @@ impl Delivery {
 
     /// Records that its first frame is forwarded with this id.
     pub(super) fn forward_as(&mut self, id: u32) {
+        debug_assert!(
+            self.received_id.is_none_or(|first| first == id),
+            "a delivery keeps its id"
+        );
         self.received_id = Some(id);
     }
 

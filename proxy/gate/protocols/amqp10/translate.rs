@@ -27,7 +27,7 @@ pub(super) struct Translator {
     base: u64,
     /// The lowest id that the sender's next delivery may have.
     expected: u64,
-    /// The receiver's id for the next forwarded delivery.
+    /// The receiver's id for the next forwarded delivery; `base <= next <= expected`.
     next: u64,
     /// Forwarded deliveries that are not settled, in order. At most [`Translator::MOST_STRETCHES`].
     stretches: VecDeque<Stretch>,
@@ -107,12 +107,22 @@ impl Translator {
     pub(super) fn forward(&mut self, id: u32, link: Option<LinkKey>) -> Option<u32> {
         let (sent, received) = (self.sent(id), self.next);
         self.next += 1;
+        debug_assert!(
+            self.next <= self.expected,
+            "only a delivery that has begun is forwarded"
+        );
         self.differs |= sent != received || link.is_none();
         (link.is_none() || self.push(sent, received, link)).then_some(received as u32)
     }
 
     /// Remembers a forwarded delivery. Returns `false` if there are too many stretches.
     fn push(&mut self, sent: u64, received: u64, link: Option<LinkKey>) -> bool {
+        debug_assert!(
+            self.stretches
+                .back()
+                .is_none_or(|last| last.received + last.len <= received),
+            "the receiver's ids ascend"
+        );
         let is_full = self.stretches.len() >= Self::MOST_STRETCHES.limit;
         match self.stretches.back_mut() {
             Some(last) if last.is_followed_by(sent, received, link) => last.len += 1,
@@ -219,6 +229,7 @@ impl Translator {
             return;
         };
         let before = id - stretch.ids(origin).0;
+        debug_assert!(before < stretch.len, "no stretch is empty");
         if before > 0 {
             let rest = Stretch {
                 sent: stretch.sent + before,

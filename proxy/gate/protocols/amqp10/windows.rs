@@ -23,7 +23,7 @@ pub(super) struct Window {
     forwarded: u32,
     /// Frames that the sender may still send by the last window it was sent; 0 before both begins.
     left: i64,
-    /// Whether that may be more than the receiver's window, because frames were cut in two.
+    /// Whether that may be more than the receiver's window, because frames were cut in two. If not, `left <= room`.
     is_paced: bool,
 }
 
@@ -97,6 +97,7 @@ impl Window {
         if let (Some(left), Some(room)) = (self.may_send(), self.room()) {
             self.left = left;
             self.is_paced = left > room;
+            debug_assert!(left >= room, "the sender is sent all room of the receiver");
         }
     }
 
@@ -161,17 +162,19 @@ impl Window {
     pub(super) fn receive(&mut self) {
         self.received = self.received.wrapping_add(1);
         self.left -= 1;
+        self.debug_check();
     }
 
     /// Counts a forwarded frame.
     pub(super) fn forward(&mut self) {
         self.forwarded = self.forwarded.wrapping_add(1);
+        self.debug_check();
     }
 
     /// Counts the second half of a frame that was cut in two.
     pub(super) fn forward_second_half(&mut self) {
-        self.forward();
         self.is_paced = true;
+        self.forward();
     }
 
     /// Counts frames that are forwarded unchanged.
@@ -179,6 +182,7 @@ impl Window {
         self.received = self.received.wrapping_add(frames);
         self.forwarded = self.forwarded.wrapping_add(frames);
         self.left -= i64::from(frames);
+        self.debug_check();
     }
 
     /// Frames that the sender may send by the last window it was sent; unlimited before the first.
@@ -192,5 +196,14 @@ impl Window {
     /// Whether the receiver's window is full although the sender may still send.
     pub(super) fn is_full(&self) -> bool {
         self.is_paced && self.room().is_some_and(|room| room <= 0)
+    }
+
+    /// Both numbers may be negative, because a faulty sender may exceed its window.
+    #[inline]
+    fn debug_check(&self) {
+        debug_assert!(
+            self.is_paced || self.room().is_none_or(|room| self.left <= room),
+            "frames that may not fit the receiver's window are paced: {self:?}"
+        );
     }
 }

@@ -69,6 +69,8 @@ impl Aliases {
             self.octets = octets;
             self.topics.insert(alias, topic.into());
         }
+        debug_assert!(self.topics.len() <= self.set.len());
+        debug_assert!((self.topics.len() * EACH..=Self::CEILING).contains(&self.octets));
     }
 
     /// Records that the receiver now knows the alias.

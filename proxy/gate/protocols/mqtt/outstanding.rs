@@ -57,6 +57,7 @@ impl Outstanding {
             None if self.queue.len() > SHORT => self.close_gaps(),
             None => {}
         }
+        self.debug_check();
     }
 
     /// Removes an entry that the client has acknowledged.
@@ -75,6 +76,7 @@ impl Outstanding {
             },
             None => {}
         }
+        self.debug_check();
     }
 
     /// Removes all gaps and numbers the other entries again.
@@ -110,7 +112,22 @@ impl Outstanding {
                 *self = Self::default();
             }
         }
+        self.debug_check();
         Some(entry)
+    }
+
+    #[inline]
+    fn debug_check(&self) {
+        debug_assert!(
+            self.queue
+                .front()
+                .is_none_or(|it| it.acknowledged_by != AcknowledgedBy::Gap),
+            "a gap would be acknowledged"
+        );
+        match &self.index {
+            Some(index) => debug_assert!(index.len() <= self.queue.len()),
+            None => debug_assert!(self.queue.len() <= SHORT, "a long queue has an index"),
+        }
     }
 
     /// The position of an identifier in the queue.

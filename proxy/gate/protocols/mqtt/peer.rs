@@ -69,6 +69,10 @@ impl Peer {
             len => len,
         };
         rest.alias = read.alias.or(rest.alias);
+        debug_assert!(
+            (1..=rest.left).contains(&len),
+            "the properties are not overrun"
+        );
         rest.left -= len;
         let receiver = rest.receiver;
         let mut owed = None;

@@ -65,18 +65,28 @@ impl Answers {
 
     pub(super) fn push(&mut self, answer: Answer) {
         let waiting = self.waiting.get_or_insert_default();
+        debug_assert!(
+            waiting
+                .queue
+                .back()
+                .is_none_or(|(after, _)| *after <= self.forwarded),
+            "the answers become due in their order"
+        );
         waiting.queue.push_back((self.forwarded, answer));
     }
 
     /// Counts a forwarded packet that the broker has to answer.
     #[inline]
     pub(super) fn forwarded(&mut self) {
+        debug_assert!(self.answered <= self.forwarded);
         self.forwarded += 1;
     }
 
     /// Counts an answer of the broker.
     #[inline]
     pub(super) fn answered(&mut self) {
+        debug_assert!(self.answered <= self.forwarded);
+        // In a resumed session, the broker also answers packets of an earlier connection.
         self.answered = self.forwarded.min(self.answered + 1);
         if let Some(waiting) = &mut self.waiting {
             waiting.timer = Timer::default();
@@ -188,6 +198,7 @@ impl WaitingAnswers {
             self.unreleased.pop_front();
         }
         self.unreleased.push_back((id, oversize));
+        debug_assert!(self.unreleased.len() <= Answers::CEILING);
     }
 
     /// Takes that refusal, if it is still kept.

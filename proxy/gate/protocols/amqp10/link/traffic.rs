@@ -88,6 +88,7 @@ impl Link {
 
     /// Makes a delivery the current one.
     pub(in super::super) fn begin(&mut self, delivery: Delivery) {
+        debug_assert!(self.current.is_none(), "a link has one delivery at a time");
         if delivery.unsettles() {
             self.credit.unsettle();
         }

@@ -22,7 +22,7 @@ pub(in super::super::super) struct Unsettled {
     runs: BTreeMap<u64, UnsettledRun>,
     /// The latest id. It has 64 bits, so that it does not wrap.
     latest: u64,
-    /// Deliveries in all runs.
+    /// Deliveries in all runs; at least one for each.
     deliveries: u64,
 }
 
@@ -175,6 +175,7 @@ impl Unsettled {
             self.deliveries -= end - begin + 1;
             taken.push((begin, UnsettledRun { last: end, ..run }));
         }
+        debug_assert!(self.runs.len() as u64 <= self.deliveries);
         taken
     }
 
@@ -196,7 +197,9 @@ impl Unsettled {
             self.runs.remove(&(run.last + 1));
             run.last = last;
         }
+        debug_assert!(from <= run.last, "no run is empty");
         self.runs.insert(from, run);
+        debug_assert!(self.runs.len() as u64 <= self.deliveries);
     }
 }
 
