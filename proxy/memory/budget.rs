@@ -58,6 +58,7 @@ impl Budget {
         }
         let size = self.size();
         let available = match priority {
+            Priority::Spare => size / 4,
             Priority::Low => size / 2,
             Priority::Normal => size - size / 4,
             Priority::High => size,
@@ -75,6 +76,8 @@ impl Budget {
 /// How much of the budget a borrower may use up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Priority {
+    /// The first quarter: for memory that a connection has not earned by its speed.
+    Spare,
     /// The first half: for memory that may stay lent for long, and only saves CPU.
     Low,
     /// Three quarters.

@@ -7,6 +7,7 @@
 
 mod budget;
 mod container;
+mod overflow;
 mod pressure;
 mod room;
 mod run_queue;

@@ -11,6 +11,8 @@
 //! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
 //! receive buffer never does, because its window has been promised to the sender.
 //!
+//! Clients often stall, but a broker nearly always reads. So a large payload for the broker gets large batches at once.
+//!
 //! Empty buffers take no memory, and idle clients must not slow down all later ones. So a quiet direction keeps the
 //! usual sizes without a loan, and a distant sender's window too.
 
@@ -19,6 +21,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::budget::{Budget, Loan, Priority};
+use super::overflow::Arrivals;
 use crate::transport::{Socket, SocketOption};
 
 /// The sizes of one direction.
@@ -26,6 +29,7 @@ use crate::transport::{Socket, SocketOption};
 pub(crate) struct BufferSizes {
     /// Bytes read in the current batch.
     read: u32,
+    is_to_broker: bool,
     /// None during the first batch.
     growth: Option<Box<Growth>>,
 }
@@ -42,6 +46,7 @@ struct Growth {
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
     recent: usize,
     halved: Instant,
+    arrivals: Arrivals,
 }
 
 /// A size that grows only as far as a loan covers it.
@@ -63,6 +68,13 @@ struct Flight {
 }
 
 impl BufferSizes {
+    pub(crate) fn to_broker() -> Self {
+        Self {
+            is_to_broker: true,
+            ..Self::default()
+        }
+    }
+
     #[inline]
     pub(crate) fn batch(&self) -> usize {
         self.growth.as_ref().map_or(MIN_BATCH, |it| it.batch())
@@ -101,6 +113,7 @@ impl BufferSizes {
                 }),
                 recent: 0,
                 halved: now,
+                arrivals: Arrivals::default(),
             })
         });
     }
@@ -110,6 +123,32 @@ impl BufferSizes {
         let read = std::mem::take(&mut self.read) as usize;
         if let (Some(growth), Some(sink)) = (&mut self.growth, sink) {
             growth.grow(read, source, sink, budget);
+        }
+    }
+
+    /// Lets the next batches hold this rest of a payload, as far as the budget has memory to spare.
+    pub(crate) fn prepare_for(&mut self, rest: usize, sink: &impl Socket, budget: &Budget) {
+        if let Some(growth) = &mut self.growth
+            && self.is_to_broker
+            && rest > USUAL_BATCH
+        {
+            growth.enlarge_batches(2 * rest.min(MAX_BATCH), Priority::Spare, sink, budget);
+        }
+    }
+
+    /// Makes room for the segments that the source's full buffer has dropped. Call this repeatedly during a stall.
+    pub(crate) fn relieve_overflow(&mut self, source: &impl Socket, budget: &Budget) {
+        if let Some(growth) = &mut self.growth
+            && let Some(receive) = &mut growth.receive
+            && receive.size < MAX_RELIEVED_SIZE
+            && growth.arrivals.overflow(source.status())
+        {
+            // A small step lets the sender's backlog close the window exactly, which ends the drops.
+            let wanted = receive.size + (receive.size / 4).max(MIN_RELIEF);
+            if receive.enlarge(budget, wanted, Priority::Low) {
+                source.set(SocketOption::ReceiveSize(receive.size));
+                source.set(SocketOption::AnnounceWindow);
+            }
         }
     }
 
@@ -192,9 +231,7 @@ impl Growth {
             _ => Priority::Low,
         };
         let wanted = 2 * self.wanted_batch();
-        if self.batches.enlarge(budget, wanted, priority) {
-            sink.set(SocketOption::MaxUnsent(self.batches.size));
-        }
+        self.enlarge_batches(wanted, priority, sink, budget);
         let Some(receive) = &mut self.receive else {
             return;
         };
@@ -206,10 +243,23 @@ impl Growth {
             (None, _) if 2 * receive.size <= USUAL_RECEIVE_SIZE => {
                 receive.enlarge(budget, wanted.min(USUAL_RECEIVE_SIZE), priority)
             }
-            (None, _) => receive.enlarge(budget, wanted, Priority::Low),
+            (None, ..VERY_FAST) => receive.enlarge(budget, wanted, Priority::Low),
+            (None, _) => receive.enlarge(budget, 4 * MAX_BATCH, Priority::Low),
         };
         if has_grown {
             source.set(SocketOption::ReceiveSize(receive.size));
+        }
+    }
+
+    fn enlarge_batches(
+        &mut self,
+        wanted: usize,
+        priority: Priority,
+        sink: &impl Socket,
+        budget: &Budget,
+    ) {
+        if self.batches.enlarge(budget, wanted, priority) {
+            sink.set(SocketOption::MaxUnsent(self.batches.size));
         }
     }
 }
@@ -276,6 +326,13 @@ const MAX_BATCH: usize = 1 << 20;
 const USUAL_RECEIVE_SIZE: usize = 128 << 10;
 /// Holds all that a Linux sender keeps in flight by default.
 const MAX_RECEIVE_SIZE: usize = 8 << 20;
+/// The kernel opens a window only for a whole segment, and an overflowing buffer is already a segment over its size.
+const MIN_RELIEF: usize = 8 << 10;
+/// A sender could feign drops, so they enlarge a buffer only this far. It then holds over ten thousand small messages.
+const MAX_RELIEVED_SIZE: usize = 1 << 20;
 /// A receiver that has recently taken this much is reading.
 const READING: usize = 512 << 10;
+/// A sender that is this fast would often wait for a window of two batches, and its segments would then be processed
+/// during sizegate's reads instead of its own writes.
+const VERY_FAST: usize = 8 << 20;
 const HALF_LIFE: Duration = Duration::from_millis(100);

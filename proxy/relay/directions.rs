@@ -16,6 +16,7 @@ use gate::{Gate, PerSide, Reason, Side};
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::Sample;
+use crate::memory::Budget;
 use crate::transport::{Socket, SocketOption};
 
 /// Both directions. Each is named by the side that sends its bytes.
@@ -181,12 +182,15 @@ impl<S: Socket> Directions<S> {
     }
 
     /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has hung up.
-    pub(super) fn look_after(&mut self, from: Side) -> Option<Reason> {
+    pub(super) fn look_after(&mut self, from: Side, budget: &Budget) -> Option<Reason> {
         let (forwarder, sockets) = self.split(from);
         let (sender, receiver) = (sockets.sender?, sockets.receiver?);
         if forwarder.awaits() == Awaited::Input {
             forwarder.source().sizes().repay(receiver);
             return None;
+        }
+        if forwarder.awaits() == Awaited::Sink {
+            forwarder.source().sizes().relieve_overflow(sender, budget);
         }
         // A client that times out on a closed window sends no reset by itself.
         if forwarder.awaits() == Awaited::RateAndMemory {

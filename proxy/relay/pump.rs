@@ -486,7 +486,10 @@ impl<S: Socket> Pump<S> {
             now,
         );
         for side in SIDES {
-            if let Some(reason) = self.directions.look_after(side) {
+            if let Some(reason) = self
+                .directions
+                .look_after(side, self.shared.memory().budget())
+            {
                 self.handle(ClosingEvent::HungUp(side, reason));
             }
             if *findings.has_moved.of(side) && self.closing.is_delivering(side) {

@@ -80,6 +80,8 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
 pub(crate) enum SocketOption {
     /// Enlarges the fixed receive buffer. It must never shrink: a window cannot be taken back.
     ReceiveSize(usize),
+    /// Tells the sender about new room in the receive buffer, without a read. Bytes must be waiting there.
+    AnnounceWindow,
     /// The bytes that the socket accepts although it cannot send them yet.
     MaxUnsent(usize),
     /// The socket is readable only with this many bytes, a full buffer, or the end of its stream.
@@ -101,4 +103,8 @@ pub(crate) struct TcpStatus {
     pub(crate) acknowledged: u64,
     /// Written bytes that have not been sent.
     pub(crate) unsent: u64,
+    /// The peer's bytes that the kernel has accepted.
+    pub(crate) received: u64,
+    /// The peer's segments with bytes, also those that were dropped. This count wraps around.
+    pub(crate) data_segments: u32,
 }

@@ -101,13 +101,24 @@ mod calls {
         SockRef::from(socket).set_tcp_keepalive(&probes.with_retries(127))
     }
 
-    /// The last fields of `struct tcp_info` in linux/tcp.h are the unsent bytes and the shortest round trip.
+    /// The fields are the last ones of `struct tcp_info` in linux/tcp.h of Linux 4.6.
     pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
-        let Some([.., acknowledged, _, _, last]) = tcp_info(socket) else {
+        let Some(
+            [
+                ..,
+                acknowledged,
+                received,
+                _,
+                unsent_and_round_trip,
+                data_segments,
+            ],
+        ) = tcp_info(socket)
+        else {
             return TcpStatus::default();
         };
-        let [a, b, c, d, e, f, g, h] = last.to_ne_bytes();
-        let round_trip = match u32::from_ne_bytes([e, f, g, h]) {
+        let [unsent, shortest_round_trip] = halves(unsent_and_round_trip);
+        let [data_segments, _sent] = halves(data_segments);
+        let round_trip = match shortest_round_trip {
             // The kernel has not measured one yet.
             u32::MAX => Duration::ZERO,
             microseconds => Duration::from_micros(microseconds.into()),
@@ -115,13 +126,21 @@ mod calls {
         TcpStatus {
             round_trip,
             acknowledged,
-            unsent: u32::from_ne_bytes([a, b, c, d]).into(),
+            unsent: unsent.into(),
+            received,
+            data_segments,
         }
+    }
+
+    /// Two fields of 32 bits, in the order of their structure.
+    fn halves(word: u64) -> [u32; 2] {
+        let [a, b, c, d, e, f, g, h] = word.to_ne_bytes();
+        [[a, b, c, d], [e, f, g, h]].map(u32::from_ne_bytes)
     }
 
     /// Kernels before Linux 4.6, qemu-user and some sandboxes answer with a shorter structure. nix panics at that,
     /// and the call cannot be made otherwise without `unsafe`. Such a system is asked only once.
-    fn tcp_info(socket: &TcpStream) -> Option<[u64; 19]> {
+    fn tcp_info(socket: &TcpStream) -> Option<[u64; 20]> {
         static IS_SHORTER: AtomicBool = AtomicBool::new(false);
         if IS_SHORTER.load(Relaxed) {
             return None;
@@ -159,7 +178,7 @@ mod calls {
 
         sockopt_impl!(BufferLock, Both, SOL_SOCKET, SO_BUF_LOCK, usize);
         sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
-        sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 19]);
+        sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 20]);
         sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
     }
 }

@@ -1,6 +1,7 @@
 //! [`Socket`] for real sockets, and the options with which they begin.
 
 use std::io::{self, ErrorKind};
+use std::mem::MaybeUninit;
 use std::net::SocketAddr;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -114,6 +115,10 @@ impl Socket for SocketStream {
         let socket = self.socket();
         let _ = match option {
             SocketOption::ReceiveSize(size) => system::enlarge_receive_buffer(socket, size),
+            // The kernel reconsiders its window after each call that receives.
+            SocketOption::AnnounceWindow => SockRef::from(socket)
+                .peek(&mut [MaybeUninit::uninit()])
+                .map(drop),
             SocketOption::MaxUnsent(bytes) => system::limit_unsent(socket, bytes),
             SocketOption::WakeAfter(bytes) => system::wake_after(socket, bytes),
             SocketOption::KeepAlive => SockRef::from(socket).set_keepalive(true),

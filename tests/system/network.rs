@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use crate::support::network::{BROKER, BROKER_V6, CLIENT, CLIENT_V6, Host, Network};
 use crate::support::{
     Conversation, Metrics, Mosquitto, Output, RabbitMq, Release, Running, Sidecar, field, program,
-    wait_for,
+    python, wait_for,
 };
 
 /// Connects clients to their original destination, and limits their messages.
@@ -199,6 +199,22 @@ fn only_a_loopback_broker_takes_more_clients_than_there_are_ephemeral_ports() {
         let metrics = metrics(&network.broker, &sidecar);
         assert_eq!(metrics.value("sizegate_upstream_up", &[]), 1.0);
     }
+}
+
+#[test]
+fn a_sender_of_small_messages_has_nothing_to_resend_while_its_receiver_pauses() {
+    let network = Network::new();
+    let script = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/clients/paused_receivers.py"
+    );
+    let mut command = network.broker.command(&python());
+    let output = command
+        .arg(script)
+        .arg(program().get_program())
+        .output()
+        .unwrap();
+    assert_eq!(output.stdout, b"[true, true]\n", "{output:?}");
 }
 
 #[test]

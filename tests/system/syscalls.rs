@@ -31,6 +31,18 @@ fn a_mebibyte_takes_few_system_calls() {
 }
 
 #[test]
+fn the_first_large_upload_of_a_connection_gets_large_batches_at_once() {
+    let calls = trace(&["-C", "--trace=setsockopt"], |conversation| {
+        let (mut client, mut broker) = conversation.client(Version::V5, "c");
+        let publish = sized_publish(Version::V5, 0, "t", 1 << 20);
+        pass(&mut client, &mut broker, &publish, "the message");
+    });
+    // The size is set for the first batch, and for the rest of the message. Doubling it would take seven steps.
+    let sizes = calls.matches("TCP_NOTSENT_LOWAT").count();
+    assert!((2..=4).contains(&sizes), "{calls}");
+}
+
+#[test]
 fn a_connection_takes_few_system_calls() {
     // Without waits, log lines and the checks of a debug build. One read may come before the CONNECT.
     let [few, many] = [10, 210].map(|count| {

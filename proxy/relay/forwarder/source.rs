@@ -87,10 +87,11 @@ pub(super) enum Arrival {
 }
 
 impl Source {
-    /// A source with a limited buffer, until [`Source::accept`].
+    /// A client's source. Its buffer is limited until [`Source::accept`].
     pub(in crate::relay) fn with_memory(memory: HandshakeMemory) -> Self {
         Self {
             handshake: Some(Box::new(memory)),
+            sizes: BufferSizes::to_broker(),
             ..Self::default()
         }
     }
@@ -220,6 +221,10 @@ impl Source {
             }
             self.sizes
                 .next_batch(socket, receiver.as_deref(), memory.budget());
+            if let (Need::Forward(rest), Some(receiver)) = (need, receiver.as_deref()) {
+                self.sizes
+                    .prepare_for(at_most(rest), receiver, memory.budget());
+            }
         }
         // This comes after the wait for the sink, so that a stalled direction is still seen as one.
         if !memory.may_read() {

@@ -124,6 +124,7 @@ impl Socket for TestStream {
                 round_trip: socket.with(|it| it.round_trip),
                 acknowledged: socket.acknowledged(),
                 unsent: socket.with(|it| it.unsent.len() as u64),
+                ..TcpStatus::default()
             })
     }
 
@@ -147,6 +148,8 @@ impl Socket for TestStream {
                     assert!(size >= end.window, "a window is taken back");
                     end.window = size;
                 }
+                // A simulated sender always knows the window.
+                SocketOption::AnnounceWindow => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
                 SocketOption::WakeAfter(bytes) => end.low_mark = bytes,
                 SocketOption::KeepAlive => end.has_keepalive = true,
