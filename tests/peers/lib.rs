@@ -20,3 +20,17 @@ pub enum Side {
     Client,
     Broker,
 }
+
+/// Bytes that differ for each message and do not repeat, so that a receiver notices any byte that is changed,
+/// moved or taken from another message.
+pub fn payload(message: &[u8], size: usize) -> Vec<u8> {
+    let mut state = message.iter().fold(1_u32, |sum, &octet| {
+        sum.wrapping_mul(31).wrapping_add(octet.into())
+    });
+    let mut octets = vec![0; size];
+    for octet in &mut octets {
+        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        *octet = (state >> 24) as u8;
+    }
+    octets
+}

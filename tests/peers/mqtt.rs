@@ -7,6 +7,7 @@ use parsers::Parsed;
 use parsers::mqtt::{PacketType, QoS, Version, fixed_header, publish};
 
 use crate::Side::{self, Broker, Client};
+use crate::payload;
 
 #[derive(Debug)]
 pub struct Peer {
@@ -90,6 +91,7 @@ impl Peer {
         let is_known = known.is_some();
         let topic = known.unwrap_or_else(|| topic.to_owned());
         let id = (qos > 0).then(|| self.free_id());
+        let payload = numbered_payload(number, payload_len);
         let packet_with = |topic: &str| {
             let id = id.into_iter().flat_map(u16::to_be_bytes);
             let properties = match alias {
@@ -97,8 +99,13 @@ impl Peer {
                 None if self.level == V5 => vec![0],
                 None => Vec::new(),
             };
-            let payload = [&number.to_be_bytes()[..], &vec![b'p'; payload_len]].concat();
-            let body = [string(topic), id.collect(), properties, payload].concat();
+            let body = [
+                &string(topic),
+                &Vec::from_iter(id),
+                &properties,
+                &payload[..],
+            ]
+            .concat();
             packet(0x30 | qos << 1, &body)
         };
         let sent = packet_with(if is_known { "" } else { &topic });
@@ -240,6 +247,8 @@ impl Peer {
         }
         let payload = &packet[publish.head_len(&header)..];
         let number = u32::from_be_bytes(payload[..4].try_into().expect("4 bytes"));
+        let is_intact = payload == numbered_payload(number, payload.len() - 4);
+        assert!(is_intact, "the payload of message {number} has changed");
         self.received.push((number, topic));
         match publish.qos {
             QoS::AtMostOnce => {}
@@ -250,6 +259,12 @@ impl Peer {
             }
         }
     }
+}
+
+/// The number of a message, and then `len` bytes that depend on it.
+fn numbered_payload(number: u32, len: usize) -> Vec<u8> {
+    let number = number.to_be_bytes();
+    [&number[..], &payload(&number, len)].concat()
 }
 
 /// A packet: the first byte, the remaining length, and the body.

@@ -230,7 +230,8 @@ impl StrictBroker {
     }
 
     fn published(&mut self, item: &Item, number: u32) {
-        assert_eq!(item.body, body(number, item.body.len()));
+        let is_intact = item.body == body(number, item.body.len());
+        assert!(is_intact, "the body of message {number} has changed");
         self.received.push((item.channel, number));
         let its = self.channels.entry(item.channel).or_default();
         its.published += 1;

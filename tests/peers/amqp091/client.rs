@@ -240,7 +240,8 @@ impl StrictClient {
 
     fn got(&mut self, routing_key: &[u8], item: &Item) {
         let number = number(routing_key);
-        assert_eq!(item.body, body(number, item.body.len()));
+        let is_intact = item.body == body(number, item.body.len());
+        assert!(is_intact, "the body of message {number} has changed");
         self.received.push(number);
     }
 }

@@ -71,13 +71,17 @@ impl Wire {
     pub fn push(&mut self, channel: u16, frames: usize) {
         let rest = self.rest.entry(channel).or_default();
         let frames = frames.min(rest.len());
-        self.output.extend(rest.drain(..frames).flatten());
+        for frame in rest.drain(..frames) {
+            self.output.extend(frame);
+        }
     }
 }
 
 /// Puts frames together to methods and complete contents.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Assembler {
+    /// The largest frame that it accepts.
+    pub frame_max: usize,
     input: Vec<u8>,
     contents: BTreeMap<u16, Item>,
 }
@@ -114,6 +118,16 @@ impl std::fmt::Display for Item {
     }
 }
 
+impl Default for Assembler {
+    fn default() -> Self {
+        Self {
+            frame_max: FRAME_MAX,
+            input: Vec::new(),
+            contents: BTreeMap::new(),
+        }
+    }
+}
+
 impl Assembler {
     /// Adds input and returns everything that is complete.
     pub fn take(&mut self, bytes: &[u8]) -> Vec<Item> {
@@ -125,7 +139,7 @@ impl Assembler {
                 _ => return items,
             };
             assert!(
-                header.frame_len() <= FRAME_MAX,
+                header.frame_len() <= self.frame_max,
                 "a frame that is too long: {header:?}"
             );
             let frame: Vec<u8> = self.input.drain(..header.frame_len()).collect();
@@ -183,14 +197,14 @@ impl Assembler {
     }
 }
 
-/// The largest frame that both sides accept.
+/// The largest frame that both sides accept, unless a test chooses another.
 pub const FRAME_MAX: usize = 4_096;
 /// The size of the properties of each message.
 pub const PROPERTIES: usize = 5;
 
 /// The body of a message; no part of it can be mistaken for another.
 pub fn body(number: u32, size: usize) -> Vec<u8> {
-    (0..size).map(|at| (number as usize + at) as u8).collect()
+    crate::payload(&number.to_be_bytes(), size)
 }
 
 /// The properties of a message: its number as correlation-id.

@@ -1,5 +1,7 @@
 //! The payload of deliveries: AMQP 1.0 messages.
 
+use crate::payload;
+
 /// A message with a data section as its body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Content {
@@ -30,13 +32,13 @@ impl Content {
     pub fn octets(self, tag: &[u8], size: usize) -> Vec<u8> {
         let head = self.head();
         let Some(len) = size.checked_sub(head.len() + 5) else {
-            return random(tag, size);
+            return payload(tag, size);
         };
         let body = match u8::try_from(len) {
-            Ok(short) => [&[0x00, 0x53, 0x75, 0xA0, short][..], &random(tag, len)].concat(),
+            Ok(short) => [&[0x00, 0x53, 0x75, 0xA0, short][..], &payload(tag, len)].concat(),
             Err(_) => {
                 let size = (len as u32 - 3).to_be_bytes();
-                [&[0x00, 0x53, 0x75, 0xB0][..], &size, &random(tag, len - 3)].concat()
+                [&[0x00, 0x53, 0x75, 0xB0][..], &size, &payload(tag, len - 3)].concat()
             }
         };
         [head, body].concat()
@@ -85,16 +87,4 @@ impl Content {
         }
         out
     }
-}
-
-/// Bytes that differ for each tag.
-fn random(tag: &[u8], size: usize) -> Vec<u8> {
-    let mut state = tag.iter().fold(1_u32, |sum, &octet| {
-        sum.wrapping_mul(31).wrapping_add(octet.into())
-    });
-    let octets = (0..size).map(|_| {
-        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-        (state >> 24) as u8
-    });
-    octets.collect()
 }

@@ -73,12 +73,14 @@ pub struct Peer {
     pub said_close: bool,
     /// The idle-time-out of its open.
     pub idle_time_out: Option<u32>,
+    /// The largest frame that it accepts and sends.
+    pub max_frame_size: usize,
     /// The next delivery-tag.
     next_tag: u32,
 }
 
-/// The largest frame that each peer accepts.
-const MAX_FRAME_SIZE: usize = 512;
+/// The frame size that every peer has to accept (AMQP 1.0 §2.7.1).
+const MIN_MAX_FRAME_SIZE: usize = 512;
 
 impl Peer {
     pub fn new(side: Side, terms: PeerTerms) -> Self {
@@ -93,6 +95,7 @@ impl Peer {
             closed_by_other: None,
             said_close: false,
             idle_time_out: None,
+            max_frame_size: MIN_MAX_FRAME_SIZE,
             next_tag: match side {
                 Side::Client => 0xC000_0000,
                 Side::Broker => 0xB000_0000,
@@ -117,7 +120,7 @@ impl Peer {
         let open = Open {
             container_id: "peer",
             hostname: None,
-            max_frame_size: MAX_FRAME_SIZE as u32,
+            max_frame_size: self.max_frame_size as u32,
             channel_max: Channel(u16::MAX),
             idle_time_out: self.idle_time_out,
         };
@@ -179,7 +182,10 @@ impl Peer {
 
     fn on_frame(&mut self, frame: &Performative<'_>, octets: &[u8]) {
         let (side, channel) = (self.side, frame.header.channel);
-        assert!(octets.len() <= MAX_FRAME_SIZE, "{side:?}: a frame too long");
+        assert!(
+            octets.len() <= self.max_frame_size,
+            "{side:?}: a frame too long"
+        );
         assert!(self.has_header && frame.header.frame_type == FrameType::Amqp);
         let is_open = frame.descriptor == Descriptor::Open;
         assert_eq!(!self.has_open, is_open, "{side:?}: open comes first, once");

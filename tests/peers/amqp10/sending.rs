@@ -5,7 +5,7 @@ use parsers::amqp10::{Disposition, ReceiverSettleMode, Role, SenderSettleMode, T
 use super::content::Content;
 use super::frames::Fate;
 use super::link::Life;
-use super::{MAX_FRAME_SIZE, Peer, Session};
+use super::{Peer, Session};
 
 /// A delivery to send.
 #[derive(Clone, Debug, Default)]
@@ -53,6 +53,8 @@ pub struct Sent {
     pub link: usize,
     pub tag: Vec<u8>,
     pub delivery: Delivery,
+    /// The payload of all its frames.
+    payload: Vec<u8>,
     /// The number of frames that were sent.
     frames: usize,
     pub sending: Sending,
@@ -149,18 +151,20 @@ impl Peer {
             for (nth, piece) in delivery.pieces.iter_mut().enumerate() {
                 let mut head = Vec::new();
                 encode::transfer(&mut head, *channel, &transfer_of(nth), &[]);
-                *piece = MAX_FRAME_SIZE - head.len();
+                *piece = self.max_frame_size - head.len();
             }
         }
         let (transfer, settled) = (transfer_of(nth), settled_at(nth));
         let before: usize = delivery.pieces.iter().take(nth).sum();
         let len = delivery.pieces.get(nth).copied().unwrap_or(0);
-        let payload = delivery.payload(&sent.tag);
+        if nth == 0 {
+            sent.payload = delivery.payload(&sent.tag);
+        }
         let start = self.output.len();
-        let piece = &payload[before..before + len];
+        let piece = &sent.payload[before..before + len];
         encode::transfer(&mut self.output, *channel, &transfer, piece);
         assert!(
-            self.output.len() - start <= MAX_FRAME_SIZE,
+            self.output.len() - start <= self.max_frame_size,
             "a frame too long"
         );
         *frames_sent += 1;
@@ -233,6 +237,7 @@ impl Peer {
             link: link_nth,
             tag,
             delivery,
+            payload: Vec::new(),
             frames: 0,
             sending: Sending::Open,
             settled: false,

@@ -1,5 +1,6 @@
 //! A simulated client or broker: a speaker on a socket, with the habits of a program.
 
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -8,8 +9,9 @@ use peers::Side;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
+use super::dice::Dice;
 use super::network::SimSocket;
-use super::scene::{Dice, Scene, Transport};
+use super::scene::{Scene, Transport};
 use super::speakers::{Speaker, speaker};
 use super::stream::Io;
 
@@ -20,14 +22,22 @@ pub(super) struct Actor {
     dice: Dice,
     /// The received part of a WebSocket frame; none without WebSocket.
     frame: Option<Vec<u8>>,
-    output: Vec<u8>,
+    output: VecDeque<u8>,
+    /// All bytes of its speaker, and all bytes for it, without TLS and WebSocket.
+    pub(super) said: Vec<u8>,
+    pub(super) heard: Vec<u8>,
+    /// Whether it is still to pause within its flood.
+    will_pause: bool,
+    /// It writes nothing before this time.
+    resumes: Instant,
     /// The sizes of the messages that are still to be sent, last first.
     planned: Vec<usize>,
     /// How many of them wait for the end of the scene to begin.
     pub(super) reserved: usize,
     /// For each sent message, the bytes up to its end in the socket. Those in `output` have no entry yet.
     ends: Vec<u64>,
-    sent: u32,
+    /// The number of messages that its speaker has taken.
+    pub(super) sent: u32,
     keep_alive: Duration,
     last_sent: Instant,
     pub(super) last_heard: Instant,
@@ -48,7 +58,11 @@ impl Actor {
             stream,
             dice: Dice(scene.seed << 1 | side as u64),
             frame: uses_websocket.then(Vec::new),
-            output: Vec::new(),
+            output: VecDeque::new(),
+            said: Vec::new(),
+            heard: Vec::new(),
+            will_pause: scene.flood == Some(side as usize),
+            resumes: Instant::now(),
             reserved: if scene.reserves {
                 planned.len() * 2 / 3
             } else {
@@ -82,6 +96,14 @@ impl Actor {
         self.socket.close();
     }
 
+    /// Ends without a FIN or a reset.
+    pub(super) fn vanish(&mut self, host: Host) {
+        let now = Instant::now();
+        self.socket
+            .with(|it| (it.vanished, it.is_forgotten) = (Some(now), host == Host::Forgets));
+        self.closed = Some(now);
+    }
+
     /// Reads and writes a little; returns whether there is more to do at once.
     pub(super) fn act(&mut self) -> bool {
         let (most, burst) = (
@@ -112,6 +134,7 @@ impl Actor {
             Poll::Ready(_) => return true,
         }
         let Some(frame) = &mut self.frame else {
+            self.heard.extend_from_slice(buffer.filled());
             self.speaker.receive(buffer.filled());
             return false;
         };
@@ -128,7 +151,10 @@ impl Actor {
             match frame.get(head..head + len) {
                 None => return false,
                 Some(_) if frame[0] == 0x88 => return true,
-                Some(payload) => self.speaker.receive(payload),
+                Some(payload) => {
+                    self.heard.extend_from_slice(payload);
+                    self.speaker.receive(payload);
+                }
             }
             frame.drain(..head + len);
         }
@@ -150,19 +176,29 @@ impl Actor {
             if is_due {
                 self.speaker.heartbeat();
             }
-            self.output = self.speaker.take();
-            if self.frame.is_some() && !self.output.is_empty() {
+            let mut bytes = self.speaker.take();
+            self.said.extend_from_slice(&bytes);
+            if self.frame.is_some() && !bytes.is_empty() {
                 // A mask of zeros leaves the payload as it is.
-                let head = match self.output.len() {
+                let head = match bytes.len() {
                     len @ ..126 => vec![0x80 | len as u8],
                     len @ ..0x1_0000 => [&[0xFE][..], &(len as u16).to_be_bytes()].concat(),
                     len => [&[0xFF][..], &len.to_be_bytes()].concat(),
                 };
-                self.output = [&[0x82][..], &head, &[0; 4], &self.output].concat();
+                bytes = [&[0x82][..], &head, &[0; 4], &bytes].concat();
             }
+            self.output = bytes.into();
         }
         while !self.output.is_empty() {
-            match Pin::new(&mut self.stream).poll_write(cx, &self.output) {
+            if self.will_pause && self.socket.with(|it| it.written) >= PAUSES_AFTER {
+                (self.will_pause, self.resumes) = (false, now + PAUSE);
+            }
+            if now < self.resumes {
+                return false;
+            }
+            let next = self.output.make_contiguous();
+            let next = &next[..next.len().min(MAX_WRITE)];
+            match Pin::new(&mut self.stream).poll_write(cx, next) {
                 Poll::Ready(Ok(len)) => drop(self.output.drain(..len)),
                 // What has arrived is still read, also by a broker that was blocked.
                 Poll::Ready(Err(_)) => {
@@ -184,3 +220,17 @@ impl Actor {
         is_flushed && self.speaker.is_closed() && self.speaker.take().is_empty()
     }
 }
+
+/// What the host of a vanished actor does with further segments.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Host {
+    IsSilent,
+    /// It answers each with a reset.
+    Forgets,
+}
+
+/// Late enough in a flood for batches to have begun, and early enough for another to be awaited.
+const PAUSES_AFTER: u64 = 4 << 20;
+const PAUSE: Duration = Duration::from_millis(300);
+/// Larger than the buffer of any socket but that of a flood, which must not be written past its pause.
+const MAX_WRITE: usize = 256 << 10;

@@ -35,6 +35,11 @@ pub(super) struct SimEnd {
     pub(super) arrived: u64,
     /// The calls that have changed the socket.
     pub(super) calls: u64,
+    /// The bytes that were taken without a copy: into a pipe, and to be dropped.
+    pub(super) spliced: usize,
+    pub(super) discarded: usize,
+    /// When `low_mark` was last raised.
+    pub(super) batched: Option<Instant>,
     pub(super) last_read: Option<Instant>,
     /// When a FIN has arrived.
     pub(super) fin: Option<Instant>,

@@ -3,9 +3,9 @@
 //! The laws about waking are checked here, at every step. All others are checked on the [`Played`] result.
 
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use gate::policy::QuotaKind;
@@ -15,21 +15,23 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep, timeout};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::super::rates::tenant;
 use super::super::relay::relay;
-use super::super::tls::CONFIGS;
 use super::super::{HANDSHAKE, Setting};
 use super::actor::Actor;
-use super::network::{SimSocket, TCP_TIMEOUT};
-use super::scene::{Dice, MAX_HOLD, Scene, SceneEnd, Transport};
-use super::stream::{Io, TestStream};
+use super::dial::BrokerPort;
+use super::dice::Dice;
+use super::director::Director;
+use super::figures::Figures;
+use super::network::SimSocket;
+use super::reach::Cases;
+use super::scene::{MAX_HOLD, Scene};
+use super::transports::streams;
 use crate::memory::Memory;
 use crate::relay::handshake::Handshake;
 use crate::relay::record::ConnectionRecord;
-use crate::relay::{BrokerConnection, ClientCounts, RelayContext};
-use crate::transport::{TlsSocket, WebSocket};
+use crate::relay::{ClientCounts, RelayContext};
 
 /// A scene and its results. Arrays have the client's entry first.
 pub(super) struct Played<'a> {
@@ -39,21 +41,14 @@ pub(super) struct Played<'a> {
     /// The relay's sockets.
     pub(super) sockets: [SimSocket; 2],
     pub(super) start: Instant,
-    /// When the broker had the client's login.
-    pub(super) admitted: Option<Instant>,
-    /// When the end of the scene began.
-    pub(super) end: Option<Instant>,
+    pub(super) director: Director<'a>,
     /// When the relay's task ended.
     pub(super) over: Option<Instant>,
-    /// The messages that the broker had when the end began.
-    pub(super) received_before_end: usize,
-    /// The client's bytes that had reached the relay's socket then.
-    pub(super) arrived_before_end: u64,
-    /// Whether a rate had delayed it by then.
-    pub(super) was_behind: bool,
-    pub(super) is_dialled: Arc<AtomicBool>,
+    pub(super) port: Arc<BrokerPort>,
     /// The metrics at the end.
-    pub(super) metrics: String,
+    pub(super) figures: Figures,
+    /// The paths that the relay has taken, and the laws that have applied.
+    pub(super) cases: Cases,
 }
 
 pub(super) async fn play(scene: &Scene) -> Played<'_> {
@@ -83,30 +78,15 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         ],
         sockets: [near_client, near_broker],
         start: Instant::now(),
-        admitted: None,
-        end: None,
+        director: Director::new(scene),
         over: None,
-        received_before_end: 0,
-        arrived_before_end: 0,
-        was_behind: false,
-        is_dialled: Arc::default(),
-        metrics: String::new(),
+        port: Arc::new(BrokerPort::new(scene.dial, to_broker)),
+        figures: Figures::default(),
+        cases: Cases::default(),
     };
-    let is_dialled = Arc::clone(&played.is_dialled);
+    let port = Arc::clone(&played.port);
     let task = async move {
-        let broker = Mutex::new(Some(to_broker));
-        let dial = || {
-            is_dialled.store(true, Relaxed);
-            let broker = broker
-                .lock()
-                .unwrap()
-                .take()
-                .expect("one connection is needed");
-            std::future::ready(Ok(BrokerConnection {
-                broker,
-                entry: None,
-            }))
-        };
+        let dial = || port.connect();
         let peer = ([127, 0, 0, 1], 1).into();
         let record = ConnectionRecord::new(&shared.metrics, 2, peer);
         let settings = shared.settings();
@@ -121,7 +101,8 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
     };
     played.run(pin!(unconstrained(task))).await;
     rival.await.unwrap();
-    played.metrics = played.shared.metrics.render();
+    played.figures = Figures::of(&played.shared.metrics);
+    played.port.close();
     played
 }
 
@@ -170,7 +151,8 @@ impl Played<'_> {
                     .replace(self.scene.settings(reloads % 2 == 0));
                 self.shared.lifecycle.notify_connections();
             }
-            self.direct();
+            self.director
+                .direct(&mut self.actors, &self.sockets, &self.shared);
             let mut is_busy = false;
             for (actor, socket) in self.actors.iter_mut().zip(&self.sockets) {
                 is_busy |= actor.act() | socket.carry(dice.pick(&[3, 900, usize::MAX, usize::MAX]));
@@ -198,6 +180,9 @@ impl Played<'_> {
                 let calls = self.calls();
                 assert!(!poll() && self.calls() == calls, "a wake-up was lost");
             }
+            if self.over.is_none() {
+                self.check_batches();
+            }
             let has_unsent = self
                 .sockets
                 .iter()
@@ -218,6 +203,18 @@ impl Played<'_> {
         }
     }
 
+    /// While refused bytes collect in a socket, a sender that has slowed down would not be read.
+    fn check_batches(&self) {
+        for socket in &self.sockets {
+            let (low_mark, since) = socket.with(|it| (it.low_mark, it.last_read.max(it.batched)));
+            let waited = since.filter(|_| low_mark > 1).map(|it| it.elapsed());
+            assert!(
+                waited.is_none_or(|it| it < MAX_BATCH_WAIT),
+                "a batch is awaited for {waited:?}"
+            );
+        }
+    }
+
     /// The bytes that wait in the relay's sockets.
     fn carried(&self) -> [(usize, usize); 2] {
         let sockets = self.sockets.each_ref();
@@ -226,136 +223,6 @@ impl Played<'_> {
 
     fn calls(&self) -> u64 {
         self.sockets.iter().map(|it| it.with(|it| it.calls)).sum()
-    }
-
-    /// Does what the scene has planned for this time, and what a broker does on its own.
-    fn direct(&mut self) {
-        use SceneEnd::*;
-        let (scene, now) = (self.scene, Instant::now());
-        let [client, broker] = &mut self.actors;
-        if !broker.speaker.is_greeting() {
-            self.admitted.get_or_insert(now);
-        }
-        let patience = scene.broker_patience();
-        if !patience.is_zero() && broker.reads && now > broker.last_heard + patience {
-            broker.close();
-        }
-        if broker.speaker.is_greeting() && broker.reads && now > self.start + HANDSHAKE {
-            broker.close();
-        }
-        if let Some(end) = self.end {
-            match scene.end {
-                Alarm if now > end + TCP_TIMEOUT && !broker.reads => {
-                    (broker.reads, broker.last_heard) = (true, now)
-                }
-                Alarm if now > end + DELAY => client.close(),
-                BrokerDrops if now > end + DELAY && broker.closed.is_none() => {
-                    // Without heartbeats, a FIN behind unread data is as invisible as a slow reader.
-                    let resets = scene.seed.is_multiple_of(2) || scene.keep_alive.is_zero();
-                    broker.socket.with(|it| it.aborts = resets);
-                    broker.close();
-                }
-                ClientTimesOut if now > end + 2 * DELAY => {
-                    let is_hidden = self.sockets[0]
-                        .with(|it| !it.unread.is_empty() && it.reset.is_none() && !it.is_closed);
-                    assert!(!is_hidden, "a closed window hides that the client has gone");
-                }
-                Calm | ClientCloses => client.speaker.close(),
-                _ => {}
-            }
-            return;
-        }
-        let has_all =
-            |actor: &Actor, from| actor.speaker.received().len() >= scene.permitted(from).len();
-        let is_due = match scene.end {
-            Calm => {
-                client.has_sent_all()
-                    && broker.has_sent_all()
-                    && has_all(client, 1)
-                    && has_all(broker, 0)
-            }
-            _ => true,
-        };
-        let is_connected = broker.last_heard > self.start && client.last_heard > self.start;
-        if !is_due || !is_connected || now < self.start + scene.end_at + GREETING {
-            return;
-        }
-        self.end = Some(now);
-        (client.reserved, broker.reserved) = (0, 0);
-        self.received_before_end = broker.speaker.received().len();
-        self.arrived_before_end = self.sockets[0].with(|it| it.arrived);
-        match scene.end {
-            Calm | ClientCloses => client.speaker.close(),
-            ClientExits => client.close(),
-            ClientResets => {
-                client.socket.with(|it| it.aborts = true);
-                client.close();
-            }
-            ClientHangs | BrokerDrops => (client.reads, client.sends) = (false, false),
-            ClientVanishes | ClientTimesOut => {
-                client.socket.with(|it| {
-                    (it.vanished, it.is_forgotten) = (Some(now), scene.end == ClientTimesOut)
-                });
-                client.closed = Some(now);
-            }
-            Alarm => broker.reads = false,
-            BrokerExits => broker.close(),
-            Shutdown => {
-                self.metrics = self.shared.metrics.render();
-                self.was_behind =
-                    scene.delays() && self.metric("sizegate_throttled_total", &["delayed"]) > 0;
-                self.shared.lifecycle.begin_drain(Duration::ZERO);
-            }
-        }
-    }
-}
-
-/// The streams of an actor and of the relay, after the handshake of their transport.
-async fn streams(
-    scene: &Scene,
-    side: peers::Side,
-    far: &SimSocket,
-    near: &SimSocket,
-) -> (Box<dyn Io>, TestStream) {
-    let stream = |io, splicing| TestStream::over(io, near.clone(), splicing);
-    let (far_io, near_io) = (far.clone(), near.clone());
-    match (scene.transport, side) {
-        (Transport::Tls, _) => {
-            let (client, server) = if side == Client {
-                (far_io, near_io)
-            } else {
-                (near_io, far_io)
-            };
-            let mut both = pin!(async {
-                let name = "localhost".try_into().unwrap();
-                tokio::join!(
-                    TlsConnector::from(Arc::clone(&CONFIGS.client)).connect(name, client),
-                    TlsAcceptor::from(Arc::clone(&CONFIGS.server)).accept(server)
-                )
-            });
-            let (client, server) = loop {
-                far.carry(usize::MAX);
-                if let Poll::Ready(both) =
-                    both.as_mut().poll(&mut Context::from_waker(Waker::noop()))
-                {
-                    break both;
-                }
-            };
-            let client: Box<dyn Io> = Box::new(TlsSocket::client(client.unwrap()));
-            let server: Box<dyn Io> = Box::new(TlsSocket::server(server.unwrap()));
-            match side {
-                Client => (client, stream(server, None)),
-                Broker => (server, stream(client, None)),
-            }
-        }
-        (Transport::WebSocket, Client) => (
-            Box::new(far_io),
-            stream(Box::new(WebSocket::new(near_io)), None),
-        ),
-        _ => (
-            Box::new(far_io),
-            stream(Box::new(near_io), Some(scene.splicing)),
-        ),
     }
 }
 
@@ -383,10 +250,8 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 /// The longest time between two steps of the actors.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 const RETRY: Duration = Duration::from_millis(52);
-/// No scene ends before this, so that most have begun.
-const GREETING: Duration = Duration::from_millis(10);
-/// The time between the two steps of an end.
-const DELAY: Duration = Duration::from_secs(1);
 /// How long the actors continue after the relay has ended.
 const AFTERMATH: Duration = Duration::from_secs(5);
 const LONGEST_SCENE: Duration = Duration::from_secs(200);
+/// Twice the time that the relay allows itself.
+const MAX_BATCH_WAIT: Duration = Duration::from_millis(20);

@@ -1,4 +1,4 @@
-//! What a seed chooses.
+//! What is fixed before a connection begins, and what follows from it. `seeds.rs` chooses the values.
 
 use std::time::Duration;
 
@@ -10,7 +10,12 @@ use gate::protocols::Settings;
 pub(super) struct Scene {
     pub(super) seed: u64,
     pub(super) protocol: &'static str,
+    /// 4 for MQTT 3.1.1, or 5.
+    pub(super) mqtt_level: u8,
+    /// The largest AMQP frame; none for frames that are too small to be spliced.
+    pub(super) frame_size: Option<usize>,
     pub(super) transport: Transport,
+    pub(super) dial: Dial,
     /// In AMQP, any value above 0 means acknowledgements.
     pub(super) qos: u8,
     /// Zero if the peers agree on none.
@@ -21,7 +26,7 @@ pub(super) struct Scene {
     pub(super) budget: usize,
     /// None without a memory limit.
     pub(super) shortage: Option<super::shortage::Shortage>,
-    /// For both directions. Each message is at most half or at least twice as large.
+    /// For both directions; 0 is no limit. Each message is at most half or at least twice as large.
     pub(super) limit: usize,
     pub(super) on_oversize: OnOversize,
     pub(super) mode: Mode,
@@ -33,6 +38,8 @@ pub(super) struct Scene {
     pub(super) messages: [Vec<usize>; 2],
     /// Whether most of them are sent only after the end has begun.
     pub(super) reserves: bool,
+    /// The side that sends a refused message of several MiB, and pauses within it.
+    pub(super) flood: Option<usize>,
     pub(super) end: SceneEnd,
     pub(super) end_at: Duration,
     /// How long another client uses up the connection limit, or else its debt holds logins; zero without one.
@@ -52,6 +59,17 @@ pub(in crate::relay::tests) enum Splicing {
     Works,
     NoPipe,
     Forbidden,
+}
+
+/// How the broker answers sizegate's attempts to connect.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Dial {
+    /// It refuses them for this time, as in a restart.
+    WorksAfter(Duration),
+    Refused,
+    Unanswered,
+    /// With an error that no further attempt can cure.
+    Hopeless,
 }
 
 /// How the connection ends.
@@ -74,96 +92,13 @@ pub(super) enum SceneEnd {
     /// The client stops reading, and then the broker closes or resets its socket.
     BrokerDrops,
     BrokerExits,
+    BrokerVanishes,
+    /// The broker's host forgets the connection, and resets it on request.
+    BrokerReboots,
     Shutdown,
 }
 
 impl Scene {
-    pub(super) fn new(seed: u64) -> Self {
-        use SceneEnd::*;
-        let mut dice = Dice(seed);
-        let protocol = dice.pick(&["mqtt", "mqtt", "amqp091", "amqp10"]);
-        let largest = if protocol == "mqtt" { 150_000 } else { 20_000 };
-        let limit = dice.pick(&[1_000, largest / 3, 3 * largest]);
-        let messages = [(); 2].map(|()| {
-            let count = dice.pick(&[0, 3, 12, 40]);
-            let most = dice.pick(&[100, 3_000, largest.min(500_000 / count.max(1))]);
-            let sizes = (0..count).map(|_| dice.pick(&[100, most, most]));
-            let sizes: Vec<_> = sizes.collect();
-            let size = |most| match 20 + dice.below(most) {
-                size if size < limit / 2 => size,
-                size => size.max(2 * limit),
-            };
-            sizes.into_iter().map(size).collect()
-        });
-        let rules = [
-            (QuotaKind::Connections, 1),
-            (QuotaKind::Messages, dice.pick(&[2, 10, UNREACHED])),
-            (QuotaKind::Bytes, dice.pick(&[20_000, 100_000, UNREACHED])),
-        ];
-        let end = dice.pick(&[
-            Calm,
-            Calm,
-            ClientCloses,
-            ClientExits,
-            ClientResets,
-            ClientHangs,
-            ClientVanishes,
-            ClientTimesOut,
-            Alarm,
-            BrokerDrops,
-            BrokerExits,
-            Shutdown,
-        ]);
-        // Without heartbeats, a broker itself would never notice these ends.
-        let needs_heartbeats = matches!(end, ClientHangs | Alarm);
-        let mut scene = Self {
-            seed,
-            protocol,
-            transport: dice.pick(&[
-                Transport::Tcp,
-                Transport::Tcp,
-                Transport::Tls,
-                Transport::WebSocket,
-            ]),
-            qos: dice.pick(&[0, 0, 1, 2]),
-            keep_alive: Duration::from_secs(dice.pick(&[4, 4 * u64::from(needs_heartbeats)])),
-            windows: [(); 3].map(|()| dice.pick(&[1_500, 8_000, 64_000])),
-            splicing: dice.pick(&[
-                Splicing::Works,
-                Splicing::Works,
-                Splicing::NoPipe,
-                Splicing::Forbidden,
-            ]),
-            budget: dice.pick(&[0, 200_000, 24 << 20]),
-            shortage: None,
-            limit,
-            on_oversize: dice.pick(&[OnOversize::Reject, OnOversize::Reject, OnOversize::Close]),
-            mode: dice.pick(&[Mode::Enforce, Mode::Enforce, Mode::Enforce, Mode::DryRun]),
-            rules: rules.into_iter().filter(|_| dice.below(5) < 2).collect(),
-            reloads: (0..dice.pick(&[0, 0, 1, 2])).map(|_| dice.time()).collect(),
-            messages,
-            reserves: matches!(end, ClientHangs | ClientVanishes | Alarm | BrokerDrops)
-                && dice.below(4) > 0,
-            end,
-            end_at: dice.time(),
-            rival: Duration::ZERO,
-        };
-        // These ends need a backlog, and few random scenes have one.
-        if matches!(end, ClientCloses | ClientTimesOut) && dice.below(2) == 0 {
-            (scene.rules, scene.mode) = (vec![(QuotaKind::Messages, 2)], Mode::Enforce);
-            (scene.messages, scene.limit) = ([vec![3_000; 40], vec![100; 3]], 60_000);
-            scene.reloads.clear();
-            scene.budget = if end == ClientCloses { 24 << 20 } else { 0 };
-        }
-        if scene.reloads.is_empty() {
-            scene.rival = Duration::from_millis(dice.pick(&[0, 0, 0, 0, 200, 2_000, 9_000]));
-        }
-        if scene.is_turned_away() {
-            scene.end_at = 2 * scene.rival;
-        }
-        scene
-    }
-
     /// The settings, with or without the rules.
     pub(super) fn settings(&self, has_rules: bool) -> Settings {
         let limit = || Limit::new(ByteSize(self.limit as u64), "--max-message-size");
@@ -189,7 +124,11 @@ impl Scene {
     }
 
     pub(super) fn is_refused(&self, size: usize) -> bool {
-        size > self.limit && self.mode == Mode::Enforce
+        self.is_oversized(size) && self.mode == Mode::Enforce
+    }
+
+    pub(super) fn is_oversized(&self, size: usize) -> bool {
+        self.limit > 0 && size > self.limit
     }
 
     /// The numbers of the permitted messages of the client (0) or the broker (1).
@@ -204,7 +143,37 @@ impl Scene {
     /// Whether sizegate closes the connection because of a message.
     pub(super) fn closes(&self) -> bool {
         let mut sizes = self.messages.iter().flatten();
-        self.on_oversize == OnOversize::Close && sizes.any(|&size| self.is_refused(size))
+        self.on_oversize != OnOversize::Reject
+            && !self.detaches()
+            && sizes.any(|&size| self.is_refused(size))
+    }
+
+    /// Whether a refusal closes the channel or link of the message. MQTT has only the connection.
+    pub(super) fn detaches(&self) -> bool {
+        self.on_oversize == OnOversize::Detach && self.protocol != "mqtt"
+    }
+
+    /// Whether the client closes the connection itself, after all messages have arrived.
+    pub(super) fn is_calm(&self) -> bool {
+        self.end == SceneEnd::Calm && !self.closes() && self.outage().is_some()
+    }
+
+    /// How long the broker cannot be reached; none if it never can.
+    pub(super) fn outage(&self) -> Option<Duration> {
+        match self.dial {
+            Dial::WorksAfter(outage) => Some(outage),
+            Dial::Refused | Dial::Unanswered | Dial::Hopeless => None,
+        }
+    }
+
+    /// The same scene without a limit and without rules.
+    pub(super) fn without_limits(&self) -> Self {
+        Self {
+            limit: 0,
+            rules: Vec::new(),
+            mode: Mode::Enforce,
+            ..self.clone()
+        }
     }
 
     /// How long the rules forbid the client's login.
@@ -226,35 +195,7 @@ impl Scene {
     }
 }
 
-/// Random numbers that depend only on their seed (SplitMix64).
-pub(super) struct Dice(pub(super) u64);
-
-impl Dice {
-    pub(super) fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = [
-            (30, 0xBF58_476D_1CE4_E5B9),
-            (27, 0x94D0_49BB_1331_11EB),
-            (31, 1),
-        ]
-        .into_iter()
-        .fold(self.0, |it, (shift, factor)| {
-            (it ^ it >> shift).wrapping_mul(factor)
-        });
-        (mixed % end as u64) as usize
-    }
-
-    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len())]
-    }
-
-    fn time(&mut self) -> Duration {
-        let most = self.pick(&[40, 300, 4_000]);
-        Duration::from_millis(self.below(most) as u64)
-    }
-}
-
 /// `--connect-timeout`.
 pub(super) const MAX_HOLD: Duration = Duration::from_secs(4);
 /// A rate that no scene reaches.
-const UNREACHED: u64 = 1 << 30;
+pub(super) const UNREACHED: u64 = 1 << 30;

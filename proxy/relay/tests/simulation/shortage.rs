@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::scene::Dice;
+use super::dice::Dice;
 use crate::memory::{Gauge, Memory, Usage};
 
 /// Other connections take this part of the limit for a while.

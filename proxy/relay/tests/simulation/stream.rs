@@ -6,6 +6,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 use gate::Reason;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Instant;
 
 use super::network::SimSocket;
 use super::scene::Splicing;
@@ -68,7 +69,9 @@ impl Socket for TestStream {
     }
 
     fn poll_discard(&self, cx: &mut Context<'_>, most: usize) -> Poll<io::Result<usize>> {
-        self.plain().poll_take(cx, most).map_ok(|bytes| bytes.len())
+        let len = ready!(self.plain().poll_take(cx, most))?.len();
+        self.plain().with(|it| it.discarded += len);
+        Poll::Ready(Ok(len))
     }
 
     fn pipe(&self) -> Option<Vec<u8>> {
@@ -94,6 +97,7 @@ impl Socket for TestStream {
             )?,
         };
         pipe.extend_from_slice(&bytes);
+        self.plain().with(|it| it.spliced += bytes.len());
         Poll::Ready(Ok(bytes.len()))
     }
 
@@ -151,7 +155,10 @@ impl Socket for TestStream {
                 // A simulated sender always knows the window.
                 SocketOption::AnnounceWindow => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
-                SocketOption::WakeAfter(bytes) => end.low_mark = bytes,
+                SocketOption::WakeAfter(bytes) => {
+                    end.low_mark = bytes;
+                    end.batched = (bytes > 1).then(Instant::now).or(end.batched);
+                }
                 SocketOption::KeepAlive => end.has_keepalive = true,
                 SocketOption::Probe => (end.has_keepalive, end.probes) = (true, true),
                 SocketOption::Abort => end.aborts = true,

@@ -1,0 +1,71 @@
+//! The broker's port, which answers the relay's attempts to connect as the scene has planned.
+
+use std::future::pending;
+use std::io::ErrorKind;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+
+use tokio::time::Instant;
+
+use super::scene::Dial;
+use super::stream::TestStream;
+use crate::relay::BrokerConnection;
+use crate::upstream::ConnectError;
+
+pub(super) struct BrokerPort {
+    dial: Dial,
+    start: Instant,
+    /// The relay's end of the only connection, until the relay has it.
+    stream: Mutex<Option<TestStream>>,
+    attempts: AtomicUsize,
+    is_connected: AtomicBool,
+}
+
+impl BrokerPort {
+    pub(super) fn new(dial: Dial, stream: TestStream) -> Self {
+        Self {
+            dial,
+            start: Instant::now(),
+            stream: Mutex::new(Some(stream)),
+            attempts: AtomicUsize::new(0),
+            is_connected: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) async fn connect(&self) -> Result<BrokerConnection<TestStream>, ConnectError> {
+        self.attempts.fetch_add(1, Relaxed);
+        match self.dial {
+            Dial::WorksAfter(outage) if self.start.elapsed() >= outage => {
+                self.is_connected.store(true, Relaxed);
+                let broker = self
+                    .stream
+                    .lock()
+                    .unwrap()
+                    .take()
+                    .expect("one connection is needed");
+                Ok(BrokerConnection {
+                    broker,
+                    entry: None,
+                })
+            }
+            Dial::WorksAfter(_) | Dial::Refused => {
+                Err(ConnectError::Refused(ErrorKind::ConnectionRefused.into()))
+            }
+            Dial::Unanswered => pending().await,
+            Dial::Hopeless => Err(ConnectError::Loop),
+        }
+    }
+
+    /// Closes the connection if the relay has never taken it.
+    pub(super) fn close(&self) {
+        self.stream.lock().unwrap().take();
+    }
+
+    pub(super) fn attempts(&self) -> usize {
+        self.attempts.load(Relaxed)
+    }
+
+    pub(super) fn is_connected(&self) -> bool {
+        self.is_connected.load(Relaxed)
+    }
+}
