@@ -64,6 +64,21 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateMemoryShort"}', value: 1}]
   - interval: 1m
+    input_series:
+      - {series: 'sizegate_memory_pressure{instance="a"}', values: 2x10}
+      - {series: 'sizegate_memory_fitting_clients{instance="a"}', values: 3911x10}
+      - {series: 'sizegate_memory_fitting_clients{instance="b"}', values: 19890x10}
+    alert_rule_test:
+      - alertname: SizegateMemoryShort
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations:
+              summary: sizegate is close to its memory limit
+              description: >-
+                New clients are turned away, or stalled connections are closed. 3911 clients fit.
+                Raise the memory limit of sizegate's container, as docs/memory.md shows.
+  - interval: 1m
     input_series: [{series: 'sizegate_connections_closed_total{reason="panic"}', values: 0x85 1x5}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegatePanicked"})
