@@ -121,11 +121,11 @@ pub(crate) fn text(value: &[u8]) -> Option<String> {
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let last = text.chars().count().saturating_sub(1);
-    for (place, character) in text.chars().enumerate() {
+    for (position, character) in text.chars().enumerate() {
         match character {
             '"' | '+' | ',' | ';' | '<' | '>' | '\\' => out.extend(['\\', character]),
-            '#' if place == 0 => out.push_str("\\#"),
-            ' ' if place == 0 || place == last => out.push_str("\\ "),
+            '#' if position == 0 => out.push_str("\\#"),
+            ' ' if position == 0 || position == last => out.push_str("\\ "),
             control if control.is_control() => {
                 for byte in control.encode_utf8(&mut [0; 4]).bytes() {
                     // Writing to a string does not fail.

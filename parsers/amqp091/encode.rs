@@ -280,8 +280,8 @@ fn frame(
     out.extend_from_slice(&header.octets());
     payload(out);
     header.size = (out.len() - start - FrameHeader::LEN) as u32;
-    if let Some(place) = out.get_mut(start..start + FrameHeader::LEN) {
-        place.copy_from_slice(&header.octets());
+    if let Some(target) = out.get_mut(start..start + FrameHeader::LEN) {
+        target.copy_from_slice(&header.octets());
     }
     out.push(FRAME_END);
 }

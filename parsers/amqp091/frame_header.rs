@@ -80,7 +80,7 @@ impl FrameHeader {
         Self::LEN + self.payload_len()
     }
 
-    /// Checks that this byte, received in place of the frame-end, has the right value.
+    /// Checks that this byte, received instead of the frame-end, has the right value.
     #[inline]
     pub fn check_end(&self, byte: u8) -> Result<(), Malformed> {
         if byte == FRAME_END {

@@ -17,7 +17,7 @@ pub enum TransactionRequest<'a> {
     Discharge {
         /// The id of the transaction.
         txn_id: &'a [u8],
-        /// The change that turns a commit into a rollback; `None` for a rollback.
+        /// The change that makes a rollback of a commit; `None` for a rollback.
         to_rollback: Option<Edit>,
     },
 }

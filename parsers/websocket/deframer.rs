@@ -111,7 +111,7 @@ fn end_frame(opcode: u8, control: &[u8], on_ping: &mut dyn FnMut(&[u8])) -> Defr
     DeframerState::default()
 }
 
-/// Removes the mask from a part of a payload (RFC 6455 §5.3), and turns the mask for the next part.
+/// Removes the mask from a part of a payload (RFC 6455 §5.3), and rotates the mask for the next part.
 fn unmask(bytes: &mut [u8], mask: &mut [u8; 4]) {
     let [a, b, c, d] = *mask;
     let wide = u64::from_ne_bytes([a, b, c, d, a, b, c, d]);

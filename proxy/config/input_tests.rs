@@ -135,7 +135,7 @@ fn a_file_takes_effect_only_after_it_has_stopped_changing() {
         (13, "--max-message-size 64Ki\n", true),
     ] {
         std::fs::write(&file, text).unwrap();
-        let reload = limits.reload_settled(&settings, start + Duration::from_secs(seconds));
+        let reload = limits.reload_when_stable(&settings, start + Duration::from_secs(seconds));
         assert_eq!(
             reload != LimitsReload::Unchanged,
             is_taken,

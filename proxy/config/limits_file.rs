@@ -101,7 +101,7 @@ impl LimitsFile {
     }
 
     /// The same, but only once the file has stopped changing. A half-written file is often valid.
-    pub(crate) fn reload_settled(
+    pub(crate) fn reload_when_stable(
         &mut self,
         in_force: &Arc<Settings>,
         now: Instant,
@@ -110,7 +110,11 @@ impl LimitsFile {
         let earlier = self.changing.take().filter(|(earlier, _)| *earlier == seen);
         let since = earlier.map_or(now, |(_, since)| since);
         let looks_whole = seen.as_ref().is_ok_and(|text| text.ends_with(['\n', '\r']));
-        let quiet = if looks_whole { SETTLED } else { 3 * SETTLED };
+        let quiet = if looks_whole {
+            STABLE_FOR
+        } else {
+            3 * STABLE_FOR
+        };
         if seen != self.seen && now < since + quiet {
             self.changing = Some((seen, since));
             return LimitsReload::Unchanged;
@@ -120,7 +124,7 @@ impl LimitsFile {
 
     /// The time until the next check, if the file has changed and may still be being written.
     pub(crate) fn recheck_after(&self) -> Option<Duration> {
-        self.changing.as_ref().map(|_| SETTLED)
+        self.changing.as_ref().map(|_| STABLE_FOR)
     }
 
     fn replace(
@@ -239,6 +243,6 @@ fn joined(line: &CommandLine) -> String {
 }
 
 /// How long a file must stay the same.
-const SETTLED: Duration = Duration::from_secs(1);
+const STABLE_FOR: Duration = Duration::from_secs(1);
 /// The maximum size of the file.
 const MOST_BYTES: u64 = 8 << 20;

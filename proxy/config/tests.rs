@@ -373,7 +373,7 @@ fn all_invalid_rules_are_reported_at_once() {
         "--limit user:alice --limit usr:bob=1Ki --receive-limit peer:10.8.0.0/33=0 \
          --group devs=alice --limit group:prod/ops=1Ki --max-message-size 15",
     ));
-    let places = [
+    let locations = [
         "--max-message-size \"15\": expected 0 for no limit, or at least 16 bytes, such as 1Mi",
         "--limit user:alice: ",
         "--limit usr:bob=1Ki: ",
@@ -381,9 +381,9 @@ fn all_invalid_rules_are_reported_at_once() {
         "--group devs=alice: ",
         "--limit group:prod/ops=1Ki: there is no group `prod/ops`; ",
     ];
-    assert_eq!(told.len(), places.len(), "{told:#?}");
-    for (problem, place) in told.iter().zip(places) {
-        assert!(problem.starts_with(place), "{problem}");
+    assert_eq!(told.len(), locations.len(), "{told:#?}");
+    for (problem, location) in told.iter().zip(locations) {
+        assert!(problem.starts_with(location), "{problem}");
     }
 }
 

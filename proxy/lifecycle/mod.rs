@@ -99,12 +99,12 @@ impl Lifecycle {
         let Some(schedule) = self.schedule.get() else {
             return Instant::now();
         };
-        let turn = self
+        let position = self
             .scheduled
             .fetch_add(1, Relaxed)
             .min(schedule.connections);
         // Eight connections in eight seconds end at 0 s, 1 s, ... 7 s.
-        let share = f64::from(turn) / f64::from(schedule.connections);
+        let share = f64::from(position) / f64::from(schedule.connections);
         schedule.begin + schedule.spread.mul_f64(share)
     }
 

@@ -143,7 +143,7 @@ impl FileReloader {
 impl LiveLimits {
     fn reload(&mut self, trigger: ReloadTrigger) -> LimitsReload {
         match trigger {
-            ReloadTrigger::Timer => self.file.reload_settled(&self.settings, Instant::now()),
+            ReloadTrigger::Timer => self.file.reload_when_stable(&self.settings, Instant::now()),
             ReloadTrigger::Signal => self.file.reload(&self.settings),
         }
     }

@@ -46,7 +46,7 @@ pub(crate) trait Reception {
     }
 
     /// Reports a client that is closed for lack of memory.
-    fn turn_away(&self, _peer: SocketAddr) {}
+    fn report_no_memory(&self, _peer: SocketAddr) {}
 }
 
 /// What is known about a client that waits.
@@ -141,7 +141,7 @@ impl<R: Reception> Acceptor<R> {
         if self.wait_for_memory(&client).await {
             self.reception.serve(client, peer);
         } else {
-            self.reception.turn_away(peer);
+            self.reception.report_no_memory(peer);
         }
     }
 
@@ -171,7 +171,7 @@ impl<R: Reception> Acceptor<R> {
         }
     }
 
-    /// Returns whether the client fits, or has taken the place of a silent one.
+    /// Returns whether the client fits, or has replaced a silent one.
     async fn wait_for_memory(&mut self, client: &TcpStream) -> bool {
         while !self.reception.has_memory() && !self.reception.close_silent_client(newcomer(client))
         {

@@ -1,6 +1,6 @@
 //! TCP keepalive towards clients (`--tcp-keepalive`).
 //!
-//! The broker's own probes end at sizegate, so they no longer keep a flow alive in a load balancer.
+//! The broker's own probes end at sizegate, so they no longer keep a connection alive in a load balancer.
 
 use std::time::Duration;
 

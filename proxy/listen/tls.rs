@@ -172,7 +172,7 @@ fn client_from_handshake(
     })
 }
 
-/// Turns rustls's name of a cipher suite into OpenSSL's, which the PROXY protocol uses.
+/// Translates rustls's name of a cipher suite into OpenSSL's, which the PROXY protocol uses.
 fn openssl_name(suite: &str) -> String {
     match suite.strip_prefix("TLS_") {
         None => suite.replace("TLS13_", "TLS_"),

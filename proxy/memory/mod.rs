@@ -1,6 +1,6 @@
 //! The memory of the process: what its container is charged for, and what sizegate does when that is short.
 //!
-//! `container` reads the limit and the use. `pressure` turns them into a level, and [`Memory`] keeps that level current
+//! `container` reads the limit and the use. `pressure` derives a level from them, and [`Memory`] keeps that level current
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
 //! while its receiver keeps up (`sizes`). `stalls` lists the connections that are closed first, and `room` decides
 //! whether another client fits.

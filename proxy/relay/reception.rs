@@ -83,7 +83,7 @@ impl Reception for ClientReception {
         unidentified.close_silent(silence, self.ceiling())
     }
 
-    fn turn_away(&self, peer: SocketAddr) {
+    fn report_no_memory(&self, peer: SocketAddr) {
         let ending = Ending::ours(Reason::TooManyConnections);
         let record = self.shared.new_record(peer);
         record.close_early(ending, Some(self.ceiling()));

@@ -97,7 +97,7 @@ fn has_source(destination: SocketAddr) -> bool {
 )]
 pub(super) struct NoLocalPort;
 
-/// Further loopback source addresses, which are used in turn.
+/// Further loopback source addresses, which are used one after the other.
 #[derive(Debug)]
 struct SpareSources {
     /// The latest destination without a free port, and when the kernel reported that.

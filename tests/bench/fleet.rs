@@ -97,7 +97,7 @@ enum Sender {
 }
 
 impl Site {
-    /// Connects devices until one is turned away. Then all get a message, and then all stall on a larger one.
+    /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
     fn idle(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
         let reached = self.send_to_readers(30_000);
@@ -252,7 +252,7 @@ impl Site {
         let connect = Connect::new(Version::V311, "device").encode();
         device.write_all(&connect)?;
         device.flush()?;
-        // A device that is turned away is reset, and the broker never hears of it.
+        // A device that is rejected is reset, and the broker never hears of it.
         let mut broker = self.accept_unless_reset(device.socket())?;
         broker.read_exact(&mut vec![0; connect.len()])?;
         broker.write_all(Version::V311.connack())?;

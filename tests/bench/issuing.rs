@@ -62,7 +62,7 @@ pub(crate) fn print() {
         Arc::new(config.with_client_auth_cert(chain, private()).unwrap())
     };
     let (returning, before) = (device(0), proxies.each_ref().map(Proxy::cpu));
-    // The proxies take turns, so that a change in the machine's speed affects all of them.
+    // The proxies alternate, so that a change in the machine's speed affects all of them.
     for new in (0..CONNECTIONS).map(device) {
         for (proxy, device) in proxies.iter().zip([&new, &new, &returning]) {
             connect(proxy.address, Arc::clone(device)).unwrap();

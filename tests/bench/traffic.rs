@@ -22,7 +22,7 @@ pub(crate) enum Kind {
 #[derive(Clone, Debug)]
 pub(crate) struct Traffic {
     kind: Kind,
-    /// What the client and the broker send in turn before the first message.
+    /// What the client and the broker send alternately before the first message.
     pub(crate) greeting: Vec<[Vec<u8>; 2]>,
     /// One message.
     pub(crate) message: Vec<u8>,

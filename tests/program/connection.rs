@@ -122,7 +122,7 @@ fn a_broker_that_closes_in_silence_is_a_problem_unless_it_serves_other_clients()
     let conversation = Conversation::start(&[]);
     let sidecar = &conversation.sidecar;
     let is_warning = |line: &serde_json::Value| field(line, "message") == "broker handshake failed";
-    let turn_away = |closed| {
+    let reject_next = |closed| {
         let (mut client, broker) = conversation.client_waiting(&Connect::new(Version::V311, "c"));
         drop(broker);
         client.expect_gone("no CONNACK");
@@ -130,12 +130,12 @@ fn a_broker_that_closes_in_silence_is_a_problem_unless_it_serves_other_clients()
         sidecar.nth_line("connection closed", closed);
     };
     let served = conversation.client(Version::V311, "served");
-    turn_away(1);
+    reject_next(1);
     assert!(!sidecar.log_lines().iter().any(is_warning));
     drop(served);
     sidecar.nth_line("connection closed", 2);
     // The line is written just before the connection is forgotten, by the thread that serves the next client.
-    turn_away(3);
+    reject_next(3);
     let warning = sidecar.log_line(is_warning);
     assert_eq!(
         field(&warning, "broker"),

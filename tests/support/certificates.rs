@@ -90,11 +90,11 @@ impl Certificates {
 
     /// Flags in which `@` stands for the folder: `@alice.crt`.
     pub fn flags(&self, flags: &[&'static str]) -> Vec<&'static str> {
-        let place = |flag: &&'static str| match flag.strip_prefix('@') {
+        let expand = |flag: &&'static str| match flag.strip_prefix('@') {
             Some(name) => &*self.file(name).leak(),
             None => *flag,
         };
-        flags.iter().map(place).collect()
+        flags.iter().map(expand).collect()
     }
 }
 

@@ -35,7 +35,7 @@ pub enum From {
     Broker,
 }
 
-/// What each side sends in turn until the client can send messages.
+/// What the two sides send alternately until the client can send messages.
 pub fn greeting(protocol: &str) -> Vec<(From, Vec<u8>)> {
     use amqp10::{HEADER, attach_receiver, attach_sender, begin, flow, open};
     let words = match protocol {
@@ -122,7 +122,7 @@ impl Conversation {
         (client, broker.unwrap())
     }
 
-    /// Sends these bytes in turn, each after the other side has received the ones before.
+    /// Sends these bytes in order, each after the other side has received the ones before.
     pub fn play(&self, steps: &[(From, Vec<u8>)]) -> (Peer, Option<Peer>) {
         let (mut client, mut broker) = (self.connect(), None);
         for (from, bytes) in steps {

@@ -1,4 +1,4 @@
-//! Turns arbitrary bytes into a series of choices.
+//! Reads arbitrary bytes as a series of choices.
 //!
 //! Every input is valid, and a small change of the input usually changes only a few choices. After
 //! the end of the input, all choices are 0.

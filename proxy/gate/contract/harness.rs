@@ -44,7 +44,7 @@ impl Harness {
     /// Adds input from a side and carries out all steps that follow.
     pub(crate) fn feed(&mut self, from: Side, octets: &[u8]) {
         self.stream(from).undecided.extend_from_slice(octets);
-        self.settle();
+        self.run_steps();
     }
 
     /// Returns the output to a side since the last call.
@@ -90,19 +90,19 @@ impl Harness {
         };
         self.now += after;
         self.gate.tick(self.now);
-        self.settle();
+        self.run_steps();
         true
     }
 
     /// Carries out steps until neither stream has one.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn run_steps(&mut self) {
         let sides = [Side::Client, Side::Broker];
-        for turn in 0.. {
-            let moved = sides.map(|from| self.turn(from)).contains(&true);
+        for round in 0.. {
+            let moved = sides.map(|from| self.take_step(from)).contains(&true);
             if !moved && !sides.map(|from| self.is_pending(from)).contains(&true) {
                 return;
             }
-            assert!(turn < MOST_TURNS, "the gate is in an endless loop");
+            assert!(round < MAX_ROUNDS, "the gate is in an endless loop");
         }
     }
 
@@ -121,7 +121,7 @@ impl Harness {
     }
 
     /// Carries out one step of a stream. Returns whether there was one.
-    fn turn(&mut self, from: Side) -> bool {
+    fn take_step(&mut self, from: Side) -> bool {
         let Self {
             gate,
             meter,
@@ -197,5 +197,5 @@ impl Pipe {
     }
 }
 
-/// More turns than this mean that the gate is in an endless loop.
-const MOST_TURNS: usize = 200_000;
+/// More rounds than this mean that the gate is in an endless loop.
+const MAX_ROUNDS: usize = 200_000;

@@ -181,9 +181,9 @@ pub enum OwnMetricKind {
     /// It only grows.
     Counter,
     /// It counts messages that need an answer. The messages without one when their connection ends are
-    /// lost, and are moved to the counter at this place in the list.
+    /// lost, and are moved to the counter at this index in the list.
     Gauge {
-        /// The place of the counter for lost messages.
+        /// The index of the counter for lost messages.
         lost: usize,
     },
 }

@@ -80,7 +80,7 @@ pub enum FrameRole {
     Message,
     /// It may pass messages that wait.
     Overtakes,
-    /// It keeps its place.
+    /// It keeps its position.
     Other,
 }
 

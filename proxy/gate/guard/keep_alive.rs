@@ -1,7 +1,7 @@
 //! Signs of life for a side while the other side's bytes are dropped.
 //!
 //! A peer that sends messages sends no heartbeats. If its bytes are dropped, sizegate sends a sign of life
-//! in their place, but only for bytes that have arrived. So the other side still notices when the peer is
+//! instead, but only for bytes that have arrived. So the other side still notices when the peer is
 //! gone.
 
 use std::time::{Duration, Instant};

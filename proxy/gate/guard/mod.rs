@@ -4,7 +4,7 @@
 //! limits, and decides whether a rule is enforced or only observed. A broken rule is a [`Breach`], which
 //! the walker records and the protocol puts into its own words.
 //!
-//! | event | place |
+//! | event | method |
 //! | --- | --- |
 //! | the client logs in | [`Guard::log_in`] |
 //! | the client is identified | [`Guard::identify`] |

@@ -1,4 +1,4 @@
-//! JSON Web Tokens in the place of a password (RFC 7519).
+//! JSON Web Tokens instead of a password (RFC 7519).
 //!
 //! A broker that accepts a token takes the user from the token, and ignores the name beside it. Only the
 //! broker can verify the signature, and it does not show whether it has. This module only reads.

@@ -185,7 +185,7 @@ impl TestGate {
 
     /// Checks the output to the other side for this input.
     #[track_caller]
-    pub(super) fn turns(&mut self, from: Side, input: impl AsRef<[u8]>, into: impl AsRef<[u8]>) {
+    pub(super) fn converts(&mut self, from: Side, input: impl AsRef<[u8]>, into: impl AsRef<[u8]>) {
         self.feed(from, input.as_ref());
         self.sends(from.other(), into);
     }
@@ -194,19 +194,19 @@ impl TestGate {
     #[track_caller]
     pub(super) fn adds(&mut self, from: Side, input: impl AsRef<[u8]>, added: impl AsRef<[u8]>) {
         let expected = [input.as_ref(), added.as_ref()].concat();
-        self.turns(from, input, expected);
+        self.converts(from, input, expected);
     }
 
     /// Checks that this input is forwarded unchanged.
     #[track_caller]
     pub(super) fn forwards(&mut self, from: Side, input: impl AsRef<[u8]>) {
-        self.turns(from, &input, &input);
+        self.converts(from, &input, &input);
     }
 
     /// Checks that nothing is sent to the other side for this input.
     #[track_caller]
     pub(super) fn drops(&mut self, from: Side, input: impl AsRef<[u8]>) {
-        self.turns(from, input, b"");
+        self.converts(from, input, b"");
     }
 
     /// Replaces the settings for all connections.
@@ -239,7 +239,7 @@ impl TestGate {
     /// Ends the connection because sizegate shuts down.
     pub(super) fn shut_down(&mut self) {
         self.gate.hang_up();
-        self.settle();
+        self.run_steps();
     }
 }
 

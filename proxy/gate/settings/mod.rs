@@ -34,7 +34,7 @@ pub struct Settings {
     pub version: SettingsVersion,
 }
 
-/// The place of settings among those that have replaced each other.
+/// The position of settings among those that have replaced each other.
 #[derive(Debug, Default)]
 pub struct SettingsVersion {
     /// How many settings these have replaced.

@@ -1,6 +1,6 @@
 //! Finds AMQP 0-9-1 publishers that resend a refused message in an endless loop.
 //!
-//! RabbitMQ's shovel does this, also with several messages in turn, and so does kombu, with a new
+//! RabbitMQ's shovel does this, also with several alternating messages, and so does kombu, with a new
 //! connection for each attempt. They treat a nack as a temporary error. All clients stop after a
 //! channel.close with code 406. So the last refusal for each client is remembered, even after its
 //! connection has ended. Refusals of different messages count only within one connection. A forwarded

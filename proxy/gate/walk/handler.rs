@@ -239,7 +239,7 @@ pub(crate) struct Decision<T> {
     pub(crate) drop: u64,
     /// Whether the protocol has kept these bytes and may send them later.
     pub(crate) is_kept: bool,
-    /// Bytes to send in their place.
+    /// Bytes to send instead.
     pub(crate) inject: Vec<u8>,
     /// Bytes to forward after them.
     pub(crate) forward: u64,
@@ -254,7 +254,7 @@ impl<T> Default for Decision<T> {
 }
 
 impl<T> Decision<T> {
-    /// Drops the next `len` bytes, sends `inject` in their place, and forwards `forward` bytes after them.
+    /// Drops the next `len` bytes, sends `inject` instead, and forwards `forward` bytes after them.
     pub(crate) fn replace(len: usize, inject: Vec<u8>, forward: usize) -> Self {
         Self {
             drop: len as u64,
@@ -270,7 +270,7 @@ impl<T> Decision<T> {
         !self.replaces() && self.then.is_none()
     }
 
-    /// Whether the other side is sent something in place of the dropped bytes.
+    /// Whether the other side is sent something instead of the dropped bytes.
     pub(super) fn replaces(&self) -> bool {
         !self.inject.is_empty() || self.forward > 0 || self.is_kept
     }

@@ -36,7 +36,7 @@ fn step<P: FrameHandler>(
     if !input.is_empty() {
         refresh(protocol, meter);
     }
-    for _ in 0..MOST_TURNS {
+    for _ in 0..MAX_DECISIONS {
         let step = carry_out(protocol, from, input, meter, inject)
             .or_else(|| send_frames(protocol, from.other(), meter, inject))
             .or_else(|| last_step(protocol, from, input))
@@ -281,4 +281,4 @@ fn walk<P: FrameHandler>(
 /// input continues if the protocol omits further answers.
 pub(crate) const MAX_TO_SEND: usize = 64 * 1024;
 /// The maximum number of decisions before a step. No protocol needs nearly as many.
-const MOST_TURNS: usize = 64;
+const MAX_DECISIONS: usize = 64;

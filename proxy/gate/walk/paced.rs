@@ -22,7 +22,7 @@ pub(crate) trait PacedHandler: FrameHandler {
     fn hold_client(&mut self) {}
 
     /// See [`Paced::client_turned_away`].
-    fn turn_away(&mut self, _rule: &str) -> bool {
+    fn reject_client(&mut self, _rule: &str) -> bool {
         false
     }
 }
@@ -78,6 +78,6 @@ impl<P: PacedHandler> Paced for P {
     }
 
     fn client_turned_away(&mut self, rule: &str) -> bool {
-        self.turn_away(rule)
+        self.reject_client(rule)
     }
 }

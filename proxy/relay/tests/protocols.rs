@@ -11,7 +11,7 @@ use super::*;
 pub(super) struct TestProtocol {
     /// The protocol label of the metrics.
     pub(super) protocol: &'static str,
-    /// The handshake: the bytes of each side in turn, until the broker has accepted the client.
+    /// The handshake: the bytes of the two sides alternately, until the broker has accepted the client.
     pub(super) greeting: Vec<(Side, Vec<u8>)>,
     /// Bytes that either side may send and that are forwarded unchanged.
     pub(super) traffic: Vec<u8>,

@@ -280,9 +280,9 @@ impl Peer {
 
 /// The indices of the deliveries in a disposition. The first of `count` deliveries has the id `initial`.
 pub(super) fn ids(disposition: &Disposition<'_>, initial: u32, count: usize) -> Vec<usize> {
-    let place = |id: u32| id.wrapping_sub(initial) as usize;
-    let first = place(disposition.first);
-    let last = place(disposition.last.unwrap_or(disposition.first));
+    let index_of = |id: u32| id.wrapping_sub(initial) as usize;
+    let first = index_of(disposition.first);
+    let last = index_of(disposition.last.unwrap_or(disposition.first));
     let (first, last) = (first.min(last), first.max(last));
     assert!(
         last < count,

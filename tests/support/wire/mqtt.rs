@@ -130,7 +130,7 @@ pub fn packet(first: u8, rest: &[u8]) -> Vec<u8> {
     packet
 }
 
-/// Bytes that differ from place to place.
+/// Bytes that differ from one position to the next.
 pub fn pattern(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
 }

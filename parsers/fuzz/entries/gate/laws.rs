@@ -30,7 +30,7 @@ pub(super) struct Dialect {
     /// The gate's heartbeat, if cuts can decide whether it is due. A detach that is sent before the last
     /// bytes of a refused frame are dropped does not replace the heartbeat for these bytes.
     pub(super) unsteady_heartbeat: Option<&'static [u8]>,
-    /// Whether part of a frame may be forwarded before the frame turns out to be malformed.
+    /// Whether part of a frame may be forwarded before the frame proves to be malformed.
     pub(super) passes_in_part: bool,
     /// Returns the size of the largest complete message sent to the broker. It may be smaller than
     /// the size that sizegate counts.
@@ -120,7 +120,7 @@ struct Outcome {
 #[derive(Clone, Copy)]
 enum Told {
     All,
-    /// All except those of dry runs: the gate may report a frame before it turns out to be
+    /// All except those of dry runs: the gate may report a frame before it proves to be
     /// malformed.
     ButDryRuns,
 }
@@ -172,11 +172,11 @@ impl Outcome {
                 }
                 Event::HangUp => {
                     gate.gate.hang_up();
-                    gate.settle();
+                    gate.run_steps();
                 }
                 Event::ClientLeft => {
                     gate.gate.client_left();
-                    gate.settle();
+                    gate.run_steps();
                 }
             }
         }

@@ -95,8 +95,8 @@ impl Scene {
             // Damages a queued byte.
             0x36 => {
                 let (at, octet) = (usize::from(script.octet()), script.octet());
-                if let Some(place) = self.waiting[side as usize].get_mut(at) {
-                    *place = octet;
+                if let Some(target) = self.waiting[side as usize].get_mut(at) {
+                    *target = octet;
                 }
             }
             0x37 => {

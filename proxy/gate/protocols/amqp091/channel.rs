@@ -128,7 +128,7 @@ pub(super) enum Fate {
 pub(super) struct Replies {
     /// To the client.
     pub(super) client: Vec<u8>,
-    /// To the broker: settles the delivery in the client's place.
+    /// To the broker: settles the delivery on the client's behalf.
     pub(super) settles: Vec<u8>,
     /// The basic.get that the content answered. It is sent again.
     pub(super) dropped_get: Option<DroppedGet>,

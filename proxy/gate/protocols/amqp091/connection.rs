@@ -38,7 +38,7 @@ pub(super) struct Connection {
     /// The memory for all channels in bytes; at most [`Connection::MOST_KEPT`].
     pub(super) kept: usize,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
-    /// answers the broker in the client's place.
+    /// answers the broker on the client's behalf.
     pub(super) answers_broker: bool,
     /// Whether a message from the client can be over its limit, so that its jobs matter.
     pub(super) watches_jobs: bool,

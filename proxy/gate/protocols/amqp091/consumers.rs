@@ -1,6 +1,6 @@
 //! Keeps track of the consumers and the basic.gets of a channel.
 //!
-//! If a delivery is dropped, sizegate rejects it in the client's place. It must not do so for a consumer
+//! If a delivery is dropped, sizegate rejects it on the client's behalf. It must not do so for a consumer
 //! with no-ack, because the broker would close the channel. A delivery names only the exchange and the routing key
 //! of its publisher, but a receive limit may name the queue.
 

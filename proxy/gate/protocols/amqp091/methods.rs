@@ -109,13 +109,13 @@ impl Connection {
         let stream = &mut self.sides.client.stream;
         let at = stream.to_send.len() + Ack::DELIVERY_TAG_AT;
         stream.release(confirm);
-        if let Some(place) = stream.to_send.get_mut(at..at + 8) {
-            place.copy_from_slice(&tag.to_be_bytes());
+        if let Some(target) = stream.to_send.get_mut(at..at + 8) {
+            target.copy_from_slice(&tag.to_be_bytes());
         }
         Halt::drop(confirm.len())
     }
 
-    /// Settles a delivery in the client's place. In a transaction the frame is kept, because a rollback
+    /// Settles a delivery on the client's behalf. In a transaction the frame is kept, because a rollback
     /// undoes it.
     pub(super) fn settle(&mut self, channel: Channel, settles: &[u8]) {
         self.send(Side::Broker, channel, settles);

@@ -235,7 +235,7 @@ impl Connection {
     }
 }
 
-/// Rejects a delivery in the client's place, so that the broker does not deliver it again.
+/// Rejects a delivery on the client's behalf, so that the broker does not deliver it again.
 fn reject(out: &mut Vec<u8>, channel: Channel, delivery_tag: u64) {
     encode::basic_reject(
         out,

@@ -45,7 +45,7 @@ impl PacedHandler for Connection {
     }
 
     /// After a silent close, a Celery worker exits. After this code, it logs the text and tries again.
-    fn turn_away(&mut self, rule: &str) -> bool {
+    fn reject_client(&mut self, rule: &str) -> bool {
         let rule = cut(rule, 128);
         let text =
             format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");

@@ -1,6 +1,6 @@
 //! How far the deliveries of one transaction fill a prefetch.
 //!
-//! A broker frees the place of a delivery only when its acknowledgement is committed. Deliveries from earlier
+//! A broker frees the prefetch for another delivery only when an acknowledgement is committed. Deliveries from earlier
 //! transactions that are still unacknowledged are not counted, so a prefetch may be fuller than it seems, but not emptier.
 
 /// The prefetch of one consumer, or of all consumers of a channel together.

@@ -1,4 +1,4 @@
-//! Counts the nacks of one connection, to find a publisher that resends several refused messages in turn.
+//! Counts the nacks of one connection, to find a publisher that resends several refused messages alternately.
 
 use std::time::Instant;
 

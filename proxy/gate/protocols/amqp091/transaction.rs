@@ -22,7 +22,7 @@ use crate::timer::{Timer, earliest};
 pub(super) struct Transaction {
     /// The number of earlier commits.
     number: u64,
-    /// The acknowledgements and rejects that sizegate has sent in the client's place.
+    /// The acknowledgements and rejects that sizegate has sent on the client's behalf.
     settled: Vec<u8>,
     /// Whether the client has received or sent a message, and so has a reason of its own to commit.
     has_work: bool,
@@ -59,7 +59,7 @@ impl Transaction {
         self.number
     }
 
-    /// Keeps a frame that sizegate has sent in the client's place.
+    /// Keeps a frame that sizegate has sent on the client's behalf.
     pub(super) fn keep(&mut self, settles: &[u8]) {
         self.settled.extend_from_slice(settles);
     }

@@ -206,7 +206,7 @@ impl Delivery {
         Some(close_for(self.size(), self.exceeded()?))
     }
 
-    /// Turns a commit into a rollback. Returns the outcome for the client.
+    /// Changes a commit into a rollback. Returns the outcome for the client.
     pub(super) fn roll_back(&mut self, edit: Edit, cause: Cause) -> OwnFrame {
         self.set_change(Some(Box::new(Rewrite {
             how: How::RolledBack,

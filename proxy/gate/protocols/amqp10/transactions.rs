@@ -1,6 +1,6 @@
 //! Keeps a transaction from committing without one of its messages.
 //!
-//! The broker never sees a refused message, so it would commit the others. sizegate turns the commit into
+//! The broker never sees a refused message, so it would commit the others. sizegate changes the commit into
 //! a rollback, and the broker's answer into `rejected` (AMQP 1.0 §4.3). If it cannot read or answer a
 //! request, it closes the link to the coordinator, which rolls back all transactions of that link.
 

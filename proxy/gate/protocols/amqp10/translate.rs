@@ -190,7 +190,7 @@ impl Translator {
             Origin::Receiver => near(self.next, id),
         };
         let (first, last) = (unwrap(first), unwrap(last));
-        let named = self.places(origin, first, last);
+        let named = self.positions(origin, first, last);
         if !settled && named.len() > Self::MOST_NAMED.limit {
             return None;
         }
@@ -218,13 +218,13 @@ impl Translator {
     fn settle(&mut self, origin: Origin, first: u64, last: u64) {
         self.split(origin, first);
         self.split(origin, last + 1);
-        let settled = self.places(origin, first, last);
+        let settled = self.positions(origin, first, last);
         self.stretches.drain(settled);
     }
 
     /// Splits a stretch so that one begins with this id of a side.
     fn split(&mut self, origin: Origin, id: u64) {
-        let at = self.places(origin, id, id);
+        let at = self.positions(origin, id, id);
         let Some(stretch) = self.stretches.range_mut(at.clone()).next() else {
             return;
         };
@@ -243,7 +243,7 @@ impl Translator {
     }
 
     /// The positions of the stretches with ids of a side from first to last.
-    fn places(&self, origin: Origin, first: u64, last: u64) -> Range<usize> {
+    fn positions(&self, origin: Origin, first: u64, last: u64) -> Range<usize> {
         let stretches = &self.stretches;
         let start = stretches.partition_point(|it| it.ids(origin).0 + it.len <= first);
         let end = stretches.partition_point(|it| it.ids(origin).0 <= last);

@@ -36,7 +36,7 @@ pub(super) struct Connection {
     pub(super) answers: Answers,
     /// Whether a message can be dropped on the way to the client; not after a disconnect.
     pub(super) answers_broker: bool,
-    /// Acknowledgements to send to the broker in the client's place; none before its first QoS 1 or 2 message.
+    /// Acknowledgements to send to the broker on the client's behalf; none before its first QoS 1 or 2 message.
     pub(super) broker_acks: Option<Box<BrokerAcks>>,
     /// The unanswered PINGREQs.
     pub(super) pings: Pings,

@@ -36,7 +36,7 @@ fn a_message_that_its_sender_gives_up_is_not_allowed() {
         let mut gate = ready(LARGE, protocol, Side::Client);
         gate.feed(Side::Client, &whole[..whole.len() - 1]);
         gate.gate.client_left();
-        gate.settle();
+        gate.run_steps();
         assert_is_uncounted(&gate);
     }
     let abort = frame(b"\0\x53\x14\xC0\x0B\x0A\x43\x40\x40\x40\x40\x42\x40\x40\x40\x41");

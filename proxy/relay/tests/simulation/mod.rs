@@ -106,7 +106,7 @@ fn a_seed_replays_exactly() {
 /// Plays a scene, and applies all laws that are about it.
 fn check(scene: &Scene) -> Played<'_> {
     let played = run(scene);
-    if scene.is_turned_away() {
+    if scene.is_rejected() {
         admission::a_client_that_is_held_too_long_is_closed(&played);
     } else if scene.outage().is_none() {
         admission::a_client_without_a_broker_waits_and_is_closed_without_a_word(&played);

@@ -181,7 +181,7 @@ impl Scene {
         self.rival * u32::from(self.mode == Mode::Enforce && !self.rules.is_empty())
     }
 
-    pub(super) fn is_turned_away(&self) -> bool {
+    pub(super) fn is_rejected(&self) -> bool {
         self.hold() > MAX_HOLD
     }
 

@@ -13,7 +13,7 @@ use super::scene::{Dial, Scene, SceneEnd, Splicing, Transport, UNREACHED};
 pub(super) fn scene(seed: u64) -> Scene {
     let (mut scene, mut dice) = (ordinary(seed), Dice(seed.rotate_left(32)));
     scene.mqtt_level = dice.pick(&[4, 5, 5]);
-    if scene.is_turned_away() {
+    if scene.is_rejected() {
         return scene;
     }
     match dice.below(100) {
@@ -115,7 +115,7 @@ pub(super) fn ordinary(seed: u64) -> Scene {
     if scene.reloads.is_empty() {
         scene.rival = Duration::from_millis(dice.pick(&[0, 0, 0, 0, 200, 2_000, 9_000]));
     }
-    if scene.is_turned_away() {
+    if scene.is_rejected() {
         scene.end_at = 2 * scene.rival;
     }
     scene

@@ -73,7 +73,7 @@ fn answers() -> Vec<u8> {
 #[test]
 fn a_refusal_waits_until_the_broker_accepts_the_client() {
     let mut gate = new(Terms::DEFAULT);
-    gate.turns(
+    gate.converts(
         Client,
         pipelined(&[publish(100), publish(101)]),
         pipelined(&[publish(100)]),
@@ -82,7 +82,7 @@ fn a_refusal_waits_until_the_broker_accepts_the_client() {
     gate.adds(Broker, channel_open_ok(1), returned(101));
 
     let mut gate = new(Terms::DEFAULT.on_oversize(OnOversize::Close));
-    gate.turns(
+    gate.converts(
         Client,
         pipelined(&[publish(101), publish(100)]),
         pipelined(&[]),
@@ -152,7 +152,7 @@ fn a_client_of_0_8_is_sent_the_close_of_0_8() {
         let mut close = close(530, &closed(101));
         // connection.close has another number there.
         close[10] = 60;
-        gate.turns(Client, publish(101), &close);
+        gate.converts(Client, publish(101), &close);
         gate.sends(Client, close);
     }
 }
@@ -164,7 +164,7 @@ fn the_broker_answers_an_unknown_version() {
         let mut gate = new(Terms::DEFAULT);
         gate.forwards(Client, header);
         gate.drops(Broker, &HEADER[..6]);
-        gate.turns(Broker, &HEADER[6..], HEADER);
+        gate.converts(Broker, &HEADER[6..], HEADER);
         gate.drops(Broker, b"and more");
         assert_eq!(gate.meter.reports, []);
     }

@@ -8,14 +8,14 @@ fn refused() -> TestGate {
     gate.forwards(Client, publish(10));
     let message = Message::on(1, 101);
     gate.drops(Client, message.publish());
-    gate.turns(Client, message.header(), refused_for_broker(101));
+    gate.converts(Client, message.header(), refused_for_broker(101));
     gate
 }
 
 /// The same, after the broker's answer.
 fn closed_on_both_sides() -> TestGate {
     let mut gate = refused();
-    gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+    gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
     gate
 }
 
@@ -26,7 +26,7 @@ fn a_refused_channel_is_closed_towards_the_broker_and_then_towards_the_client() 
     gate.sends_nothing();
     // The broker's frames before its close-ok may be confirms.
     gate.forwards(Broker, [ack(1, 1, false), deliver(50, "c", 1)].concat());
-    gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+    gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
     gate.drops(Broker, ack(1, 2, false));
     gate.drops(Client, channel_close_ok(1));
     assert_eq!(gate.refused(), [(101, Action::Detach)]);
@@ -64,7 +64,7 @@ fn a_close_of_a_peer_may_cross_that_of_sizegate() {
         let mut gate = refused();
         gate.drops(Client, &own);
         let both = [refused_for_client(101), channel_close_ok(1)].concat();
-        gate.turns(Broker, channel_close_ok(1), both);
+        gate.converts(Broker, channel_close_ok(1), both);
         gate.drops(Client, answer);
         gate.forwards(Client, channel_open(1));
     }
@@ -78,7 +78,7 @@ fn a_close_of_a_peer_may_cross_that_of_sizegate() {
     let mut gate = refused();
     gate.drops(Broker, &own);
     gate.sends(Broker, channel_close_ok(1));
-    gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+    gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
 
     // Some clients open the channel again without close-ok.
     let mut gate = closed_on_both_sides();

@@ -14,7 +14,7 @@ const SHUT_DOWN: Ending = Ending {
 /// Lets the client leave. Returns whether the gate closes the connection with the broker first.
 fn leave(gate: &mut TestGate) -> bool {
     let waits = gate.gate.client_left();
-    gate.settle();
+    gate.run_steps();
     waits
 }
 
@@ -28,7 +28,7 @@ fn a_message_over_the_limit_closes_the_connection_at_its_content_header() {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Close));
         gate.forwards(Client, publish(100));
         gate.drops(from, method);
-        gate.turns(from, message.header(), close(530, &text));
+        gate.converts(from, message.header(), close(530, &text));
         gate.sends(from, close(530, &text));
         assert_eq!(gate.refused(), [(101, Action::Close)]);
         // Both sides may send anything before close-ok.
@@ -57,10 +57,10 @@ fn a_close_is_sent_between_two_frames() {
     let body = delivery.body_in(50);
     let (first, rest) = body.split_at(20);
     gate.forwards(Broker, first);
-    gate.turns(Client, publish(101), close(530, &closed(101)));
+    gate.converts(Client, publish(101), close(530, &closed(101)));
     gate.sends(Client, b"");
     // The rest of the frame is forwarded, and the next frame is not.
-    gate.turns(
+    gate.converts(
         Broker,
         rest,
         [&rest[..58 - 20], &close(530, &closed(101))].concat(),
@@ -239,7 +239,7 @@ fn confirms_are_still_renumbered_after_a_half_close() {
     gate.forwards(Client, publish(100));
     assert!(leave(&mut gate));
     gate.drops(Broker, Message::on(1, 101).delivered("c", 1));
-    gate.turns(
+    gate.converts(
         Broker,
         [ack(1, 1, false), close_ok()].concat(),
         ack(1, 2, false),

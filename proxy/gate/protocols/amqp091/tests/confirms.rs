@@ -16,8 +16,8 @@ fn confirms_have_the_numbers_of_the_client() {
     gate.forwards(Broker, ack(1, 1, false));
     // All other bits of a frame are kept.
     let nack = |tag: u64| method(1, (60, 120), &[&tag.to_be_bytes(), &[0b110]]);
-    gate.turns(Broker, nack(2), nack(3));
-    gate.turns(Broker, ack(1, 3, true), ack(1, 5, true));
+    gate.converts(Broker, nack(2), nack(3));
+    gate.converts(Broker, ack(1, 3, true), ack(1, 5, true));
     // Tag 0 stands for all outstanding publishes.
     gate.forwards(Broker, ack(1, 0, true));
     assert_eq!(
@@ -51,8 +51,8 @@ fn a_publisher_that_repeats_a_refused_message_ten_times_loses_its_channel() {
         gate.drops(Client, publish(101));
         gate.sends(Client, nack(1, tag, false));
     }
-    gate.turns(Client, publish(101), refused_for_broker(101));
-    gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+    gate.converts(Client, publish(101), refused_for_broker(101));
+    gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
     assert_eq!(
         gate.refused(),
         [(101, Action::Reject), (101, Action::Detach)]
@@ -101,13 +101,13 @@ fn a_publisher_that_does_not_wait_for_nacks_keeps_its_channel() {
 }
 
 #[test]
-fn a_publisher_that_repeats_several_refused_messages_in_turn_loses_its_channel() {
+fn a_publisher_that_repeats_several_refused_messages_alternately_loses_its_channel() {
     let mut gate = confirming(Terms::DEFAULT);
     for size in [101, 102].into_iter().cycle().take(100) {
         gate.drops(Client, publish(size));
         gate.sent_to(Client);
     }
-    gate.turns(Client, publish(101), refused_for_broker(101));
+    gate.converts(Client, publish(101), refused_for_broker(101));
 }
 
 /// Opens connections with confirms for one client of one sizegate.

@@ -66,7 +66,7 @@ fn an_older_py_amqp_keeps_its_confirms_on_a_channel_that_sizegate_has_closed() {
         if is_restored {
             reopened.extend(confirm_select(channel, true));
         }
-        gate.turns(
+        gate.converts(
             Client,
             [channel_close_ok(channel), channel_open(channel)].concat(),
             reopened,

@@ -14,7 +14,7 @@ fn assert_malformed(gate: &mut TestGate, from: Side, input: &[u8], at: usize, wh
         "{what} at byte {at} of the frame, sent by the {}",
         from.as_str()
     );
-    gate.turns(from, input, close(320, &text));
+    gate.converts(from, input, close(320, &text));
     gate.sends(from, close(what.reply_code(), &text));
     gate.drops(from.other(), close_ok());
     gate.has_ended(Ending::by(from, Reason::Malformed));
@@ -162,7 +162,7 @@ fn a_gate_that_only_observes_forwards_everything() {
             assert_eq!(gate.meter.reports.len(), 1);
             // The end of the last frame is unknown, so no close can follow.
             assert!(!gate.gate.client_left());
-            gate.settle();
+            gate.run_steps();
             gate.sends_nothing();
         }
         let mut gate = opened(terms);

@@ -1,4 +1,4 @@
-//! Deliveries over the limit are dropped, and the broker is answered in the client's place.
+//! Deliveries over the limit are dropped, and the broker is answered on the client's behalf.
 
 use super::*;
 
@@ -143,7 +143,7 @@ fn basic_get_is_not_repeated_if_the_answer_would_be_out_of_order() {
     gate.forwards(Broker, [small.got(2), get_empty(1)].concat());
     for later in [get(1, false), consume(1, "d", false, false)] {
         gate.forwards(Client, [get(1, true), later].concat());
-        gate.turns(Broker, large.got(3), get_empty(1));
+        gate.converts(Broker, large.got(3), get_empty(1));
         gate.sends_nothing();
         gate.forwards(Broker, [get_empty(1), consume_ok(1, "d")].concat());
     }
@@ -161,7 +161,7 @@ fn a_rollback_is_followed_by_the_rejects_that_it_undoes() {
     assert_action(&mut gate, "c", 2, Action::Reject);
     assert_action(&mut gate, "c", 3, Action::Reject);
     for _ in 0..2 {
-        gate.turns(
+        gate.converts(
             Client,
             tx(1, 30),
             [tx(1, 30), reject(1, 2), reject(1, 3)].concat(),
@@ -187,7 +187,7 @@ fn a_delivery_over_the_limit_can_close_its_channel() {
         // The broker does not know about the close yet, and settles these messages itself.
         gate.drops(Broker, &delivery);
         gate.forwards(Broker, deliver(100, "c", 3));
-        gate.turns(Broker, channel_close_ok(1), &close);
+        gate.converts(Broker, channel_close_ok(1), &close);
         gate.drops(Client, channel_close_ok(1));
         gate.sends_nothing();
         assert_eq!(gate.refused(), [(101, Action::Detach), (101, Action::Drop)]);
@@ -204,7 +204,7 @@ fn a_channel_is_closed_after_the_content_that_the_client_is_sending() {
     gate.sends_nothing();
     gate.adds(Client, message.body_in(90), close.clone());
     gate.drops(Client, message.published());
-    gate.turns(Broker, channel_close_ok(1), close);
+    gate.converts(Broker, channel_close_ok(1), close);
 
     // If the broker closes the channel first, sizegate does not.
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));

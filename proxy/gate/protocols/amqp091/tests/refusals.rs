@@ -80,7 +80,7 @@ fn a_refusal_closes_the_channel_of_a_transaction() {
     gate.drops(Client, publish(101));
     gate.sends(Client, nack(1, 1, false));
     let close = channel_close(2, 406, &closed(101), false);
-    gate.turns(Client, Message::on(2, 101).published(), close);
+    gate.converts(Client, Message::on(2, 101).published(), close);
     assert_eq!(
         gate.refused(),
         [(101, Action::Reject), (101, Action::Detach)]
@@ -185,7 +185,7 @@ fn a_publish_waits_for_its_content_header_and_other_channels_do_not_wait() {
     let (one, two) = (Message::on(1, 100), Message::on(2, 100));
     gate.drops(Client, one.publish());
     gate.forwards(Client, two.published());
-    gate.turns(Client, one.content(), one.published());
+    gate.converts(Client, one.content(), one.published());
     // The publish counts as the client's bytes.
     assert_eq!(gate.meter.released[0], one.publish().len() as u64);
 }

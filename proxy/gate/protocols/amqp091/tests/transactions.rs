@@ -8,7 +8,7 @@ use super::*;
 const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
 const IDLE: Option<Duration> = Some(Duration::from_secs(3));
 const BATCH: Option<Duration> = Some(Duration::from_secs(60));
-/// The place of that flag in a basic.deliver to a consumer with a name of one letter.
+/// The offset of that flag in a basic.deliver to a consumer with a name of one letter.
 const REDELIVERED_AT: usize = 21;
 
 /// Plays steps on channel 1, in a transaction. `a` and `b` start these consumers. `small:a` and `large:a` are
@@ -88,7 +88,7 @@ fn a_blocked_consumer_gets_the_reason_and_the_broker_no_commit() {
     assert!(gate.tick());
     let close = channel_close(1, 406, &closed_receiving(101), false);
     gate.sends(Broker, &close);
-    gate.turns(Broker, channel_close_ok(1), &close);
+    gate.converts(Broker, channel_close_ok(1), &close);
     assert_eq!(gate.next_tick(), None);
 }
 

@@ -13,12 +13,12 @@ fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result()
         gate.forwards(Client, request);
         gate.forwards(Broker, answer);
         let work = [cancel(1, "c", true), publish(101), ack(1, 1, false)].concat();
-        gate.turns(
+        gate.converts(
             Client,
             work,
             [cancel(1, "c", true), refused_for_broker(101)].concat(),
         );
-        gate.turns(Broker, channel_close_ok(1), refused_for_client(101));
+        gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
         assert_eq!(gate.refused(), [(101, Action::Detach)]);
     }
 }

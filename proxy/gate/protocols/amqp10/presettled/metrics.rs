@@ -86,9 +86,9 @@ impl PresettledOutcome {
     }
 }
 
-/// The place of the number of deliveries without an outcome.
+/// The index of the number of deliveries without an outcome.
 pub(crate) const UNSETTLED: usize = 0;
-/// The place of the number of deliveries that were settled again for a client.
+/// The index of the number of deliveries that were settled again for a client.
 pub(crate) const RESTORED: usize = 6;
-/// The place of the number of deliveries on links that sizegate has detached.
+/// The index of the number of deliveries on links that sizegate has detached.
 pub(crate) const DROPPED: usize = 7;

@@ -16,7 +16,7 @@ fn connack_with(code: u8, properties: &[u8]) -> Vec<u8> {
 fn assert_connack(terms: Terms, properties: &[u8], received: &[u8], expected: &[u8]) -> TestGate {
     let mut gate = new(terms);
     gate.forwards(Client, connect(V5, properties, 2, &[]));
-    gate.turns(Broker, received, expected);
+    gate.converts(Broker, received, expected);
     gate
 }
 
@@ -111,7 +111,7 @@ fn answers_follow_the_changed_connack() {
     ] {
         let mut gate = new(TERMS.on_oversize(on_oversize));
         let connect = connect(V5, &[], 2, &[]);
-        gate.turns(
+        gate.converts(
             Client,
             [&connect[..], &publish(V5, 1, 1, 501)].concat(),
             &connect,

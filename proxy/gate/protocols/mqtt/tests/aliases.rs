@@ -23,7 +23,7 @@ fn the_topic_of_a_refused_message_is_inserted_into_the_next_message_with_its_ali
     for from in [Client, Broker] {
         gate.forwards(from, aliased("old", 1, b""));
         gate.drops(from, aliased("new", 1, LARGE));
-        gate.turns(from, aliased("", 1, b"one"), aliased("new", 1, b"one"));
+        gate.converts(from, aliased("", 1, b"one"), aliased("new", 1, b"one"));
         gate.forwards(from, aliased("", 1, b"two"));
         gate.drops(from, aliased("a", 2, LARGE));
         gate.forwards(from, [aliased("b", 2, b"x"), aliased("", 2, b"y")].concat());
@@ -50,7 +50,7 @@ fn a_message_has_the_size_and_the_address_that_it_has_with_its_topic() {
             gate.feed(Client, &aliased(&topic, 1, first));
             gate.sent_to(Broker);
             let passes = limit == complete.len();
-            gate.turns(
+            gate.converts(
                 Client,
                 aliased("", 1, b"exactly"),
                 if passes { &expected[..] } else { b"" },
@@ -71,7 +71,7 @@ fn a_message_has_the_size_and_the_address_that_it_has_with_its_topic() {
     gate.drops(Broker, aliased("a/topic/of/20/bytes.", 1, LARGE));
     gate.drops(Broker, aliased("", 1, &[b'x'; 13]));
     let fits = aliased("a/topic/of/20/bytes.", 1, &[b'x'; 12]);
-    gate.turns(Broker, aliased("", 1, &[b'x'; 12]), fits);
+    gate.converts(Broker, aliased("", 1, &[b'x'; 12]), fits);
 }
 
 #[test]

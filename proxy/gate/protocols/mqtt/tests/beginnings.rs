@@ -16,7 +16,7 @@ fn the_client_is_claimed_by_its_connect_and_accepted_by_the_connack() {
     let (first, last) = connect.split_at(connect.len() - 1);
     gate.drops(Client, first);
     assert_eq!(gate.gate.phase(), Phase::Unidentified);
-    gate.turns(Client, last, &connect);
+    gate.converts(Client, last, &connect);
     assert_eq!(gate.gate.phase(), Phase::Claimed);
     let identity = gate.gate.identity();
     assert_eq!((identity.user, identity.client), (Some("alice"), Some("c")));
@@ -39,7 +39,7 @@ fn refusals_follow_the_connack_and_are_dropped_if_the_broker_refuses_the_client(
             publish(V5, 2, 3, 102),
         ]
         .concat();
-        gate.turns(
+        gate.converts(
             Client,
             [&connect[..], &messages].concat(),
             [&connect[..], &small].concat(),
@@ -63,7 +63,7 @@ fn the_input_before_the_connack_has_a_limit() {
         let messages = publish(V5, 0, 0, 100).repeat(10);
         // The CONNECT has 16 bytes. With five messages that makes 516.
         let first = [&connect[..], &messages[..400]].concat();
-        gate.turns(Client, [&connect[..], &messages].concat(), first);
+        gate.converts(Client, [&connect[..], &messages].concat(), first);
         assert!(gate.waits(Client));
         gate.forwards(Broker, connack(V5, code));
         gate.sends(Broker, if passes { &messages[400..] } else { b"" });

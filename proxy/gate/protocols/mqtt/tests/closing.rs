@@ -86,19 +86,19 @@ fn a_disconnect_waits_for_the_end_of_a_packet_and_for_the_connack() {
         (vec![0x30, 1, 0], refusing_connack(0x95, &reason(101))),
     ] {
         let mut gate = new(CLOSE);
-        gate.turns(
+        gate.converts(
             Client,
             [&connect[..], &publish(V5, 0, 0, 101)].concat(),
             &connect,
         );
         gate.sends(Client, b"");
-        gate.turns(Broker, answer, expected);
+        gate.converts(Broker, answer, expected);
         assert!(gate.ending(Broker).is_some());
     }
     let mut gate = new(CLOSE);
     gate.forwards(Client, &connect);
     let reason = reason(102).replace("--max-message-size", "--max-receive-size");
-    gate.turns(
+    gate.converts(
         Broker,
         publish(V5, 0, 0, 102),
         refusing_connack(0x95, &reason),
@@ -183,7 +183,7 @@ fn nothing_is_sent_after_the_disconnect_of_a_side() {
         let refused = publish(level, 1, 11, 1_000);
         gate.drops(Broker, &refused[..500]);
         let small = publish(level, 0, 0, 50);
-        gate.turns(
+        gate.converts(
             Client,
             [&small[..], &[0xE0, 0], &small].concat(),
             [&small[..], &[0xE0, 0]].concat(),

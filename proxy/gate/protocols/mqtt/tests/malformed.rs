@@ -29,7 +29,7 @@ fn a_packet_that_hides_the_next_messages_ends_the_connection() {
         let small = publish(V5, 1, 1, 50);
         let input = [&small[..], &input, &small].concat();
         let mut gate = connected(Terms::DEFAULT, V5);
-        gate.turns(Client, &input, &small);
+        gate.converts(Client, &input, &small);
         gate.sends(Client, with_reason(0xE0, &[0x81], why));
         gate.has_ended(Ending::by(Client, Reason::Malformed));
         for terms in OBSERVING {

@@ -111,7 +111,7 @@ fn a_rule_for_a_topic_applies_to_each_message_also_with_an_alias_and_to_the_will
     for (topic, passes) in [("big", true), ("small", false)] {
         let will = [&[0][..], &string(topic), &string(&"p".repeat(150))].concat();
         let connect = connect(V5, &[], 0x06, &will);
-        new(terms).turns(Client, &connect, if passes { &connect[..] } else { b"" });
+        new(terms).converts(Client, &connect, if passes { &connect[..] } else { b"" });
     }
 }
 

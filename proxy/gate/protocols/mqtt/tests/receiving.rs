@@ -88,7 +88,11 @@ fn properties_that_the_broker_adds_do_not_count() {
         (v311("a/b"), V5, v5("a/bc", &added), false),
     ] {
         let terms = Terms::DEFAULT.limits([0, sent.len() as u64]);
-        connected(terms, level).turns(Broker, &received, if passes { &received[..] } else { b"" });
+        connected(terms, level).converts(
+            Broker,
+            &received,
+            if passes { &received[..] } else { b"" },
+        );
     }
 }
 
@@ -142,7 +146,7 @@ fn a_refusal_waits_for_the_clients_acknowledgements_of_earlier_messages() {
         let own = |id| ack(first, id);
         let expected = [&own(1), &refusal[0], &own(4), &refusal[1], &vec![0xC0, 0]];
         let expected: Vec<u8> = expected.into_iter().flatten().copied().collect();
-        gate.turns(Client, [own(1), own(4), vec![0xC0, 0]].concat(), expected);
+        gate.converts(Client, [own(1), own(4), vec![0xC0, 0]].concat(), expected);
     }
 }
 
@@ -153,7 +157,7 @@ fn an_incomplete_header_of_the_client_does_not_delay_a_refusal() {
     gate.drops(Client, &message[..3]);
     gate.drops(Broker, publish(V311, 1, 10, 101));
     gate.sends(Broker, ack(0x40, 10));
-    gate.turns(Client, &message[3..], &message);
+    gate.converts(Client, &message[3..], &message);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn properties_count_only_if_the_payload_is_not_the_size() {
     ] {
         let terms = Terms::DEFAULT.message_size(MessageSize::Payload);
         let mut gate = connected(terms, V5);
-        gate.turns(Client, &message, if passes { &message[..] } else { b"" });
+        gate.converts(Client, &message, if passes { &message[..] } else { b"" });
     }
 }
 
@@ -157,14 +157,14 @@ fn the_receiver_answers_the_pubrel_of_a_repeated_message_in_a_resumed_session() 
                 assert_eq!((answer[0], &answer[2..4]), (0x50, &[0, 10][..]));
                 assert!(!resumes || answer.len() == 4, "a success");
                 let pubrel = ack(0x62, 10);
-                gate.turns(from, &pubrel, if resumes { &pubrel[..] } else { b"" });
+                gate.converts(from, &pubrel, if resumes { &pubrel[..] } else { b"" });
             }
         }
     }
 }
 
 #[test]
-fn a_refusal_keeps_its_place_among_the_acknowledgements_of_the_broker() {
+fn a_refusal_keeps_its_position_among_the_acknowledgements_of_the_broker() {
     for (qos, first) in [(1, 0x40), (2, 0x50)] {
         let mut gate = connected(Terms::DEFAULT, V5);
         for (id, len) in [(1, 50), (2, 101), (3, 50), (4, 50), (5, 101)] {
@@ -172,7 +172,7 @@ fn a_refusal_keeps_its_place_among_the_acknowledgements_of_the_broker() {
         }
         gate.sends(Client, b"");
         let ordered = [ack(first, 1), refusal(first, 2, 101), ack(first, 3)];
-        gate.turns(
+        gate.converts(
             Broker,
             [ack(first, 1), ack(first, 3)].concat(),
             ordered.concat(),

@@ -221,6 +221,6 @@ impl Settlements {
     }
 }
 
-/// How many of the latest entries are compared. Few links of a session send in turn, but there may be as
+/// How many of the latest entries are compared. Few links of a session send alternately, but there may be as
 /// many addresses as deliveries.
 const FEW: usize = 4;

@@ -112,7 +112,7 @@ fn a_drain_closes_the_connection_with_the_broker_between_two_frames() {
     let (front, rest) = message.split_at(50);
     raw.passes(Side::Client, front);
     raw.gate.gate.hang_up();
-    raw.gate.settle();
+    raw.gate.run_steps();
     assert_eq!(raw.received(Side::Broker), NOTHING);
     raw.becomes(Side::Client, rest, &[rest, &close()].concat());
     assert_eq!(raw.received(Side::Client), NOTHING);
@@ -128,7 +128,7 @@ fn the_broker_receives_one_close_after_its_client_has_left() {
             raw.passes(Side::Client, &close());
         }
         assert!(raw.gate.gate.client_left(), "the broker has to answer");
-        raw.gate.settle();
+        raw.gate.run_steps();
         let expected = if closes_first { vec![] } else { close() };
         assert_eq!(raw.received(Side::Broker), expected);
         assert_eq!(raw.gate.ending(Side::Client), None);

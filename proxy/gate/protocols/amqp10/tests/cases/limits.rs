@@ -259,7 +259,7 @@ fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
         "activemq.management",
         "orders/$management",
     ];
-    // Before the broker's open, the broker may turn out to be RabbitMQ.
+    // Before the broker's open, the broker may prove to be RabbitMQ.
     for broker in [rabbitmq_hello(), Vec::new()] {
         for address in addresses {
             let limit = Limit::new(ByteSize(100), "");

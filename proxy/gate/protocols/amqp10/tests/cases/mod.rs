@@ -192,8 +192,8 @@ fn assert_is_rejected(octets: &[u8], id: u32, size: usize) {
 fn assert_is_detached(octets: &[u8], channel: Channel, handle: Handle) {
     let frame = frame(octets);
     let detach = frame.detach().expect("a detach");
-    let place = (frame.header.channel, detach.handle, detach.closed);
-    assert_eq!(place, (channel, handle, true));
+    let found = (frame.header.channel, detach.handle, detach.closed);
+    assert_eq!(found, (channel, handle, true));
     let error = detach.error.expect("a reason");
     let text = error.description.unwrap_or_default();
     assert_texts(error.condition, text, None, LIMIT as usize, Side::Client);

@@ -101,7 +101,7 @@ impl Play {
 
     pub(super) fn ends(&self, link: usize, refusals: Refusals) -> Option<Ends<'_>> {
         let side = self.links[link].sender;
-        let (from, to) = (self.place(link, side)?, self.place(link, side.other())?);
+        let (from, to) = (self.indices(link, side)?, self.indices(link, side.other())?);
         let (sender, receiver) = (from.1, to.1);
         let from = &self.conversation.peer(side).sessions[from.0];
         let to = &self.conversation.peer(side.other()).sessions[to.0];

@@ -78,7 +78,7 @@ impl Play {
     }
 
     /// The indices of a link at a side, if the side knows the link.
-    pub(super) fn place(&self, link: usize, side: Side) -> Option<(usize, usize)> {
+    pub(super) fn indices(&self, link: usize, side: Side) -> Option<(usize, usize)> {
         let PlayedLink { terms, client, .. } = &self.links[link];
         if side == Side::Client {
             return Some(*client);
@@ -92,7 +92,7 @@ impl Play {
 
     /// The peer at one end of a link, with the indices of the link, if the peer has attached the link.
     fn end(&mut self, link: usize, side: Side) -> Option<(&mut Peer, usize, usize)> {
-        let (session, at) = self.place(self.current[link % self.current.len()], side)?;
+        let (session, at) = self.indices(self.current[link % self.current.len()], side)?;
         let peer = self.conversation.peer_mut(side);
         let is_up = peer.sessions[session].links[at].life == Life::Attached && !peer.said_close;
         is_up.then_some((peer, session, at))
@@ -275,7 +275,7 @@ impl Play {
 
     fn assert_sent(&self, link: usize) {
         let side = self.links[link].sender;
-        let Some((session, at)) = self.place(link, side) else {
+        let Some((session, at)) = self.indices(link, side) else {
             return;
         };
         let peer = self.conversation.peer(side);
