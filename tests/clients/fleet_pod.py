@@ -7,11 +7,13 @@ import resource
 import socket
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 DEVICES = 2_500
 # More than the sockets of a device take, and no more than the broker can hold for each.
 FIRMWARE = b"\x30\xff\xff\x03\0\x0afirmware/a".ljust(4 + 0xFFFF, b"f")
 STALL_SECONDS = 30
+READERS = 100
 host, port, fits = sys.argv[1], int(sys.argv[2]), sys.argv[3] == "fits"
 
 
@@ -52,6 +54,8 @@ publisher.sendall(FIRMWARE)
 time.sleep(STALL_SECONDS)
 publisher.sendall(b"\xc0\0")
 assert read(publisher, 2) == b"\xd0\0", "another client is not served"
-served = sum(map(has_firmware, devices))
+# Many at once, because a nearly full sidecar keeps its buffers small, and each download then takes half a second.
+with ThreadPoolExecutor(READERS) as pool:
+    served = sum(pool.map(has_firmware, devices))
 print(f"{len(devices)} of {DEVICES} devices have connected, and {served} have received the message")
 assert served == DEVICES if fits else 0 < served < DEVICES

@@ -1,4 +1,4 @@
-"""The clients of tests/pod: paho_pod.py HOST PORT
+"""The clients of tests/pod: paho_pod.py HOST PORT SUBSCRIBERS
 
 Expects the limits of proxy/deploy/mosquitto-sidecar.yaml. A client reads only while `run_until` runs it.
 """
@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import paho.mqtt.client as mqtt
 
-SUBSCRIBERS = 200
+SUBSCRIBERS = int(sys.argv[3])
 FIRMWARE = random.Random(1).randbytes(1_000_000)
 # Long enough for an emulated node to fill all socket buffers, and for three liveness probes.
 STALL_SECONDS = 30
