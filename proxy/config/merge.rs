@@ -28,7 +28,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
     if files.is_empty() {
         return Ok(None);
     }
-    let (mut draft, place) = other_lines(&files);
+    let (mut draft, position) = other_lines(&files);
     let defaults = files.iter().filter_map(File::default);
     if let Some(largest) = defaults.reduce(LimitLine::larger)
         && let Some(first) = files.iter().find_map(File::default)
@@ -38,19 +38,19 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
         line.set_largest(largest.largest);
         line.resize(first.size, largest.size);
     }
-    draft.lines.splice(place..place, rule_lines(&files));
+    draft.lines.splice(position..position, rule_lines(&files));
     draft.remove_comments(IDLE);
     Ok(Some(draft.to_string()))
 }
 
-/// All lines but the rules for sending, each setting once, and the place of the first such rule among them.
+/// All lines but the rules for sending, each setting once, and the position of the first such rule among them.
 fn other_lines(files: &[File<'_>]) -> (Draft, usize) {
-    let (mut draft, mut settings, mut place) = (Draft::default(), HashSet::new(), None);
+    let (mut draft, mut settings, mut position) = (Draft::default(), HashSet::new(), None);
     for file in files {
         let mut added = Vec::new();
         for line in &file.draft.lines {
             if let Some(SendLimit::Rule(_)) = line.sets {
-                place.get_or_insert(draft.lines.len());
+                position.get_or_insert(draft.lines.len());
                 continue;
             }
             let names = Vec::from_iter(file.settings(line).into_iter().map(|it| it.name));
@@ -64,7 +64,7 @@ fn other_lines(files: &[File<'_>]) -> (Draft, usize) {
         let tail = file.draft.tail.iter().filter(|&it| !known.contains(it));
         draft.tail.extend(tail.cloned());
     }
-    (draft, place.unwrap_or(0))
+    (draft, position.unwrap_or(0))
 }
 
 /// The lines of the united rules for sending.

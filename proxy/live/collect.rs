@@ -13,11 +13,13 @@ use tokio::task::spawn_blocking;
 use super::report::{
     AddressReport, ClientDirection, ClientName, ClientReport, Count, DirectionReport, FullReport,
     GroupDirection, GroupReport, Latest, LiveReport, MessageReport, OtherLimit, OtherRefusal,
-    OtherRefusals, OversizedReport, RuleReport, VolumeReport,
+    OtherRefusals, OversizedReport, RemoteGuestReport, RuleReport, VolumeReport,
 };
 use super::suggest::{Suggested, Watched, suggest};
 use crate::config::size_text;
-use crate::telemetry::traffic::{MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, SizeClass};
+use crate::telemetry::traffic::{
+    MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, REMOTE_GUEST, SizeClass,
+};
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
 
 /// Where the facts come from.
@@ -74,7 +76,7 @@ impl LiveFacts {
             traffic,
             clients,
         };
-        let (flows, problems) = (traffic.flows(), self.problems());
+        let (classes, problems) = (traffic.size_classes(), self.problems());
         let oversized = traffic.latest_oversized().into_iter();
         let oversized = Vec::from_iter(oversized.map(|(it, verdict)| OversizedReport {
             message: message(it),
@@ -83,9 +85,9 @@ impl LiveFacts {
         let all = traffic.latest(self.metrics.sums());
         let [sent, received] = Direction::ALL.map(|it| now.direction(it, pick(it, all)));
         let (clients, by_client) = now.clients.iter().filter_map(|it| now.client(it)).unzip();
-        let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&flows));
+        let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&classes));
         let watched = Watched {
-            flows: &flows,
+            classes: &classes,
             problems: &problems,
             time: traffic.uptime(),
         };
@@ -108,9 +110,9 @@ impl LiveFacts {
                 received: received.0,
                 clients,
             },
-            remote_guest: traffic.remote_guests().report(),
+            remote_guest: remote_guest(&problems),
             by_user: sorted(now.users()),
-            by_address: now.addresses(&flows),
+            by_address: now.addresses(&classes),
             by_client: sorted(by_client),
             rules,
             unlisted_rules,
@@ -126,13 +128,7 @@ impl LiveFacts {
         let traffic = self.metrics.traffic();
         let brokers = self.metrics.brokers().unreachable().into_iter();
         let brokers = brokers.map(|it| ProblemReport::new("broker unreachable", &it));
-        let guest = traffic.remote_guests().report().map(|it| ProblemReport {
-            peer: Some(it.peer),
-            count: it.logins,
-            age_seconds: it.age_seconds,
-            ..ProblemReport::new("remote guest accepted", "add --local-user guest")
-        });
-        Vec::from_iter(brokers.chain(guest).chain(traffic.problems().report()))
+        Vec::from_iter(brokers.chain(traffic.problems().report()))
     }
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
@@ -216,9 +212,9 @@ impl Snapshot<'_> {
     }
 
     /// For each limit in force, the largest message that it permits of those sent before the last reload.
-    fn largest_before_reload(&self, flows: &[SizeClass]) -> HashMap<Arc<str>, u64> {
+    fn largest_before_reload(&self, classes: &[SizeClass]) -> HashMap<Arc<str>, u64> {
         let mut sizes = HashMap::new();
-        for note in flows.iter().map(|flow| &flow.largest) {
+        for note in classes.iter().map(|class| &class.largest) {
             if note.reloads == self.traffic.reloads() || note.verdict == VerdictKind::Denied {
                 continue;
             }
@@ -310,11 +306,11 @@ impl Snapshot<'_> {
         }))
     }
 
-    /// The addresses of flows that are sorted by size.
-    fn addresses(&self, flows: &[SizeClass]) -> Vec<AddressReport> {
+    /// The addresses of classes that are sorted by size.
+    fn addresses(&self, classes: &[SizeClass]) -> Vec<AddressReport> {
         let mut rows = BTreeMap::new();
-        for flow @ SizeClass { largest, .. } in flows {
-            let address = match flow.prefix.as_deref() {
+        for class @ SizeClass { largest, .. } in classes {
+            let address = match class.prefix.as_deref() {
                 None if !largest.address.is_empty() => largest.address.clone(),
                 prefix => format!("{}…", prefix.unwrap_or_default()),
             };
@@ -328,11 +324,11 @@ impl Snapshot<'_> {
                     over_limit: 0,
                 });
             let user = String::from(match largest.client.user {
-                _ if flow.has_several_users => "(many users)",
+                _ if class.has_several_users => "(many users)",
                 Some(_) => largest.user().unwrap_or("(unverified user)"),
                 None => NO_USER,
             });
-            row.over_limit += flow.over_limit;
+            row.over_limit += class.over_limit;
             row.users
                 .extend((!row.users.contains(&user)).then_some(user));
         }
@@ -395,6 +391,16 @@ impl Snapshot<'_> {
         };
         (report, if is_exact { 0 } else { known_from })
     }
+}
+
+/// The problem of remote guests, which the report also has under a key of its own.
+fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
+    let problem = problems.iter().find(|it| it.kind == REMOTE_GUEST)?;
+    Some(RemoteGuestReport {
+        logins: problem.count,
+        peer: problem.peer?,
+        age_seconds: problem.age_seconds,
+    })
 }
 
 /// The amount of a quota as it would be typed, such as `20msg/s`.

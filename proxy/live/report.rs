@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 pub use super::collect::LiveFacts;
-use crate::telemetry::traffic::{ProblemReport, RemoteGuestReport};
+use crate::telemetry::traffic::ProblemReport;
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -262,4 +262,15 @@ pub(super) struct RuleReport {
 pub(super) struct VolumeReport {
     pub(super) messages: u64,
     pub(super) bytes: u64,
+}
+
+/// The remote clients that a broker has accepted as `guest` because it saw a loopback address.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct RemoteGuestReport {
+    /// Their logins since the start.
+    pub(super) logins: u64,
+    /// The address of the latest one.
+    pub(super) peer: IpAddr,
+    /// The time since the latest one.
+    pub(super) age_seconds: u64,
 }

@@ -123,7 +123,7 @@ pub(super) enum Fit {
     Fold,
 }
 
-/// The place of a column in a row.
+/// The position of a column in a row.
 #[derive(Clone, Copy, Debug)]
 struct Column {
     width: usize,

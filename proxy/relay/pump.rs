@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use gate::internal::Recorder;
 use gate::{Ending, Gate, Meter, PerSide, Phase, Reason, Report, Side};
 use tokio::time::Instant;
 
@@ -178,7 +179,8 @@ impl<S: Socket> Pump<S> {
             self.shared.lifecycle.record_cut();
         }
         let mut meter = self.record.meter();
-        self.gate.finish(&mut meter);
+        self.gate
+            .finish_observed(&mut Recorder::new(&mut meter, &mut self.record));
         self.record.take(&mut meter, [0; 2], &*self.gate);
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
@@ -282,6 +284,7 @@ impl<S: Socket> Pump<S> {
                 cx,
                 gate,
                 meter,
+                observer: &mut self.record,
                 closing,
                 memory: &mut self.rest.allowance(self.shared.memory()),
             });

@@ -4,9 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use gate::contract::{Ceiling, LoginOutcome, set_note_scope};
-use gate::internal::MissedAnswer;
-use gate::policy::Mode;
+use gate::contract::{Ceiling, LoginOutcome};
+use gate::internal::{JudgedMessage, MissedAnswer, Observer};
 use gate::{
     Direction, Ending, Gate, Limits, Meter, OwnChanges, PerSide, Reason, Report, Side, VerdictKind,
 };
@@ -121,14 +120,11 @@ impl ConnectionRecord {
     /// The meter for the next turn.
     #[inline]
     pub(super) fn meter(&mut self) -> Meter {
-        let meter = self.metrics.traffic().meter(&mut self.traffic);
-        set_note_scope(self.traffic.scope());
-        meter
+        self.metrics.traffic().meter(&mut self.traffic)
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
     pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Gate) {
-        set_note_scope(0);
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
         if !self.has_login_outcome
             && let Some(outcome) = gate.login_outcome()
@@ -136,12 +132,10 @@ impl ConnectionRecord {
             self.take_login(outcome, gate);
         }
         self.protocol.add_turn(meter);
-        if let Some(limits) = gate.limits() {
-            limits.renew_samples(|| self.since.elapsed().as_secs());
-        }
-        self.metrics
-            .traffic()
-            .add(&mut self.traffic, meter, || self.details.fields(Some(gate)));
+        let fields = || self.details.fields(Some(gate));
+        let traffic = self.metrics.traffic();
+        traffic.add(&mut self.traffic, meter, fields);
+        traffic.add_samples(&mut self.traffic, fields);
         if meter.own != OwnChanges::default() {
             self.take_own(&meter.own);
         }
@@ -216,7 +210,7 @@ impl ConnectionRecord {
         match outcome {
             LoginOutcome::Refused(why) => Incident::Login(why).report(&self.metrics, &fields),
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
-                self.metrics.traffic().remote_guests().add(&fields);
+                self.metrics.traffic().problems().add_remote_guest(&fields);
             }
             LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
         }
@@ -311,18 +305,12 @@ impl ConnectionRecord {
         let limits = gate.limits();
         match report {
             Report::Refused(refusal) => {
-                let mut mode = Mode::DryRun;
                 if refusal.verdict == VerdictKind::Denied {
-                    mode = Mode::Enforce;
                     let vhost = limits.map_or(OTHER, Limits::vhost_label);
                     let group = limits.map_or(OTHER, Limits::group_label);
                     self.protocol
                         .denied(refusal.direction, refusal.action, vhost, group);
                 }
-                if let Some(policy) = limits.map(Limits::policy) {
-                    policy.count_excess(refusal.direction, &refusal.rule, mode, refusal.size);
-                }
-                traffic.note_oversized(&mut self.traffic, &fields, &refusal, limits);
                 let remarks = RefusalRemarks {
                     is_lower_bound: gate.is_lower_bound(position),
                     library: gate.library(),
@@ -337,7 +325,8 @@ impl ConnectionRecord {
                 }
                 log.refused_with(Instant::now(), &fields, refusal, remarks);
             }
-            Report::Large(large) => traffic.note(&mut self.traffic, &fields, &large, limits),
+            // The gate shows large messages to its observer instead.
+            Report::Large(_) => {}
             Report::ControlOversize {
                 side,
                 verdict,
@@ -352,6 +341,12 @@ impl ConnectionRecord {
                 Incident::Malformed(side, &what).report(&self.metrics, &fields);
             }
         }
+    }
+}
+
+impl Observer for ConnectionRecord {
+    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
+        self.metrics.traffic().observe(&mut self.traffic, message)
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) enum OwnSeries {
     Counter(IntCounter),
     Gauge {
         gauge: IntGauge,
-        /// The place of the counter for messages that are lost when their connection ends.
+        /// The index of the counter for messages that are lost when their connection ends.
         lost: usize,
     },
 }

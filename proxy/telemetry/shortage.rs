@@ -14,7 +14,7 @@ use crate::relay::ClientCounts;
 #[derive(Debug)]
 pub(crate) struct MemoryLimit {
     bytes: usize,
-    /// The limit and its place, such as `320Mi in /sys/fs/cgroup/memory.max`.
+    /// The limit and its source, such as `320Mi in /sys/fs/cgroup/memory.max`.
     name: String,
     /// The cost of the most expensive kind of client.
     cost: ClientCost,

@@ -23,6 +23,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
 
+use gate::internal::{JudgedMessage, Observer, Recorder};
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
 use gate::{Gate, Meter, Side, Step};
@@ -179,7 +180,12 @@ fn run(name: &str, messages: u64) {
 fn forward(gate: &mut dyn Gate, from: Side, mut bytes: &[u8], now: Instant) {
     let (mut meter, mut inject) = (Meter::default(), Vec::new());
     loop {
-        match gate.step(from, bytes, &mut meter, &mut inject) {
+        match gate.step_observed(
+            from,
+            bytes,
+            &mut Recorder::new(&mut meter, &mut Unasked),
+            &mut inject,
+        ) {
             Step::Forward(count) => bytes = &bytes[count as usize..],
             Step::More(_) if bytes.is_empty() => break,
             step => panic!("{step:?} instead of all bytes"),
@@ -187,4 +193,13 @@ fn forward(gate: &mut dyn Gate, from: Side, mut bytes: &[u8], now: Instant) {
     }
     black_box([gate.pending(Side::Client), gate.pending(Side::Broker)]);
     black_box((gate.next_tick(now), &meter));
+}
+
+/// An observer that asks for no message, as is usual in a stream of small ones.
+struct Unasked;
+
+impl Observer for Unasked {
+    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
+        panic!("{message:?} was not asked for")
+    }
 }

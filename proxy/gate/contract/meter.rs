@@ -1,12 +1,12 @@
 //! What a gate records: counts of messages, and reports for the log.
 //!
 //! The relay makes a meter for each turn of a connection and adds it to the shared metrics afterwards. A
-//! run of small messages then costs plain additions, and no access to shared memory.
+//! run of small messages then costs plain additions, and no access to shared memory. The protocols record their
+//! messages through `recorder`.
 
 use std::sync::Arc;
 
 use super::Side;
-use super::repeats::is_repeated;
 use crate::policy::{Action, Direction};
 
 /// Counts and reports of one turn.
@@ -53,45 +53,8 @@ impl Meter {
         size: u64,
         address: impl FnOnce() -> A,
     ) {
-        self.judged(direction, size, None, address);
-    }
-
-    /// Counts a judged message, and reports its refusal or, if it is large, its address. An allowed message
-    /// that may still be given up is counted by [`Unfinished`](crate::walk::Unfinished) instead.
-    #[inline(always)]
-    pub(crate) fn judged<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        refusal: Option<Refusal>,
-        address: impl FnOnce() -> A,
-    ) {
-        let verdict = refusal
-            .as_ref()
-            .map_or(VerdictKind::Allowed, |it| it.verdict);
-        self.message(direction, verdict, size);
-        match refusal {
-            Some(refusal) => self.reports.push(Report::Refused(refusal)),
-            None => self.note_if_large(direction, size, address),
-        }
-    }
-
-    /// Reports the address of an allowed message, if it is large.
-    #[inline(always)]
-    pub(crate) fn note_if_large<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
-        if !self.is_small(direction, size) {
-            self.note(direction, size, address().as_ref());
-        }
-    }
-
-    /// The address for [`Meter::judged`] of a message that is refused or known to be small.
-    pub(crate) fn no_address() -> &'static [u8] {
-        unreachable!("only a large message that is allowed is noted")
+        self.message(direction, VerdictKind::Allowed, size);
+        self.report_if_large(direction, size, address);
     }
 
     /// Whether a message of this size is counted without its address.
@@ -107,36 +70,46 @@ impl Meter {
         self.noted_from[direction as usize].wrapping_sub(1)
     }
 
-    /// Reports an allowed message with its address, unless that repeats an earlier report.
+    pub(super) fn set_noted_from(&mut self, direction: Direction, size: u64) {
+        self.noted_from[direction as usize] = size;
+    }
+
+    /// Copies an allowed message into a [`Report::Large`], for a caller that has no observer.
+    #[inline]
+    pub(super) fn report_if_large<A: AsRef<[u8]>>(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        address: impl FnOnce() -> A,
+    ) {
+        if !self.is_small(direction, size) {
+            self.report_large(direction, size, address().as_ref());
+        }
+    }
+
     #[cold]
-    fn note(&mut self, direction: Direction, size: u64, address: &[u8]) {
+    fn report_large(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
-        let is_repeated = is_repeated(direction, address, size);
         let has_enough = match direction {
             // Each address of large messages may need a rule.
             Direction::ToBroker if size > Self::MAX_UNNOTED => false,
-            Direction::ToBroker => is_repeated || self.reports.len() >= MAX_SMALL_NOTES,
+            Direction::ToBroker => self.reports.len() >= MAX_SMALL_REPORTS,
             Direction::ToClient => true,
         };
         if has_enough {
-            // Until the end of the turn, only larger messages are noted.
-            self.noted_from[direction as usize] = size.saturating_add(1);
+            self.set_noted_from(direction, size.saturating_add(1));
         }
-        if is_repeated {
-            return;
-        }
-        let address = String::from_utf8_lossy(address).into_owned();
         self.reports.push(Report::Large(LargeMessage {
             direction,
             size,
-            address,
+            address: String::from_utf8_lossy(address).into_owned(),
         }));
     }
 }
 
-/// The notes of a turn after which a small message is noted only if it is larger than the one before.
-const MAX_SMALL_NOTES: usize = 32;
-/// The most bytes of an address that are noted.
+/// The reports of a meter after which a small message is reported only if it is larger than the one before.
+const MAX_SMALL_REPORTS: usize = 32;
+/// The most bytes of an address that a [`LargeMessage`] has.
 const LONGEST_ADDRESS: usize = 1024;
 
 /// The verdict on a message: the label of `sizegate_messages_total`.
@@ -181,7 +154,7 @@ pub enum OwnMetricKind {
     /// It only grows.
     Counter,
     /// It counts messages that need an answer. The messages without one when their connection ends are
-    /// lost, and are moved to the counter at this index in the list.
+    /// lost, and are moved to the counter at this index of the list.
     Gauge {
         /// The index of the counter for lost messages.
         lost: usize,

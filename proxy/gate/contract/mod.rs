@@ -6,19 +6,22 @@
 //! metrics and log lines.
 
 mod ceiling;
+mod deprecated;
 #[cfg(test)]
 pub(crate) mod harness;
 mod login;
 mod meter;
 pub(crate) mod missed_answer;
 mod paced;
-mod repeats;
+pub(crate) mod recorder;
 mod step;
 
 use std::time::{Duration, Instant};
 
 #[doc(hidden)]
 pub use ceiling::Ceiling;
+#[allow(deprecated, reason = "it only passes the item on")]
+pub use deprecated::set_note_scope;
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{
@@ -27,7 +30,7 @@ pub use meter::{
 };
 #[doc(hidden)]
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
-pub use repeats::set_note_scope;
+pub(crate) use recorder::Recorder;
 pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
@@ -45,6 +48,18 @@ pub trait Gate: Send {
     /// `input` holds the bytes that were received and not decided on, possibly none. The bytes for
     /// [`Step::Inject`] are appended to `inject`, which is empty before the call.
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step;
+
+    /// The same, and shows judged messages to the observer of a recorder.
+    #[doc(hidden)]
+    fn step_observed(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+        inject: &mut Vec<u8>,
+    ) -> Step {
+        self.step(from, input, recorder, inject)
+    }
 
     /// Whether the stream from `from` has a step that needs no new input, such as sizegate's own frames
     /// or the end of the connection.
@@ -157,6 +172,12 @@ pub trait Gate: Send {
     /// Records the reports that still wait. Called once, after the last step.
     #[doc(hidden)]
     fn finish(&mut self, _meter: &mut Meter) {}
+
+    /// The same with an observer.
+    #[doc(hidden)]
+    fn finish_observed(&mut self, recorder: &mut Recorder<'_>) {
+        self.finish(recorder);
+    }
 
     /// Whether the size in a [`Report::Refused`] is only a lower bound. `position` is its index in the
     /// reports of the latest meter.

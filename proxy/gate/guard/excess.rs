@@ -36,7 +36,7 @@ impl Excess {
         self.verdict == VerdictKind::Denied
     }
 
-    /// The report for [`Meter::judged`](crate::Meter::judged).
+    /// The report for [`Recorder::over_limit`](crate::contract::Recorder::over_limit).
     #[cold]
     pub(crate) fn report(&self, from: Side, action: Action, address: Option<&[u8]>) -> Refusal {
         Refusal {

@@ -9,7 +9,7 @@
 //! | the client logs in | [`Guard::log_in`] |
 //! | the client is identified | [`Guard::identify`] |
 //! | the client is accepted | [`Guard::accept`] |
-//! | a message is judged | [`Meter::judged`] |
+//! | a message is judged | [`Recorder`](crate::contract::Recorder) |
 
 mod admission;
 mod escalation;

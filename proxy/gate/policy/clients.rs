@@ -181,20 +181,20 @@ impl Clients {
     fn add_vhosts<'a>(&mut self, patterns: impl Iterator<Item = &'a VhostPattern>) {
         let mut seen = HashSet::new();
         for pattern in patterns.filter(|&it| seen.insert(it)) {
-            let place = (
+            let priority = (
                 Fit::of_vhost(Some(pattern)),
                 Reverse(self.vhost_texts.len()),
             );
-            self.vhosts.insert(pattern.clone(), place);
+            self.vhosts.insert(pattern.clone(), priority);
             self.vhost_texts.push(pattern.text().to_owned());
         }
     }
 
     fn add_groups(&mut self, groups: &[Group]) {
         self.declared = groups.to_vec();
-        let mut places = HashMap::new();
+        let mut indices = HashMap::new();
         for Group { name, users } in groups {
-            let at = *places.entry(name).or_insert_with(|| {
+            let at = *indices.entry(name).or_insert_with(|| {
                 self.groups.push(name.clone());
                 self.groups.len() - 1
             });
@@ -241,7 +241,7 @@ impl KnownClient<'_> {
         if let Some(vhost) = self.who.vhost {
             self.clients
                 .vhosts
-                .find(vhost.as_bytes(), |place| best = best.max(Some(place)));
+                .find(vhost.as_bytes(), |priority| best = best.max(Some(priority)));
         }
         let best = best.filter(|&(fit, _)| fit == Fit::NAME || !self.is_vhost_implied);
         Labels {

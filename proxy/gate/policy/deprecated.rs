@@ -1,6 +1,6 @@
 //! Items of earlier releases, so that programs that use them still compile and work.
 //!
-//! They present rules of other kinds as size limits. Nothing else in sizegate uses that form.
+//! Most of them present rules of other kinds as size limits. Nothing else in sizegate uses that form.
 
 #![allow(deprecated, reason = "these items use each other")]
 
@@ -11,9 +11,10 @@ use super::clients::Reading;
 use super::rule::AnyRule;
 use super::rule_set::{RuleSet, with_ids};
 use super::{
-    AddressSyntax, ByteSize, Group, Identity, Limit, OnOversize, Policy, PolicySpec, Quota,
-    QuotaKind, Quotas, Rule, Selector, internal,
+    AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Mode, OnOversize, Policy,
+    PolicySpec, Quota, QuotaKind, Quotas, Rule, Selector, internal,
 };
+use crate::contract::VerdictKind;
 
 /// Rules of another kind as size limits, and the policy compiled from them.
 pub(super) type AsSizes = (PolicySpec, Arc<Policy>);
@@ -99,4 +100,25 @@ fn spec_of<V>(send_rules: Vec<Rule>, set: &RuleSet<V>, default: &str) -> PolicyS
         groups: set.clients().declared().to_vec(),
         ..PolicySpec::new(none.clone(), none)
     }
+}
+
+impl Policy {
+    /// Counts a message of `size` bytes that was over the limit of the rule with this text.
+    #[doc(hidden)]
+    #[deprecated = "sizegate counts these messages itself"]
+    pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
+        let verdict = match mode {
+            Mode::Enforce => VerdictKind::Denied,
+            Mode::DryRun => VerdictKind::WouldDeny,
+        };
+        let usage = &self.sizes.get(direction).usage;
+        usage.count(self.set_by(direction, rule), verdict, size);
+    }
+}
+
+impl Limits {
+    /// Has no effect. The messages that `Traffic::meter` asks for show which rules apply.
+    #[doc(hidden)]
+    #[deprecated = "pass large messages to `Traffic::note`"]
+    pub fn renew_samples(&self, _second: impl Fn() -> u64) {}
 }

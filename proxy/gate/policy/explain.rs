@@ -44,11 +44,11 @@ impl Question<'_> {
         chosen: Option<RuleId>,
         client: &KnownClient<'_>,
     ) -> Vec<(&'a R, String)> {
-        let place = |id, rule| place(rule, id, client, self.address, self.syntax);
-        let first = chosen.and_then(|id| place(id, rules.get(id.index())?));
+        let precedence_for = |id, rule| precedence_for(rule, id, client, self.address, self.syntax);
+        let first = chosen.and_then(|id| precedence_for(id, rules.get(id.index())?));
         let (mut matching, mut others) = (Vec::new(), Vec::new());
         for (id, rule) in with_ids(rules).filter(|&(id, _)| Some(id) != chosen) {
-            if let Some(later) = place(id, rule) {
+            if let Some(later) = precedence_for(id, rule) {
                 let first = first.as_ref().filter(|&first| *first < later);
                 let reason = first.map_or(OTHER_NAME, |first| first.advantage_over(&later));
                 matching.push((rule, format!("matches, but the chosen rule {reason}")));
@@ -210,7 +210,7 @@ fn lasting(limit: &Limit) -> &'static Limit {
 }
 
 /// The precedence of a rule for a message; `None` if it does not match.
-pub(super) fn place(
+pub(super) fn precedence_for(
     rule: &impl AnyRule,
     id: RuleId,
     client: &KnownClient<'_>,

@@ -12,6 +12,7 @@ pub use super::quota::Share;
 pub use super::rule::AnyRule;
 pub use super::rule_set::RuleId;
 use super::rule_set::RuleSet;
+pub use super::usage::{SetBy, count_message, may_reveal_rule};
 use super::{
     AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, Rule, shadows,
 };
@@ -99,9 +100,9 @@ pub fn default_limit(policy: &Policy, direction: Direction) -> &Limit {
     policy.sizes.get(direction).limit(None)
 }
 
-/// The size rule with this text; `None` for a default.
-pub fn rule_id(policy: &Policy, direction: Direction, text: &str) -> Option<RuleId> {
-    policy.sizes.get(direction).usage.rule_id(text)
+/// What has set the limit with this text.
+pub fn set_by(policy: &Policy, direction: Direction, text: &str) -> SetBy {
+    policy.set_by(direction, text)
 }
 
 /// The rules whose limits a message to the broker must keep: that for the client's own names, which is `None` for

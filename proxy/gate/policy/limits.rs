@@ -7,7 +7,6 @@ use super::management::ManagementNodes;
 use super::rule_set::RuleId;
 use super::size_rules::{Reach, SizeRules};
 use super::subject::Both;
-use super::usage::Samples;
 use super::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
 
 /// The limits that apply to one connection.
@@ -26,8 +25,6 @@ pub struct Limits {
     others: Box<[Both<Reach>]>,
     /// The labels under which the client is counted.
     labels: Labels,
-    /// The lookups that only find out which rules apply.
-    samples: Samples,
     has_unverified_user: bool,
     management_nodes: ManagementNodes,
 }
@@ -40,17 +37,15 @@ impl Limits {
     }
 
     fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
-        let limits = Self {
+        Self {
             policy: Arc::clone(policy),
             syntax,
             reach: Both::new(|it| policy.sizes.get(it).reach(client, syntax)),
             others: Box::default(),
             labels: client.labels(),
-            samples: Samples::default(),
             has_unverified_user: false,
             management_nodes: ManagementNodes::OfAnyBroker,
-        };
-        limits.with_samples()
+        }
     }
 
     /// Also applies the rules for other names under which the broker may know the client. For each
@@ -62,7 +57,7 @@ impl Limits {
         lower(&mut self.reach.to_broker, &other.to_broker);
         lower(&mut self.reach.to_client, &other.to_client);
         self.others = self.others.into_iter().chain([other]).collect();
-        self.with_samples()
+        self
     }
 
     pub(crate) fn with_unverified_user(self) -> Self {
@@ -86,56 +81,21 @@ impl Limits {
         self.has_unverified_user
     }
 
-    fn with_samples(self) -> Self {
-        for direction in Direction::ALL {
-            let messages = if self.needs_samples(direction) {
-                Samples::PER_SECOND
-            } else {
-                1
-            };
-            self.samples.grant(direction, messages);
-        }
-        self
-    }
-
-    #[inline]
-    fn needs_samples(&self, direction: Direction) -> bool {
+    /// Whether a small message of this client could show that a further rule applies.
+    pub(super) fn may_reveal_rule(&self, direction: Direction) -> bool {
         self.heeds_addresses(direction) && self.sizes(direction).usage.has_unapplied()
-    }
-
-    /// Allows some more lookups for small messages in each `second`, while a rule has not applied.
-    #[doc(hidden)]
-    #[inline]
-    pub fn renew_samples(&self, second: impl Fn() -> u64) {
-        for direction in Direction::ALL {
-            if self.needs_samples(direction) && !self.is_sampling(direction) {
-                self.samples.renew(direction, second());
-            }
-        }
-    }
-
-    /// Whether the next message has to be judged even if it is small.
-    #[inline]
-    pub(crate) fn is_sampling(&self, direction: Direction) -> bool {
-        self.samples.are_left(direction)
     }
 
     /// Judges a message of `size` bytes to or from `address`.
     ///
     /// This neither allocates memory nor locks anything. The address is looked up only if the message
-    /// is larger than the smallest limit of the client, or is a sample for the usage of the rules.
+    /// is larger than the smallest limit of the client.
     #[inline]
     pub fn judge(&self, direction: Direction, address: &[u8], size: u64) -> Verdict<'_> {
-        if !self.needs_address(direction, size) {
+        if self.allow_anywhere(direction, size) {
             return Verdict::Allowed;
         }
         self.weigh(self.measure(direction, address, size), size)
-    }
-
-    /// Whether [`Limits::judge`] looks up the address of a message.
-    #[inline]
-    pub(crate) fn needs_address(&self, direction: Direction, size: u64) -> bool {
-        !self.allow_anywhere(direction, size) || self.is_sampling(direction)
     }
 
     /// Whether a message of `size` bytes is within every limit that can apply to this client.
@@ -198,6 +158,12 @@ impl Limits {
         self.weigh(self.measured(Direction::ToClient, rule, size), size)
     }
 
+    /// The limit by which [`Limits::judge_delivery`] judges.
+    pub(crate) fn limit_of_delivery(&self, address: &[u8], queue: &[u8]) -> &Limit {
+        let rule = self.rule(Direction::ToClient, &[address, queue]);
+        self.sizes(Direction::ToClient).limit(rule)
+    }
+
     /// The limit of a message. Its rule records the size, if that is within the limit.
     #[doc(hidden)]
     pub fn measure(&self, direction: Direction, address: &[u8], size: u64) -> &Limit {
@@ -222,7 +188,6 @@ impl Limits {
 
     fn applied(&self, direction: Direction, rule: Option<RuleId>) -> &Limit {
         let sizes = self.sizes(direction);
-        self.samples.take(direction);
         sizes.usage.mark_applied(rule);
         sizes.limit(rule)
     }

@@ -1,7 +1,10 @@
-//! Rules for rates and numbers of connections (`--rate`, `--connections`).
+//! Rules for rates and numbers of connections (`--rate`, `--connections`), together called *quotas*.
 //!
-//! This module finds a client's rules and says with whom the client shares them. Counting needs a clock and
-//! shared state, and is left to the relay.
+//! This module answers two questions about a client: which quotas apply to it, and with whom it shares each. It
+//! counts nothing, because that needs a clock and shared state, which the relay has.
+//!
+//! Of each [`QuotaKind`], the first matching rule applies, as with size rules. The client's *owner* under that rule
+//! is its value for each selector of the rule. Clients with the same owner share the amount:
 //!
 //! ```text
 //! --connections 'vhost:shop,user:*=2'
@@ -62,13 +65,15 @@ pub struct Quota {
 }
 
 impl Quota {
-    /// The values of the selectors for a client. Clients with the same values share the amount.
+    /// The values of a client for the selectors, in their order. Clients with the same values share the amount.
     pub fn owner(&self, who: &Identity<'_>) -> Vec<Option<String>> {
         let value = |selector: &Selector| match selector {
+            // An IPv4 client of an IPv6 listener is the same client as on an IPv4 listener.
             Selector::Peer(_) => who.peer.map(|peer| peer.to_canonical().to_string()),
             Selector::Client(_) => who.client.map(str::to_owned),
             Selector::User(_) => who.user.map(str::to_owned),
             Selector::Vhost(_) => who.vhost.map(str::to_owned),
+            // All members of a group share the amount, and a quota has no address.
             Selector::Group(_) | Selector::Address(_) => None,
         };
         self.selectors.iter().map(value).collect()
@@ -85,7 +90,7 @@ impl AnyRule for Quota {
     }
 }
 
-/// A rule that applies to a client.
+/// A quota that applies to a client, and the key under which the relay counts the client for it.
 #[derive(Debug)]
 pub struct Share<'a> {
     /// The rule.
@@ -94,21 +99,22 @@ pub struct Share<'a> {
     pub owner: Vec<Option<String>>,
 }
 
-/// All rules, ready to be searched.
+/// All quotas, ready to be searched.
 #[derive(Debug)]
 pub struct Quotas {
     /// The kinds that have rules, in the order of [`QuotaKind::ALL`].
-    kinds: Vec<OfOneKind>,
-    /// Only for `deprecated`.
+    kinds: Vec<QuotasOfKind>,
+    /// The form in which earlier releases presented quotas. It is made only if a program asks for it.
     pub(super) as_sizes: OnceLock<QuotasAsSizes>,
 }
 
-/// The rules that compete for a client.
+/// The quotas of one kind, of which at most one applies to a client.
 #[derive(Debug)]
-struct OfOneKind {
+struct QuotasOfKind {
     kind: QuotaKind,
     rules: RuleSet<Quota>,
-    /// Whether each rule has applied to a client, by id.
+    /// For each rule by its id, whether it has applied to a client. `sizegate top` shows this, because a rule that
+    /// never applies may contain a misspelt name.
     has_applied: Vec<AtomicBool>,
 }
 
@@ -119,11 +125,7 @@ impl Quotas {
         for kind in QuotaKind::ALL {
             let rules = Vec::from_iter(all.extract_if(.., |quota| quota.kind == kind));
             if !rules.is_empty() {
-                kinds.push(OfOneKind {
-                    kind,
-                    rules: RuleSet::of(&rules, groups),
-                    has_applied: rules.iter().map(|_| AtomicBool::default()).collect(),
-                });
+                kinds.push(QuotasOfKind::new(kind, &rules, groups));
             }
         }
         (!kinds.is_empty()).then(|| Self {
@@ -134,8 +136,8 @@ impl Quotas {
 
     /// Each rule, and whether it has applied to a client.
     pub fn usage(&self) -> impl Iterator<Item = (&Quota, bool)> {
-        self.marks()
-            .map(|(quota, has_applied)| (quota, has_applied.load(Relaxed)))
+        let all = self.kinds.iter().flat_map(QuotasOfKind::usage);
+        all.map(|(quota, has_applied)| (quota, has_applied.load(Relaxed)))
     }
 
     /// The rules of each kind that has any.
@@ -143,31 +145,51 @@ impl Quotas {
         self.kinds.iter().map(|it| (it.kind, &it.rules))
     }
 
-    /// The rule of each kind that applies to a client. Records that these rules have applied.
-    pub(super) fn shares(&self, reading: Reading<'_>) -> Vec<Share<'_>> {
-        let shares = self.kinds.iter().filter_map(|kind| {
-            let id = kind.rules.first_for(reading)?;
-            kind.has_applied.get(id.index())?.store(true, Relaxed);
-            let quota = kind.rules.value(id);
-            // The owner has the vhost that the rule has matched. Otherwise a client in the vhost `/` would get
-            // another allowance with each server name that it sends.
-            let owner = quota.owner(kind.rules.clients().know(reading).names());
-            Some(Share { quota, owner })
-        });
+    /// The rule of each kind that applies to the client with these names. Records that these rules have applied.
+    pub(super) fn shares(&self, names: Reading<'_>) -> Vec<Share<'_>> {
+        let shares = self.kinds.iter().filter_map(|kind| kind.share(names));
         shares.collect()
     }
 
-    /// Continues the usage of the rules that were in force before a reload too.
+    /// After a reload, marks the unchanged rules that had applied before it.
     pub(super) fn inherit_usage(&self, earlier: &Self) {
         let applied = earlier.usage().filter(|(_, has_applied)| *has_applied);
         let applied: HashSet<&Quota> = applied.map(|(quota, _)| quota).collect();
-        for (_, has_applied) in self.marks().filter(|(quota, _)| applied.contains(quota)) {
-            has_applied.store(true, Relaxed);
+        for (quota, has_applied) in self.kinds.iter().flat_map(QuotasOfKind::usage) {
+            if applied.contains(quota) {
+                has_applied.store(true, Relaxed);
+            }
+        }
+    }
+}
+
+impl QuotasOfKind {
+    fn new(kind: QuotaKind, rules: &[Quota], groups: &[Group]) -> Self {
+        Self {
+            kind,
+            rules: RuleSet::of(rules, groups),
+            has_applied: rules.iter().map(|_| AtomicBool::default()).collect(),
         }
     }
 
-    fn marks(&self) -> impl Iterator<Item = (&Quota, &AtomicBool)> {
-        let kinds = self.kinds.iter();
-        kinds.flat_map(|kind| kind.rules.values().iter().zip(&kind.has_applied))
+    /// The first rule that matches a client, which is marked as applied.
+    fn share(&self, names: Reading<'_>) -> Option<Share<'_>> {
+        let id = self.rules.first_for(names)?;
+        let has_applied = self.has_applied.get(id.index());
+        has_applied
+            .expect("a mark for each rule")
+            .store(true, Relaxed);
+        // An MQTT client is in the vhost `/` unless a rule names its TLS server name. The owner needs the vhost that
+        // the rules have seen. Otherwise a client would get another allowance with each server name that it sends.
+        let client = self.rules.clients().know(names);
+        let quota = self.rules.value(id);
+        Some(Share {
+            quota,
+            owner: quota.owner(client.names()),
+        })
+    }
+
+    fn usage(&self) -> impl Iterator<Item = (&Quota, &AtomicBool)> {
+        self.rules.values().iter().zip(&self.has_applied)
     }
 }

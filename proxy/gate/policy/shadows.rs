@@ -1,14 +1,14 @@
 //! Finds the rules that never apply, because other rules always come first.
 //!
-//! Each rule is tried on a few examples: its own selectors, with a character that no other rule names in
-//! place of each wildcard. A rule that wins for such an example wins for every name of that form. This
+//! Each rule is tried on a few examples: its own selectors, with a character that no other rule names instead
+//! of each wildcard. A rule that wins for such an example wins for every name of that form. This
 //! takes a few lookups for each rule, and never compares all pairs.
 
 use std::collections::HashMap;
 use std::fmt;
 
 use super::clients::Reading;
-use super::explain::place;
+use super::explain::precedence_for;
 use super::pattern::Pattern;
 use super::rule::{AnyRule, address_of};
 use super::rule_set::{RuleId, RuleSet, with_ids};
@@ -187,9 +187,11 @@ impl<V> Search<'_, V> {
                     if first == id || is_subnet {
                         return None;
                     }
-                    let place = |rule, id| place(rule, id, &client, Some(&address), syntax);
+                    let precedence_for =
+                        |rule, id| precedence_for(rule, id, &client, Some(&address), syntax);
                     if shadow.is_none()
-                        && let (Some(own), Some(other)) = (place(rule, id), place(winner, first))
+                        && let (Some(own), Some(other)) =
+                            (precedence_for(rule, id), precedence_for(winner, first))
                     {
                         shadow = Some(Shadow::Behind {
                             winner: winner.text(),

@@ -1,7 +1,7 @@
 //! The rules for the sizes of messages in one direction.
 //!
 //! Unlike other rules, these can depend on the address, so they are consulted for each message. A connection
-//! keeps a [`Reach`], which settles most messages with one comparison.
+//! keeps a [`Reach`], which decides on most messages with one comparison.
 
 use std::sync::Arc;
 

@@ -1,16 +1,17 @@
 //! What each rule has done: whether it has applied, and how much it has refused.
 //!
-//! A small message needs no lookup of its address, so its rule is unknown. While some rules have not
-//! applied, each connection therefore looks up a few [`Samples`] of its small messages.
+//! A lookup for a verdict marks the rule that it finds. A small message needs no lookup, so it counts only if the
+//! program samples it and passes it to [`count_message`]. That function also counts the messages over their limit.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 use super::pattern::with_key;
 use super::rule_set::{RuleId, with_ids};
-use super::subject::Both;
-use super::{Direction, Limit, Mode, Policy};
+use super::{Direction, Limit, Limits, Policy};
+use crate::contract::VerdictKind;
+use crate::contract::recorder::JudgedMessage;
 
 /// What a rule or a default limit has done since it was configured.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +37,33 @@ pub struct Volume {
     pub bytes: u64,
 }
 
+/// What has set a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SetBy {
+    /// The size rule with this id.
+    Rule(RuleId),
+    /// The default of the direction.
+    Default,
+    /// Something else, such as the maximum that a receiver has announced, or a rule that a reload has removed.
+    Other,
+}
+
+/// Adds a message to the usage of the rule that has set its limit.
+pub fn count_message(message: &JudgedMessage<'_>) {
+    let usage = &message.limits.policy().sizes.get(message.direction).usage;
+    // A broker may have added properties that the limit does not count, so the size can exceed it.
+    let size = match message.verdict {
+        VerdictKind::Allowed => message.size.min(message.limit.ceiling()),
+        VerdictKind::Denied | VerdictKind::WouldDeny => message.size,
+    };
+    usage.count(message.set_by, message.verdict, size);
+}
+
+/// Whether a small message of a client could show that a further rule applies.
+pub fn may_reveal_rule(limits: &Limits, direction: Direction) -> bool {
+    limits.may_reveal_rule(direction)
+}
+
 impl Policy {
     /// For each direction, the usage of its rules in the configured order, and then of its default.
     #[doc(hidden)]
@@ -43,39 +71,32 @@ impl Policy {
         Direction::ALL.into_iter().flat_map(move |direction| {
             let rules = self.sizes.get(direction).usage.rules();
             rules.map(move |(limit, entry)| {
-                let volumes = entry
-                    .excess
-                    .get()
-                    .map(|it| it.each_ref().map(VolumeCounter::read));
-                let [refused, would_refuse] = volumes.unwrap_or_default();
+                let excess = entry.excess.get();
                 RuleUsage {
                     direction,
                     limit,
                     has_applied: entry.has_applied.load(Relaxed),
-                    refused,
-                    would_refuse,
+                    refused: excess.map(|it| it.refused.read()).unwrap_or_default(),
+                    would_refuse: excess.map(|it| it.would_refuse.read()).unwrap_or_default(),
                 }
             })
         })
     }
 
-    /// Counts a message of `size` bytes that was over the limit of the rule with this text.
-    #[doc(hidden)]
-    pub fn count_excess(&self, direction: Direction, rule: &str, mode: Mode, size: u64) {
-        if let Some(entry) = self.sizes.get(direction).usage.entry(rule) {
-            let [enforced, dry] = &**entry.excess();
-            match mode {
-                Mode::Enforce => enforced.add(size),
-                Mode::DryRun => dry.add(size),
-            }
-        }
-    }
-
     /// The largest message within the limit of the rule with this text.
     #[doc(hidden)]
     pub fn largest_passed(&self, direction: Direction, rule: &str) -> u64 {
-        let entry = self.sizes.get(direction).usage.entry(rule);
-        entry.map_or(0, |it| it.largest.load(Relaxed))
+        let usage = &self.sizes.get(direction).usage;
+        match usage.set_by(rule) {
+            SetBy::Rule(id) => usage.counts(Some(id)).largest.load(Relaxed),
+            SetBy::Default => usage.counts(None).largest.load(Relaxed),
+            SetBy::Other => 0,
+        }
+    }
+
+    /// The id of the rule with this text. A limit keeps only the text, because it may outlive its policy.
+    pub(crate) fn set_by(&self, direction: Direction, rule: &str) -> SetBy {
+        self.sizes.get(direction).usage.set_by(rule)
     }
 
     /// Continues the usage of the rules that an earlier policy has too.
@@ -125,17 +146,34 @@ impl Usage {
     }
 
     /// The first rule with this text.
-    pub(super) fn rule_id(&self, text: &str) -> Option<RuleId> {
+    fn rule_id(&self, text: &str) -> Option<RuleId> {
         let text_of = |id: &RuleId| self.limits.get(id.index()).map(|it| &*it.rule);
         with_key(&self.by_text, Some(text), text_of)
             .first()
             .copied()
     }
 
-    /// The counts of the rule or default with this text.
-    fn entry(&self, text: &str) -> Option<&RuleCounts> {
-        let rule = self.rule_id(text);
-        (rule.is_some() || *self.default.0.rule == *text).then(|| self.counts(rule))
+    fn set_by(&self, text: &str) -> SetBy {
+        match self.rule_id(text) {
+            Some(id) => SetBy::Rule(id),
+            None if *self.default.0.rule == *text => SetBy::Default,
+            None => SetBy::Other,
+        }
+    }
+
+    /// Counts a message for the rule that has set its limit.
+    pub(super) fn count(&self, set_by: SetBy, verdict: VerdictKind, size: u64) {
+        let rule = match set_by {
+            SetBy::Rule(id) => Some(id),
+            SetBy::Default => None,
+            SetBy::Other => return,
+        };
+        self.mark_applied(rule);
+        match verdict {
+            VerdictKind::Allowed => self.mark_passed(rule, size),
+            VerdictKind::Denied => self.counts(rule).excess().refused.add(size),
+            VerdictKind::WouldDeny => self.counts(rule).excess().would_refuse.add(size),
+        }
     }
 
     #[inline]
@@ -187,14 +225,21 @@ struct RuleCounts {
     /// The size of the largest message within the limit.
     largest: AtomicU64,
     has_applied: AtomicBool,
-    /// When enforced and in a dry run. Shared with earlier policies, which connections may still be counting in.
-    excess: OnceLock<Arc<[VolumeCounter; 2]>>,
+    /// Shared with earlier policies, which connections may still be counting in.
+    excess: OnceLock<Arc<ExcessCounts>>,
 }
 
 impl RuleCounts {
-    fn excess(&self) -> &Arc<[VolumeCounter; 2]> {
+    fn excess(&self) -> &Arc<ExcessCounts> {
         self.excess.get_or_init(Arc::default)
     }
+}
+
+/// The messages over the limit of a rule.
+#[derive(Debug, Default)]
+struct ExcessCounts {
+    refused: VolumeCounter,
+    would_refuse: VolumeCounter,
 }
 
 #[derive(Debug, Default)]
@@ -216,48 +261,6 @@ impl VolumeCounter {
         Volume {
             messages: self.messages.load(Relaxed),
             bytes: self.bytes.load(Relaxed),
-        }
-    }
-}
-
-/// How many more messages of a connection are looked up whatever their size. Only that connection
-/// uses the numbers.
-#[derive(Debug, Default)]
-pub(super) struct Samples {
-    left: Both<Allowance>,
-}
-
-#[derive(Debug, Default)]
-struct Allowance {
-    messages: AtomicU16,
-    /// The second in which they were granted, modulo 2^16.
-    second: AtomicU16,
-}
-
-impl Samples {
-    /// The samples in each second.
-    pub(super) const PER_SECOND: u16 = 128;
-
-    #[inline]
-    pub(super) fn are_left(&self, direction: Direction) -> bool {
-        self.left.get(direction).messages.load(Relaxed) > 0
-    }
-
-    pub(super) fn take(&self, direction: Direction) {
-        let left = self.left.get(direction).messages.load(Relaxed);
-        self.grant(direction, left.saturating_sub(1));
-    }
-
-    pub(super) fn grant(&self, direction: Direction, messages: u16) {
-        self.left.get(direction).messages.store(messages, Relaxed);
-    }
-
-    /// Grants the samples of a second, once.
-    pub(super) fn renew(&self, direction: Direction, second: u64) {
-        let (granted, second) = (&self.left.get(direction).second, second as u16);
-        if granted.load(Relaxed) != second {
-            granted.store(second, Relaxed);
-            self.grant(direction, Self::PER_SECOND);
         }
     }
 }

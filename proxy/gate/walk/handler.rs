@@ -7,7 +7,7 @@ use parsers::Parsed;
 use super::Unfinished;
 use super::leftovers::{Leftover, Leftovers};
 use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::{Ceiling, Ending, Meter, Reason, Refusal, Report, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Refusal, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
 /// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
@@ -69,7 +69,7 @@ pub(crate) trait FrameHandler {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt<Self::FollowUp, Self::Fault>>;
 
     /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
@@ -136,7 +136,7 @@ pub(crate) trait FrameHandler {
     fn hang_up(&mut self);
     fn next_tick(&mut self, now: Instant) -> Option<Instant>;
     fn tick(&mut self, now: Instant);
-    fn finish(&mut self, _meter: &mut Meter) {}
+    fn finish(&mut self, _recorder: &mut Recorder<'_>) {}
 
     fn client_left(&mut self) -> bool {
         false

@@ -21,7 +21,7 @@ pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::paced::PacedHandler;
 pub(crate) use self::unfinished::{LastFrame, Unfinished};
 pub(crate) use self::walker::Walker;
-use crate::contract::{Meter, Side, Step};
+use crate::contract::{Meter, Recorder, Side, Step};
 use crate::guard::Breach;
 
 /// The next step in the stream of a side.
@@ -30,17 +30,17 @@ fn step<P: FrameHandler>(
     protocol: &mut P,
     from: Side,
     input: &[u8],
-    meter: &mut Meter,
+    recorder: &mut Recorder<'_>,
     inject: &mut Vec<u8>,
 ) -> Step {
     if !input.is_empty() {
-        refresh(protocol, meter);
+        refresh(protocol, recorder);
     }
     for _ in 0..MAX_DECISIONS {
-        let step = carry_out(protocol, from, input, meter, inject)
-            .or_else(|| send_frames(protocol, from.other(), meter, inject))
+        let step = carry_out(protocol, from, input, recorder, inject)
+            .or_else(|| send_frames(protocol, from.other(), recorder, inject))
             .or_else(|| last_step(protocol, from, input))
-            .or_else(|| walk(protocol, from, input, meter));
+            .or_else(|| walk(protocol, from, input, recorder));
         if let Some(step) = step {
             debug_assert!(!matches!(step, Step::Forward(0) | Step::Withhold(0)));
             debug_assert!(step != Step::Inject || !inject.is_empty());
@@ -203,7 +203,7 @@ fn walk<P: FrameHandler>(
     protocol: &mut P,
     from: Side,
     input: &[u8],
-    meter: &mut Meter,
+    recorder: &mut Recorder<'_>,
 ) -> Option<Step> {
     let stream = protocol.stream(from);
     let owed = stream.to_send.len();
@@ -224,7 +224,7 @@ fn walk<P: FrameHandler>(
         if rest.is_empty() && run + dropped > 0 {
             break Halt::NeedMore(1);
         }
-        match protocol.frame(from, rest, meter) {
+        match protocol.frame(from, rest, recorder) {
             Ok(len) if dropped > 0 => break Halt::replace(0, Vec::new(), len),
             Ok(len) => run += len,
             Err(Halt::Decided(decision)) if run == 0 && decision.only_drops() => {
@@ -256,13 +256,13 @@ fn walk<P: FrameHandler>(
         Halt::Malformed(_) | Halt::Breach(_) if run > 0 => None,
         Halt::Malformed(fault) => {
             match protocol.guard().check_unreadable(from) {
-                Ok(()) => protocol.malformed(from, fault, meter),
-                Err(breach) => close_for(protocol, from, breach, meter),
+                Ok(()) => protocol.malformed(from, fault, recorder),
+                Err(breach) => close_for(protocol, from, breach, recorder),
             }
             None
         }
         Halt::Breach(breach) => {
-            close_for(protocol, from, breach, meter);
+            close_for(protocol, from, breach, recorder);
             None
         }
         Halt::Over => None,

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use super::{PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
 use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase, Refusal,
-    SIDES, Side, Step,
+    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase,
+    Recorder, Refusal, SIDES, Side, Step,
 };
 use crate::timer::earliest;
 
@@ -15,19 +15,30 @@ pub(crate) struct Walker<P>(pub(crate) P);
 
 impl<P: PacedHandler + Send> Gate for Walker<P> {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        self.step_observed(from, input, &mut Recorder::unobserved(meter), inject)
+    }
+
+    #[inline]
+    fn step_observed(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+        inject: &mut Vec<u8>,
+    ) -> Step {
         // The relay asks for a step only when it has completed the one before.
         let stream = self.0.stream_mut(from);
         if stream.decision.is_none() {
-            stream.unfinished.decision_done(from.direction(), meter);
+            stream.unfinished.decision_done(from.direction(), recorder);
         }
         if input.is_empty() && !self.pending(from) {
             return Step::More(1);
         }
         if self.0.has_due_reports() {
-            self.0.finish(meter);
+            self.0.finish(recorder);
         }
-        let step = step(&mut self.0, from, input, meter, inject);
-        self.0.after_step(meter);
+        let step = step(&mut self.0, from, input, recorder, inject);
+        self.0.after_step(recorder);
         step
     }
 
@@ -97,7 +108,11 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
     }
 
     fn finish(&mut self, meter: &mut Meter) {
-        self.0.finish(meter);
+        self.0.finish(&mut Recorder::unobserved(meter));
+    }
+
+    fn finish_observed(&mut self, recorder: &mut Recorder<'_>) {
+        self.0.finish(recorder);
     }
 
     fn is_lower_bound(&self, position: usize) -> bool {

@@ -18,7 +18,7 @@ use crate::telemetry::traffic::{ProblemReport, SizeClass};
 /// What sizegate has seen.
 pub(in crate::live) struct Watched<'a> {
     /// The largest first.
-    pub(in crate::live) flows: &'a [SizeClass],
+    pub(in crate::live) classes: &'a [SizeClass],
     pub(in crate::live) problems: &'a [ProblemReport],
     pub(in crate::live) time: Duration,
 }
@@ -40,7 +40,7 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
     let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
     let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
     let mut warnings = Vec::from_iter(edited_on_disk(policy));
-    if watched.flows.is_empty() {
+    if watched.classes.is_empty() {
         file.remove_comments(IDLE);
         warnings.push(IDLE.to_owned());
         let file = format!("{file}\n{}\n", warnings.join("\n"));
@@ -50,7 +50,7 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
         };
     }
     file.remove_comments(REMARK);
-    let plan = Plan::new(watched.flows, policy, &configured);
+    let plan = Plan::new(watched.classes, policy, &configured);
     let mut writer = Writer {
         plan: &plan,
         file,
@@ -197,8 +197,11 @@ impl Writer<'_> {
                     self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
                 }
                 let line = Line::new(selectors, *size).with_size(*size);
-let caution = if guards.is_none() { " This outranks some of your rules." } else { "" };
-self.end.push(format!("# {line}  {remark}{caution}"));
+                let caution = match guards {
+                    Some(_) => "",
+                    None => " This outranks some of your rules.",
+                };
+                self.end.push(format!("# {line}  {remark}{caution}"));
             }
             Change::Impossible => self.end.push(format!(
                 "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",

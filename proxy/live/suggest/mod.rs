@@ -3,8 +3,10 @@
 //! | module | job |
 //! | --- | --- |
 //! | `patterns` | finds the addresses that belong together |
+//! | `observations` | finds the pattern and the rules in force for each size class |
 //! | `outliers` | finds the senders that are far above the others there |
 //! | `selectors` | chooses the selectors of a new rule |
+//! | `wishes` | chooses the large messages to permit, and the kind of limit for each |
 //! | `plan` | decides which limits change, with the help of a `trial` of the new rules |
 //! | `proposals` | finds rules for the messages that the plan refuses, for the operator to decide on |
 //! | `file` | writes all this into the limits file |
@@ -12,6 +14,7 @@
 mod file;
 #[cfg(test)]
 mod forecast;
+mod observations;
 mod outliers;
 mod patterns;
 mod plan;
@@ -20,6 +23,7 @@ mod selectors;
 #[cfg(test)]
 mod tests;
 mod trial;
+mod wishes;
 
 use std::io::{Write, stderr};
 use std::path::PathBuf;

@@ -1,66 +1,69 @@
 //! Finds the senders that are far above all others. A faulty device must not raise the limit of its fleet.
 //!
-//! All lists of flows are sorted, the largest first.
+//! All lists of size classes are sorted, the largest first.
 
 use std::collections::BTreeSet;
 
 use crate::telemetry::traffic::shape::{has_name, shape, words};
 use crate::telemetry::traffic::{MIN_SUGGESTED, Note, SizeClass, with_room};
 
-/// The flows of one pattern without those of its outliers.
+/// The classes of one pattern without those of its outliers.
 ///
-/// Each huge flow in turn adds its senders to the suspects. They are outliers if all others are far below them, and
+/// One after the other, each huge class adds its senders to the suspects. They are outliers if all others are far below them, and
 /// if the others are enough to show what is usual.
-pub(super) fn usual<'a, 'f>(flows: &'a [&'f SizeClass]) -> &'a [&'f SizeClass] {
-    let all = senders(flows).len();
+pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass] {
+    let all = senders(classes).len();
     let mut suspects = BTreeSet::<u64>::new();
     let mut outliers = 0;
-    for flow in flows.iter().take_while(|it| it.largest.size > MIN_OUTLIER) {
-        suspects.extend(&flow.senders);
-        let is_suspect = |flow: &&&SizeClass| flow.senders.iter().all(|it| suspects.contains(it));
-        let (above, others) = flows.split_at(flows.iter().take_while(is_suspect).count());
+    for class in classes
+        .iter()
+        .take_while(|it| it.largest.size > MIN_OUTLIER)
+    {
+        suspects.extend(&class.senders);
+        let is_suspect = |class: &&&SizeClass| class.senders.iter().all(|it| suspects.contains(it));
+        let (above, others) = classes.split_at(classes.iter().take_while(is_suspect).count());
         let Some(next) = others.first().map(|it| &it.largest) else {
             continue;
         };
         // A sender that reconnects may have many ids, and a fleet may share one user and one address.
         let few = suspects.len().min(sources(above));
         let many = all - suspects.len();
-        let is_far = flow.largest.size / FAR > next.size;
+        let is_far = class.largest.size / FAR > next.size;
         let is_few = few <= MAX_LONE + many / FLEET_PER_OUTLIER;
         let is_minority =
             many >= MAJORITY * suspects.len() || many.min(sources(others)) >= MAJORITY * few;
-        let is_comparable = sources(others) >= MIN_UNRELATED || kind(next) == kind(&flow.largest);
+        let is_comparable = sources(others) >= MIN_UNRELATED || kind(next) == kind(&class.largest);
         if is_far && is_few && is_minority && is_comparable {
             // The ordinary messages of a suspect still count.
             outliers =
                 above.partition_point(|it| with_room(it.largest.size) > with_room(next.size));
         }
     }
-    flows.split_at(outliers).1
+    classes.split_at(outliers).1
 }
 
-/// Whether a flow is huge, and hardly any sender comes near it.
-pub(super) fn is_lone(flow: &SizeClass, all: &[&SizeClass]) -> bool {
-    let near = all.partition_point(|it| it.largest.size >= flow.largest.size / FAR);
-    flow.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= MAX_LONE
+/// Whether a class is huge, and hardly any sender comes near it.
+pub(super) fn is_lone(class: &SizeClass, all: &[&SizeClass]) -> bool {
+    let near = all.partition_point(|it| it.largest.size >= class.largest.size / FAR);
+    class.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= MAX_LONE
 }
 
-/// Whether a flow needs more than the smallest default.
-pub(super) fn is_large(flow: &SizeClass) -> bool {
-    with_room(flow.largest.size) > MIN_SUGGESTED
+/// Whether a class needs more than the smallest default.
+pub(super) fn is_large(class: &SizeClass) -> bool {
+    with_room(class.largest.size) > MIN_SUGGESTED
 }
 
-/// The clients of some flows, as hashes.
-pub(super) fn senders(flows: &[&SizeClass]) -> BTreeSet<u64> {
-    BTreeSet::from_iter(flows.iter().flat_map(|it| it.senders.iter().copied()))
+/// The clients of some classes, as hashes.
+pub(super) fn senders(classes: &[&SizeClass]) -> BTreeSet<u64> {
+    BTreeSet::from_iter(classes.iter().flat_map(|it| it.senders.iter().copied()))
 }
 
-/// The number of pairs of user and address. A flow that has lost these names counts each of its senders.
-fn sources(flows: &[&SizeClass]) -> usize {
-    let named = flows
+/// The number of pairs of user and address. A class that has lost these names counts each of its senders.
+fn sources(classes: &[&SizeClass]) -> usize {
+    let named = classes
         .iter()
         .map(|it| (it.largest.user(), &it.largest.address));
-    let shared = flows.iter().filter(|it| it.is_shared());
+    let shared = classes.iter().filter(|it| it.is_shared());
     BTreeSet::from_iter(named).len() + shared.map(|it| it.senders.len() - 1).sum::<usize>()
 }
 

@@ -16,22 +16,22 @@ use super::outliers::{is_large, senders};
 use crate::telemetry::traffic::shape::{UNSAFE, has_name, shape, words};
 use crate::telemetry::traffic::{Note, SizeClass};
 
-/// The pattern of each flow. It is empty if nothing in the address will last.
-pub(super) fn patterns(flows: &[SizeClass]) -> Vec<String> {
+/// The pattern of each class. It is empty if nothing in the address will last.
+pub(super) fn patterns(classes: &[SizeClass]) -> Vec<String> {
     let mut patterns = Patterns {
-        all: flows.iter().map(first_pattern).collect(),
-        flows,
+        all: classes.iter().map(first_pattern).collect(),
+        classes,
     };
     for position in 1..MAX_WORDS {
-        patterns.widen(SOME_SIGN, |pattern, flow| {
-            one_inner_word(pattern, flow, position)
+        patterns.widen(SOME_SIGN, |pattern, class| {
+            one_inner_word(pattern, class, position)
         });
     }
     patterns.widen(CLEAR_SIGN, all_inner_words);
     patterns.widen(CLEAR_SIGN, last_word);
     patterns.widen(CLEAR_SIGN, first_word);
     patterns.widen(TOO_MANY_RULES, all_below_first_name);
-    patterns.settle_numbered_first_word();
+    patterns.resolve_numbered_first_word();
     for pattern in &mut patterns.all {
         if !has_name(pattern) && !pattern.contains(UNSAFE) {
             pattern.clear();
@@ -40,9 +40,9 @@ pub(super) fn patterns(flows: &[SizeClass]) -> Vec<String> {
     patterns.all
 }
 
-/// One pattern for each flow.
+/// One pattern for each class.
 struct Patterns<'a> {
-    flows: &'a [SizeClass],
+    classes: &'a [SizeClass],
     all: Vec<String>,
 }
 
@@ -66,13 +66,13 @@ impl Patterns<'_> {
     /// Replaces each pattern by its wider form, if there is enough evidence for that or if it is in use already.
     fn widen(&mut self, evidence: Evidence, wider: impl Fn(&str, &SizeClass) -> Option<String>) {
         let own = self.all.clone();
-        let wider = Vec::from_iter(own.iter().zip(self.flows).map(|(pattern, flow)| {
-            wider(pattern, flow).filter(|wide| has_name(wide) && !pattern.contains(UNSAFE))
+        let wider = Vec::from_iter(own.iter().zip(self.classes).map(|(pattern, class)| {
+            wider(pattern, class).filter(|wide| has_name(wide) && !pattern.contains(UNSAFE))
         }));
         let mut united = HashMap::<_, United<'_>>::new();
-        for ((flow, own), wide) in self.flows.iter().zip(&own).zip(&wider) {
+        for ((class, own), wide) in self.classes.iter().zip(&own).zip(&wider) {
             let united = united.entry(wide).or_default();
-            united.large.extend(is_large(flow).then_some(&**own));
+            united.large.extend(is_large(class).then_some(&**own));
             united.any_size.insert(own);
         }
         for (pattern, wide) in self.all.iter_mut().zip(&wider) {
@@ -94,12 +94,12 @@ impl Patterns<'_> {
 
     /// The shape of `plant7/cam3/image` begins with `plant*`. If a whole fleet uses `plant7`, that word stays.
     /// Otherwise a topic gets a wildcard for the whole level, as MQTT writes it.
-    fn settle_numbered_first_word(&mut self) {
+    fn resolve_numbered_first_word(&mut self) {
         let mut groups = HashMap::<_, Vec<_>>::new();
-        for (pattern, flow) in self.all.iter().zip(self.flows) {
-            groups.entry(pattern.clone()).or_default().push(flow);
+        for (pattern, class) in self.all.iter().zip(self.classes) {
+            groups.entry(pattern.clone()).or_default().push(class);
         }
-        for (pattern, flow) in self.all.iter_mut().zip(self.flows) {
+        for (pattern, class) in self.all.iter_mut().zip(self.classes) {
             let (Some(group), Some((first, _))) = (groups.get(pattern), words(pattern).next())
             else {
                 continue;
@@ -110,38 +110,38 @@ impl Patterns<'_> {
             }
             if let Some(word) = lasting_first_word(group) {
                 *pattern = format!("{word}{rest}");
-            } else if flow.largest.syntax == AddressSyntax::Topic && has_name(rest) {
+            } else if class.largest.syntax == AddressSyntax::Topic && has_name(rest) {
                 *pattern = format!("*{rest}");
             }
         }
     }
 }
 
-/// The first word of all addresses of these flows, if it is neither a date nor the name of one device.
-fn lasting_first_word<'a>(flows: &[&'a SizeClass]) -> Option<&'a str> {
-    let first_word = |flow: &&'a SizeClass| {
-        let known = flow.prefix.as_ref().unwrap_or(&flow.largest.address);
+/// The first word of all addresses of these classes, if it is neither a date nor the name of one device.
+fn lasting_first_word<'a>(classes: &[&'a SizeClass]) -> Option<&'a str> {
+    let first_word = |class: &&'a SizeClass| {
+        let known = class.prefix.as_ref().unwrap_or(&class.largest.address);
         words(known).next().map(|(word, _)| word)
     };
-    let word = first_word(flows.first()?)?;
+    let word = first_word(classes.first()?)?;
     let is_short = word.bytes().filter(u8::is_ascii_digit).count() <= MAX_LASTING_DIGITS;
     let is_plain = word
         .chars()
         .all(|c| c.is_alphanumeric() || "-_".contains(c));
-    let is_common = flows.iter().all(|flow| first_word(flow) == Some(word));
-    (is_short && is_plain && is_common && senders(flows).len() >= MIN_WITNESSES).then_some(word)
+    let is_common = classes.iter().all(|class| first_word(class) == Some(word));
+    (is_short && is_plain && is_common && senders(classes).len() >= MIN_WITNESSES).then_some(word)
 }
 
-fn first_pattern(flow: &SizeClass) -> String {
-    match &flow.prefix {
-        Some(prefix) if flow.has_several_shapes => {
+fn first_pattern(class: &SizeClass) -> String {
+    match &class.prefix {
+        Some(prefix) if class.has_several_shapes => {
             shape(prefix).trim_end_matches('#').to_owned() + "#"
         }
-        _ => shape(&without_id(&flow.largest)),
+        _ => shape(&without_id(&class.largest)),
     }
 }
 
-/// An address with a number in place of its sender's id, which need not look like an id.
+/// An address with a number instead of its sender's id, which need not look like an id.
 fn without_id(note: &Note) -> String {
     let levels = note.address.split('/').enumerate();
     let is_id = |at, level| {
@@ -153,26 +153,26 @@ fn without_id(note: &Note) -> String {
 }
 
 /// `site/*/image` for `site/yard/image`. The last word must remain, because it names the kind of message.
-fn one_inner_word(pattern: &str, flow: &SizeClass, position: usize) -> Option<String> {
-    starred(pattern, flow, |word, last| {
+fn one_inner_word(pattern: &str, class: &SizeClass, position: usize) -> Option<String> {
+    starred(pattern, class, |word, last| {
         word == position && position < last
     })
     .filter(|it| !it.ends_with('*'))
 }
 
 /// `site/*/*/image` for `site/hall/left/image`.
-fn all_inner_words(pattern: &str, flow: &SizeClass) -> Option<String> {
-    starred(pattern, flow, |word, last| word > 0 && word < last)
+fn all_inner_words(pattern: &str, class: &SizeClass) -> Option<String> {
+    starred(pattern, class, |word, last| word > 0 && word < last)
 }
 
 /// `images/*` for `images/yard`, whose last word names a device.
-fn last_word(pattern: &str, flow: &SizeClass) -> Option<String> {
-    starred(pattern, flow, |word, last| word == last).filter(|it| keeps_a_kind(it))
+fn last_word(pattern: &str, class: &SizeClass) -> Option<String> {
+    starred(pattern, class, |word, last| word == last).filter(|it| keeps_a_kind(it))
 }
 
 /// `*/image` for `yard/image`.
-fn first_word(pattern: &str, flow: &SizeClass) -> Option<String> {
-    starred(pattern, flow, |word, _| word == 0).filter(|it| keeps_a_kind(it))
+fn first_word(pattern: &str, class: &SizeClass) -> Option<String> {
+    starred(pattern, class, |word, _| word == 0).filter(|it| keeps_a_kind(it))
 }
 
 /// Whether a pattern still names a kind of message. `*/*/image` does, but `plant/*.*` is a whole exchange.
@@ -181,9 +181,9 @@ fn keeps_a_kind(pattern: &str) -> bool {
 }
 
 /// `site/#` for anything under `site`. A sender with a user name gets a rule for that name instead.
-fn all_below_first_name(pattern: &str, flow: &SizeClass) -> Option<String> {
+fn all_below_first_name(pattern: &str, class: &SizeClass) -> Option<String> {
     let mut start = String::new();
-    for (word, separator) in words(pattern).filter(|_| flow.largest.user().is_none()) {
+    for (word, separator) in words(pattern).filter(|_| class.largest.user().is_none()) {
         start.extend([word, separator]);
         if !separator.is_empty() && has_name(&start) {
             return Some(start + "#");
@@ -196,11 +196,11 @@ fn all_below_first_name(pattern: &str, flow: &SizeClass) -> Option<String> {
 /// count from the first word that is a name, but not the name of an exchange.
 fn starred(
     pattern: &str,
-    flow: &SizeClass,
+    class: &SizeClass,
     is_chosen: impl Fn(usize, usize) -> bool,
 ) -> Option<String> {
     let mut first = words(pattern).position(|(word, _)| has_name(word))?;
-    if flow.largest.syntax != AddressSyntax::Topic {
+    if class.largest.syntax != AddressSyntax::Topic {
         let slash = words(pattern)
             .skip(first)
             .position(|(_, separator)| separator == "/");
@@ -218,7 +218,7 @@ fn starred(
     Some(wider)
 }
 
-/// For addresses that agree before and after one word. Such a word nearly always names a device or a place, and
+/// For addresses that agree before and after one word. Such a word nearly always names a device or a location, and
 /// small messages show that too.
 const SOME_SIGN: Evidence = Evidence {
     large: 2,

@@ -1,30 +1,30 @@
-//! Decides which limits change. [`Plan::new`] has the steps.
+//! Decides which limits of the file change, and to which size. [`Plan::new`] has the steps.
 //!
-//! A rule in force keeps its messages and is only resized. Other large messages get a new rule: one for a user, or
-//! one pattern for a fleet. Guards keep a new rule from outranking the rules in force.
+//! A *rule in force* is one that the operator has written. It keeps its messages and is only resized. Other large
+//! messages get a *new rule*, which could outrank a rule in force and take messages from it. So a *guard* repeats the
+//! rule in force, narrowed to the messages of the new rule. The *need* of a limit is the largest message that it must
+//! permit, and its planned size is that need with room to grow.
 //!
 //! ```text
 //! in force   user:backup=64Mi
 //! seen       ten users send 200 kB to files/dN/upload, and backup sends 5 MB there
 //!
-//! resized    user:backup=8Mi
-//! guard      user:backup,address:files/+/upload=8Mi
-//! new        address:files/+/upload=512Ki
+//! resized    user:backup=8Mi                          need 5 MB
+//! guard      user:backup,address:files/+/upload=8Mi   has the size of the rule that it keeps
+//! new        address:files/+/upload=512Ki             need 200 kB
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gate::VerdictKind;
-use gate::internal::{Guard, RuleId, RulesInForce, deciding_rules};
-use gate::policy::{Direction, Mode, Policy, Selector};
+use gate::internal::{Guard, RuleId, RulesInForce};
+use gate::policy::{Direction, Policy, Selector};
 
-use super::outliers::{is_large, is_lone, usual};
-use super::patterns::patterns;
+use super::observations::{Observation, observe};
 use super::selectors::{self, SYNTAXES, Selectors};
 use super::trial::Trial;
+use super::wishes::{Remedy, Wish, wishes};
 use crate::config::{SendRules, selectors_text};
-use crate::telemetry::traffic::shape::stem;
 use crate::telemetry::traffic::{SizeClass, with_room};
 
 /// The changes to the limits in force.
@@ -32,27 +32,16 @@ pub(super) struct Plan<'a> {
     pub(super) policy: &'a Arc<Policy>,
     /// The rules from which the policy was compiled.
     pub(super) configured: &'a SendRules,
+    /// The same rules, prepared for the search for guards.
     pub(super) in_force: RulesInForce<'a>,
-    /// The largest first.
-    pub(super) flows: Vec<Flow<'a>>,
-    /// In the order of the file.
+    /// The traffic, the largest first.
+    pub(super) observations: Vec<Observation<'a>>,
+    /// The new rules and the guards, in the order of the file.
     pub(super) added: Vec<AddedRule>,
-    /// The largest message that each limit must permit; 0 if all are small. Other limits stay as they are.
+    /// The need of each limit that changes; 0 if all its messages are small. Other limits stay as they are.
     pub(super) needs: BTreeMap<Target, u64>,
-    /// The new rules that would have outranked rules in force, and for which the default has risen instead.
+    /// The new rules that could not be guarded, and for which the default has risen instead.
     pub(super) abandoned: BTreeSet<String>,
-}
-
-/// Messages of similar size from one user to one address, with what is known about them.
-pub(super) struct Flow<'a> {
-    pub(super) class: &'a SizeClass,
-    pub(super) pattern: String,
-    /// The rule in force for its client's own names.
-    rule: Option<RuleId>,
-    /// Those for other readings of the names.
-    other_rules: Vec<RuleId>,
-    /// Whether it needs more than the smallest default, and the plan permits it.
-    pub(super) is_wanted: bool,
 }
 
 /// A limit of the planned file.
@@ -64,21 +53,11 @@ pub(super) enum Target {
     Added(usize),
 }
 
-/// A rule that the file does not have yet.
+/// A new rule or a guard.
 pub(super) struct AddedRule {
     pub(super) selectors: Selectors,
     /// For a guard, the rule in force whose size it has.
     pub(super) keeps: Option<RuleId>,
-}
-
-/// A flow that the plan is to permit.
-struct Wish {
-    /// Its index in [`Plan::flows`].
-    flow: usize,
-    /// The new rule for it; empty for the default, and `None` if it has a rule in force.
-    rule: Option<Selectors>,
-    /// Whether it is too large, for too few senders, to raise the default.
-    is_lone: bool,
 }
 
 impl<'a> Plan<'a> {
@@ -91,152 +70,119 @@ impl<'a> Plan<'a> {
             policy,
             configured,
             in_force: RulesInForce::new(&configured.rules, &configured.groups),
-            flows: observe(classes, policy),
+            observations: observe(classes, policy),
             added: Vec::new(),
             needs: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
-        let wishes = plan.choose_rules(classes);
-        plan.add_with_guards(wishes);
-        plan.fit_to_trial();
+        for wish in plan.choose_wishes(classes) {
+            plan.grant(&wish);
+        }
+        let trial = Trial::new(plan.rules(), &configured.groups, policy);
+        plan.raise_deciding_rules(&trial);
+        plan.drop_shadowed_rules(&trial);
         plan
     }
 
-    /// Step 1: chooses a rule for each large flow that is no outlier in its group.
-    fn choose_rules(&mut self, classes: &[SizeClass]) -> Vec<Wish> {
-        let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for (at, flow) in self
-            .flows
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| self.is_evidence(it))
-        {
-            // Without a pattern, only the same user or its siblings send comparable messages.
-            let user = selectors::user(flow.class).filter(|_| flow.pattern.is_empty());
-            let family = user.map(|name| stem(name).unwrap_or(name));
-            groups
-                .entry((flow.rule, &flow.pattern, family))
-                .or_default()
-                .push((at, flow.class));
-        }
-        if !groups.is_empty() {
+    /// Step 1: chooses the messages to permit. They are sorted by their new rule, which orders the file.
+    fn choose_wishes(&mut self, classes: &[SizeClass]) -> Vec<Wish> {
+        let mut evidence = Vec::from_iter(self.observations.iter().enumerate());
+        evidence.retain(|(_, observation)| observation.is_evidence(self.policy));
+        if !evidence.is_empty() {
+            // Any legitimate traffic shows which default is enough, even if all its messages are small.
             self.needs.insert(Target::Default, 0);
         }
-        let mut wishes = Vec::new();
-        for (&(rule, pattern, _), group) in &groups {
-            let all = Vec::from_iter(group.iter().map(|&(_, class)| class));
-            let usual = usual(&all);
-            let for_fleet = selectors::for_fleet(usual, pattern);
-            let large = group
-                .iter()
-                .skip(all.len() - usual.len())
-                .filter(|(_, class)| is_large(class));
-            for &(flow, class) in large {
-                let new = for_fleet
-                    .clone()
-                    .or_else(|| selectors::for_user(class, pattern, classes))
-                    .or_else(|| selectors::for_pattern(class, pattern));
-                if rule.is_some() || new.is_some() {
-                    wishes.push(Wish {
-                        flow,
-                        rule: new.filter(|_| rule.is_none()),
-                        is_lone: is_lone(class, usual),
-                    });
-                }
-            }
-        }
+        let mut wishes = wishes(&evidence, classes);
+        wishes.sort_by_cached_key(|wish| match &wish.remedy {
+            Remedy::NewRule(selectors) => selectors_text(selectors),
+            Remedy::Resize(_) | Remedy::RaiseDefault => String::new(),
+        });
         wishes
     }
 
-    /// Whether the size of a flow shows what is needed. A refused message does not, unless the operator has since
-    /// written a rule for it. Nor does a message that an enforced limit would refuse today.
-    fn is_evidence(&self, flow: &Flow<'_>) -> bool {
-        let note = &flow.class.largest;
-        let is_permitted = note.limit_under(self.policy).allows(note.size);
-        match note.verdict {
-            VerdictKind::Denied => is_permitted && flow.has_rule(),
-            _ => is_permitted || self.policy.mode() == Mode::DryRun,
-        }
-    }
-
-    /// Step 2: adds each new rule after its guards. If a rule cannot be guarded, the default rises instead.
-    fn add_with_guards(&mut self, mut wishes: Vec<Wish>) {
-        wishes.sort_by_cached_key(|wish| wish.rule.as_deref().map(selectors_text));
-        for wish in wishes {
-            let flow = self.flows.get(wish.flow).expect("a wish for a flow");
-            let (class, rule) = (flow.class, flow.rule);
-            let target = match (rule, wish.rule.filter(|it| !it.is_empty())) {
-                (Some(id), _) => Target::InForce(id),
-                (None, None) => Target::Default,
-                (None, Some(new)) => self
-                    .add(&new)
-                    .or_else(|| self.add(&selectors::in_vhost(&new, class)?))
-                    .unwrap_or_else(|| {
-                        self.abandoned
-                            .extend((!wish.is_lone).then(|| selectors_text(&new)));
-                        Target::Default
-                    }),
-            };
-            if target != Target::Default || !wish.is_lone {
-                self.raise(target, class);
-                self.flows
-                    .get_mut(wish.flow)
-                    .expect("the same flow")
-                    .is_wanted = true;
-            }
-        }
-    }
-
-    /// Adds a rule and its guards, unless they are there. `None` if the rule cannot be guarded.
-    fn add(&mut self, new: &[Selector]) -> Option<Target> {
-        let place = |added: &[AddedRule], rule: &[Selector]| {
-            added.iter().position(|it| it.selectors == rule)
-        };
-        if place(&self.added, new).is_none() {
-            for Guard { selectors, keeps } in self.in_force.guards(new)? {
-                if place(&self.added, &selectors).is_none() {
-                    self.added.push(AddedRule {
-                        selectors,
-                        keeps: Some(keeps),
-                    });
+    /// Step 2: raises the limit of a wish, after adding its rule if that is new.
+    fn grant(&mut self, wish: &Wish) {
+        let class = self.observation(wish).class;
+        let target = match &wish.remedy {
+            Remedy::Resize(id) => Target::InForce(*id),
+            Remedy::RaiseDefault => Target::Default,
+            Remedy::NewRule(new) => {
+                // Within one vhost, a rule outranks fewer others, so it may be possible to guard it there.
+                let in_vhost = |plan: &mut Self| plan.add(&selectors::in_vhost(new, class)?);
+                let added = self.add(new).or_else(|| in_vhost(self));
+                if added.is_none() && !wish.is_lone {
+                    self.abandoned.insert(selectors_text(new));
                 }
+                added.unwrap_or(Target::Default)
             }
-            self.added.push(AddedRule {
-                selectors: new.to_vec(),
-                keeps: None,
-            });
+        };
+        // One sender's huge message must not raise the limit of everybody. It gets a proposal instead.
+        if target == Target::Default && wish.is_lone {
+            return;
         }
-        place(&self.added, new).map(Target::Added)
+        self.raise(target, class);
+        self.observation(wish).is_wanted = true;
     }
 
-    /// Step 3: a flow may match another rule than the one chosen for it, so raises each rule that really applies.
-    /// Then drops the new rules that never apply.
-    fn fit_to_trial(&mut self) {
-        let trial = Trial::new(self.rules(), &self.configured.groups, self.policy);
-        let wanted = Vec::from_iter(self.wanted().map(|flow| (flow.class, flow.rule)));
-        for &(class, rule) in &wanted {
+    /// Step 3: a message may match another rule than the one chosen for it, such as the new rule of a fleet instead
+    /// of that of its user. So this raises each rule that really decides on a wanted message.
+    fn raise_deciding_rules(&mut self, trial: &Trial<Target>) {
+        let wanted = Vec::from_iter(self.wanted().map(|it| (it.class, it.rule)));
+        for (class, rule_in_force) in wanted {
             let mut targets = Vec::from_iter(trial.deciding(class).into_iter().flatten());
-            let unknown = self
-                .added()
-                .filter(|(_, it)| rule.is_none() && it.may_capture(class));
-            targets.extend(unknown.map(|(target, _)| target));
+            // The trial knows only one address of a class. Guards protect the classes that have a rule in force.
+            if rule_in_force.is_none() {
+                let capturing = self.added().filter(|(_, rule)| rule.may_capture(class));
+                targets.extend(capturing.map(|(target, _)| target));
+            }
             for target in targets {
                 self.raise(target, class);
             }
         }
-        let is_used = |syntax: &_| {
-            wanted
-                .iter()
-                .any(|(class, _)| class.largest.syntax == *syntax)
-        };
-        for target in trial.shadowed(&Vec::from_iter(SYNTAXES.into_iter().filter(is_used))) {
+    }
+
+    /// Step 4: drops the changes to rules that never apply in the protocols of the wanted messages. sizegate would
+    /// warn about such a new rule.
+    fn drop_shadowed_rules(&mut self, trial: &Trial<Target>) {
+        let mut syntaxes = SYNTAXES.to_vec();
+        syntaxes.retain(|&syntax| self.wanted().any(|it| it.class.largest.syntax == syntax));
+        for target in trial.shadowed(&syntaxes) {
             self.needs.remove(&target);
         }
     }
 
+    /// Adds a new rule after its guards, unless they are there. `None` if the rule cannot be guarded.
+    fn add(&mut self, new: &[Selector]) -> Option<Target> {
+        if let Some(known) = self.find_added(new) {
+            return Some(known);
+        }
+        for Guard { selectors, keeps } in self.in_force.guards(new)? {
+            if self.find_added(&selectors).is_none() {
+                let keeps = Some(keeps);
+                self.added.push(AddedRule { selectors, keeps });
+            }
+        }
+        self.added.push(AddedRule {
+            selectors: new.to_vec(),
+            keeps: None,
+        });
+        self.find_added(new)
+    }
+
+    fn find_added(&self, selectors: &[Selector]) -> Option<Target> {
+        let index = self.added.iter().position(|it| it.selectors == selectors);
+        index.map(Target::Added)
+    }
+
+    /// Makes a limit permit the largest message of a class.
     fn raise(&mut self, target: Target, class: &SizeClass) {
         let need = self.needs.entry(self.sized_by(target)).or_default();
         *need = class.largest.size.max(*need);
+    }
+
+    fn observation(&mut self, wish: &Wish) -> &mut Observation<'a> {
+        let observation = self.observations.get_mut(wish.observation);
+        observation.expect("each wish is for an observation")
     }
 
     /// The size of a limit in the planned file; 0 is no limit.
@@ -250,12 +196,12 @@ impl<'a> Plan<'a> {
             Target::Default => with_room(need),
             // The operator has exempted these messages.
             Target::InForce(_) if old == 0 => 0,
-            // A shared flow hides which rules its messages had, so none is lowered.
+            // A class that has lost names hides which rules its messages had, so none is lowered.
             Target::InForce(_) if self.wanted().any(|it| it.class.is_shared()) => {
                 with_room(need).max(old)
             }
             Target::InForce(_) => with_room(need),
-            // A new rule is there to raise limits.
+            // A new rule below the default would refuse messages that nobody has seen yet.
             Target::Added(_) => with_room(need).max(self.size(Target::Default)),
         }
     }
@@ -279,53 +225,49 @@ impl<'a> Plan<'a> {
         keeps.map_or(target, Target::InForce)
     }
 
-    /// The added rules that the file gets.
+    /// The added rules that the file gets: all guards, and the new rules that step 4 has not dropped.
     pub(super) fn added(&self) -> impl Iterator<Item = (Target, &AddedRule)> {
         let all = (0..).map(Target::Added).zip(&self.added);
         all.filter(|(target, rule)| rule.keeps.is_some() || self.needs.contains_key(target))
     }
 
-    /// The planned rules that matter to the flows, in their order. A file may have 100,000 others.
+    /// The planned rules for a [`Trial`], in the order of the file.
     pub(super) fn rules(&self) -> impl Iterator<Item = (Target, &[Selector])> {
-        let used = self
-            .flows
-            .iter()
-            .flat_map(|it| it.rule.iter().chain(&it.other_rules));
-        let used = BTreeSet::from_iter(used);
-        let in_force = (0..).map(RuleId::at).zip(&self.configured.rules);
+        let in_force = self.relevant_rules_in_force();
+        let added = self.added().map(|(target, it)| (target, &it.selectors[..]));
+        in_force.chain(added)
+    }
+
+    /// The rules in force that matter to the observations. A file may have 100,000 others, which would make each
+    /// trial slow.
+    fn relevant_rules_in_force(&self) -> impl Iterator<Item = (Target, &[Selector])> {
+        let (mut deciding, mut vhosts) = (BTreeSet::<RuleId>::new(), BTreeSet::new());
+        for observation in &self.observations {
+            deciding.extend(observation.rule);
+            deciding.extend(&observation.other_rules);
+            let vhost = observation.class.largest.client.vhost.as_ref();
+            vhosts.extend(vhost.map(|name| format!("vhost:{name}")));
+        }
         // A rule that names the server name of an MQTT client takes it out of the vhost `/`, even if it does not apply.
-        let vhosts = self
-            .flows
-            .iter()
-            .filter_map(|it| it.class.largest.client.vhost.as_ref());
-        let vhosts = BTreeSet::from_iter(vhosts.map(|name| format!("vhost:{name}")));
         let may_name_vhost = move |selector: &Selector| {
             let text = matches!(selector, Selector::Vhost(_)).then(|| selector.to_string());
-            text.is_some_and(|it| it.contains(['*', '#']) || vhosts.contains(&it))
+            text.is_some_and(|text| text.contains(['*', '#']) || vhosts.contains(&text))
         };
-        let in_force = in_force.filter(move |(id, rule)| {
-            used.contains(id) || rule.selectors().iter().any(&may_name_vhost)
-        });
-        let in_force = in_force.map(|(id, rule)| (Target::InForce(id), rule.selectors()));
-        in_force.chain(
-            self.added()
-                .map(|(target, rule)| (target, &rule.selectors[..])),
-        )
+        let all = (0..).map(RuleId::at).zip(&self.configured.rules);
+        all.filter(move |(id, rule)| {
+            deciding.contains(id) || rule.selectors().iter().any(&may_name_vhost)
+        })
+        .map(|(id, rule)| (Target::InForce(id), rule.selectors()))
     }
 
-    fn wanted(&self) -> impl Iterator<Item = &Flow<'a>> {
-        self.flows.iter().filter(|it| it.is_wanted)
-    }
-}
-
-impl Flow<'_> {
-    fn has_rule(&self) -> bool {
-        self.rule.is_some() || !self.other_rules.is_empty()
+    fn wanted(&self) -> impl Iterator<Item = &Observation<'a>> {
+        self.observations.iter().filter(|it| it.is_wanted)
     }
 }
 
 impl AddedRule {
-    /// Whether it is a new rule that may match one of the addresses that a shared flow has lost.
+    /// Whether it is a new rule for an address that may be among those of a class. On a site with very many
+    /// addresses, a class stands for several and keeps only their common prefix.
     fn may_capture(&self, class: &SizeClass) -> bool {
         let ([address @ Selector::Address(_)], None) = (&self.selectors[..], self.keeps) else {
             return false;
@@ -337,23 +279,4 @@ impl AddedRule {
         let start = own.split(['*', '+', '#']).next().unwrap_or_default();
         start.starts_with(&theirs) || theirs.starts_with(start)
     }
-}
-
-/// Finds the pattern and the rules in force for each flow.
-fn observe<'a>(classes: &'a [SizeClass], policy: &Arc<Policy>) -> Vec<Flow<'a>> {
-    let flows = classes
-        .iter()
-        .zip(patterns(classes))
-        .map(|(class, pattern)| {
-            let note = &class.largest;
-            let (rule, other_rules) = deciding_rules(&note.limits(policy), note.address.as_bytes());
-            Flow {
-                class,
-                pattern,
-                rule,
-                other_rules,
-                is_wanted: false,
-            }
-        });
-    flows.collect()
 }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use gate::internal::Guard;
 
-use super::plan::{Flow, Plan, Target};
+use super::observations::Observation;
+use super::plan::{Plan, Target};
 use super::selectors::{Selectors, for_exception};
 use super::trial::Trial;
 use crate::telemetry::traffic::{MIN_SUGGESTED, Note, with_room, with_room_below_floor};
@@ -63,16 +64,16 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     );
     let trial = Trial::new(rules, &plan.configured.groups, plan.policy);
 
-    // The flows are sorted, so the first message for each change is its largest.
+    // The observations are sorted, so the first message for each change is its largest.
     let mut changes = BTreeMap::new();
-    for &(flow, target) in &refused {
-        let key = match trial.deciding(flow.class).first() {
+    for &(observation, target) in &refused {
+        let key = match trial.deciding(observation.class).first() {
             Some(&Some(key @ Key::Exception(_))) if may_get_exception(plan, target) => key,
             // The exception does not come first, or there is none.
             _ => Key::Planned(target),
         };
         if changes.len() < MAX_PROPOSALS {
-            changes.entry(key).or_insert(&*flow.class.largest);
+            changes.entry(key).or_insert(&*observation.class.largest);
         }
     }
     let proposal = |(key, message): (Key, &'a Note)| {
@@ -86,14 +87,14 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
             Key::Exception(at) => {
                 let exception = exceptions.get(at)?.clone();
                 // It must not refuse larger messages that it takes from other rules.
-                let is_taken = |flow: &&Flow<'_>| {
-                    flow.is_wanted && trial.deciding(flow.class).contains(&Some(key))
+                let is_taken = |observation: &&Observation<'_>| {
+                    observation.is_wanted && trial.deciding(observation.class).contains(&Some(key))
                 };
                 let taken = plan
-                    .flows
+                    .observations
                     .iter()
                     .find(is_taken)
-                    .map_or(0, |it| it.class.largest.size);
+                    .map_or(0, Observation::size);
                 (
                     Change::Exception(exception),
                     with_room(message.size.max(taken)),
@@ -111,29 +112,29 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     proposals
 }
 
-/// Each flow that the plan refuses, with each limit that does.
-fn refused<'p, 'a>(plan: &'p Plan<'a>) -> Vec<(&'p Flow<'a>, Target)> {
+/// Each observation that the plan refuses, with each limit that does.
+fn refused<'p, 'a>(plan: &'p Plan<'a>) -> Vec<(&'p Observation<'a>, Target)> {
     let trial = Trial::new(plan.rules(), &plan.configured.groups, plan.policy);
     let mut refused = Vec::new();
-    for flow in &plan.flows {
-        for target in trial.deciding(flow.class) {
+    for observation in &plan.observations {
+        for target in trial.deciding(observation.class) {
             let target = target.unwrap_or(Target::Default);
-            if (1..flow.class.largest.size).contains(&plan.size(target)) {
-                refused.push((flow, target));
+            if (1..observation.size()).contains(&plan.size(target)) {
+                refused.push((observation, target));
             }
         }
     }
     refused
 }
 
-/// The distinct exceptions for the largest refused flows.
-fn exceptions(plan: &Plan<'_>, refused: &[(&Flow<'_>, Target)]) -> Vec<Exception> {
+/// The distinct exceptions for the largest refused observations.
+fn exceptions(plan: &Plan<'_>, refused: &[(&Observation<'_>, Target)]) -> Vec<Exception> {
     let mut exceptions = Vec::<Exception>::new();
-    for (flow, _) in refused
+    for (observation, _) in refused
         .iter()
         .filter(|(_, target)| may_get_exception(plan, *target))
     {
-        let rule = for_exception(flow.class, &flow.pattern);
+        let rule = for_exception(observation.class, &observation.pattern);
         let is_new = !rule.is_empty() && exceptions.iter().all(|known| known.selectors != rule);
         if is_new && exceptions.len() < MAX_PROPOSALS {
             let guards = plan

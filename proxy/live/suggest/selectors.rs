@@ -15,10 +15,10 @@ use crate::telemetry::traffic::shape::{UNSAFE, is_unsafe, stem, words};
 /// The selectors of a rule, from the highest rank to the lowest. Without any, the default is meant.
 pub(super) type Selectors = Vec<Selector>;
 
-/// One rule for all flows of a pattern, if they come from a fleet whose devices are users of their own, or have no
-/// user. The flows are sorted, the largest first.
-pub(super) fn for_fleet(flows: &[&SizeClass], pattern: &str) -> Option<Selectors> {
-    let large = Vec::from_iter(flows.iter().copied().filter(|it| is_large(it)));
+/// One rule for all classes of a pattern, if they come from a fleet whose devices are users of their own, or have no
+/// user. The classes are sorted, the largest first.
+pub(super) fn for_fleet(classes: &[&SizeClass], pattern: &str) -> Option<Selectors> {
+    let large = Vec::from_iter(classes.iter().copied().filter(|it| is_large(it)));
     let (first, median) = (large.first()?, large.get(large.len() / 2)?);
     let Some(name) = user(first) else {
         return for_pattern(first, pattern).filter(|it| !it.is_empty());
@@ -34,7 +34,7 @@ pub(super) fn for_fleet(flows: &[&SizeClass], pattern: &str) -> Option<Selectors
     // Users such as `cam1` and `cam2` are siblings.
     if let Some(start) = stem(name) {
         let is_sibling = |other: Option<&str>| other.and_then(stem) == Some(start);
-        let has_siblings = flows
+        let has_siblings = classes
             .iter()
             .any(|it| user(it) != Some(name) && is_sibling(user(it)));
         let share_an_address = !pattern.contains('*') && users.iter().all(|&it| is_sibling(it));
@@ -54,23 +54,23 @@ pub(super) fn for_fleet(flows: &[&SizeClass], pattern: &str) -> Option<Selectors
     for_pattern(first, pattern).filter(|_| are_alike && users.len() >= least)
 }
 
-/// A rule for the user of a flow. One device must not raise all limits of a user that its fleet shares, so its
+/// A rule for the user of a class. One device must not raise all limits of a user that its fleet shares, so its
 /// rule also has the address.
-pub(super) fn for_user(flow: &SizeClass, pattern: &str, all: &[SizeClass]) -> Option<Selectors> {
-    let name = user_selector(flow)?;
-    let of_user = Vec::from_iter(all.iter().filter(|it| user(it) == user(flow)));
-    let is_one_of_many = is_lone(flow, &of_user) && senders(&of_user).len() >= MIN_FLEET;
-    let address = for_pattern(flow, pattern).filter(|_| is_one_of_many);
+pub(super) fn for_user(class: &SizeClass, pattern: &str, all: &[SizeClass]) -> Option<Selectors> {
+    let name = user_selector(class)?;
+    let of_user = Vec::from_iter(all.iter().filter(|it| user(it) == user(class)));
+    let is_one_of_many = is_lone(class, &of_user) && senders(&of_user).len() >= MIN_FLEET;
+    let address = for_pattern(class, pattern).filter(|_| is_one_of_many);
     Some(address.into_iter().flatten().chain([name]).collect())
 }
 
 /// A rule for a pattern, with the wildcards of its protocol. Without a pattern, only the default is left.
-pub(super) fn for_pattern(flow: &SizeClass, pattern: &str) -> Option<Selectors> {
+pub(super) fn for_pattern(class: &SizeClass, pattern: &str) -> Option<Selectors> {
     if pattern.is_empty() {
         return Some(Vec::new());
     }
     let (glob, filter) = (pattern.replace('#', "*"), pattern.replace('*', "+"));
-    let forms = match flow.largest.syntax {
+    let forms = match class.largest.syntax {
         AddressSyntax::Topic => [filter, glob],
         AddressSyntax::Name | AddressSyntax::Node => [glob, filter],
     };
@@ -80,38 +80,42 @@ pub(super) fn for_pattern(flow: &SizeClass, pattern: &str) -> Option<Selectors> 
     ])
 }
 
-/// The narrowest rule for a flow that will still match tomorrow; empty if there is none. It never names a client id,
+/// The narrowest rule for a class that will still match tomorrow; empty if there is none. It never names a client id,
 /// because many libraries choose a new one for each connection.
-pub(super) fn for_exception(flow: &SizeClass, pattern: &str) -> Selectors {
-    let (exact, id) = (&flow.largest.address, flow.largest.client.client.as_deref());
+pub(super) fn for_exception(class: &SizeClass, pattern: &str) -> Selectors {
+    let (exact, id) = (
+        &class.largest.address,
+        class.largest.client.client.as_deref(),
+    );
     let lasts = |word: &str| {
         Some(word) == id
             || stem(word).is_none_or(|stem| word.len() - stem.len() <= MAX_DEVICE_NUMBER)
     };
-    let is_exact = flow.prefix.is_none()
+    let is_exact = class.prefix.is_none()
         && words(exact).all(|(word, _)| lasts(word))
         && !exact.contains(|c| is_unsafe(c) || "+#>%".contains(c));
-    let address = for_pattern(flow, if is_exact { exact } else { pattern });
+    let address = for_pattern(class, if is_exact { exact } else { pattern });
     address
         .into_iter()
         .flatten()
-        .chain(user_selector(flow))
+        .chain(user_selector(class))
         .collect()
 }
 
-/// The same rule for only the vhost of a flow. The vhost of an MQTT client may be a mere server name, and a rule that
+/// The same rule for only the vhost of a class. The vhost of an MQTT client may be a mere server name, and a rule that
 /// named it would take the client out of `vhost:/`.
-pub(super) fn in_vhost(rule: &[Selector], flow: &SizeClass) -> Option<Selectors> {
-    let vhost = flow.largest.client.vhost.as_deref()?;
-    if flow.largest.syntax == AddressSyntax::Topic || vhost.contains(|c| is_unsafe(c) || c == '#') {
+pub(super) fn in_vhost(rule: &[Selector], class: &SizeClass) -> Option<Selectors> {
+    let vhost = class.largest.client.vhost.as_deref()?;
+    if class.largest.syntax == AddressSyntax::Topic || vhost.contains(|c| is_unsafe(c) || c == '#')
+    {
         return None;
     }
     Some([rule, &[checked(&format!("vhost:{vhost}"))?]].concat())
 }
 
-/// The user of a flow, if a rule can name it. Of a certificate's subject, that is the common name.
-pub(super) fn user(flow: &SizeClass) -> Option<&str> {
-    let name = flow.largest.user().filter(|_| !flow.has_several_users)?;
+/// The user of a class, if a rule can name it. Of a certificate's subject, that is the common name.
+pub(super) fn user(class: &SizeClass) -> Option<&str> {
+    let name = class.largest.user().filter(|_| !class.has_several_users)?;
     let is_subject = name
         .split(',')
         .all(|it| it.contains('=') && !it.contains(['\\', '+']));
@@ -122,8 +126,8 @@ pub(super) fn user(flow: &SizeClass) -> Option<&str> {
     (!name.contains(is_unsafe)).then_some(name)
 }
 
-fn user_selector(flow: &SizeClass) -> Option<Selector> {
-    checked(&format!("user:{}", user(flow)?))
+fn user_selector(class: &SizeClass) -> Option<Selector> {
+    checked(&format!("user:{}", user(class)?))
 }
 
 fn checked(text: &str) -> Option<Selector> {

@@ -1,13 +1,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gate::VerdictKind;
 use gate::policy::AddressSyntax::{self, Name, Node, Topic};
-use gate::policy::{Action, ByteSize, Direction::ToBroker, Limit, Limits, Mode};
-use gate::{LargeMessage, Refusal, VerdictKind};
+use gate::policy::{ByteSize, Direction::ToBroker, Limit, Limits};
 
 use super::*;
 use crate::config::Config;
-use crate::telemetry::traffic::tests::{Message, fields_of, message};
+use crate::telemetry::traffic::tests::{Message, fields_of, judged, message};
 use crate::telemetry::{ConnectionFields, Traffic};
 
 /// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`.
@@ -69,7 +69,7 @@ impl Site {
         let oversized = messages.iter().filter(|it| !self.send(&traffic, it));
         let oversized = oversized.cloned().collect();
         let watched = Watched {
-            flows: &traffic.flows(),
+            classes: &traffic.size_classes(),
             problems: &[],
             time: Duration::from_secs(11_530),
         };
@@ -82,32 +82,11 @@ impl Site {
     /// Returns whether the message is within its limit.
     fn send(&self, traffic: &Traffic, (sender, address, size): &Message) -> bool {
         let ((fields, limits), connection) = (self.client(sender), &mut Default::default());
-        let (direction, size) = (ToBroker, *size);
-        let limit = limits.limit(direction, address.as_bytes());
-        let address = address.clone();
-        if limit.allows(size) {
-            let large = LargeMessage {
-                direction,
-                size,
-                address,
-            };
-            traffic.note(connection, &fields, &large, Some(&limits));
-            return true;
-        }
-        let refusal = Refusal {
-            direction,
-            verdict: match limits.policy().mode() {
-                Mode::DryRun => VerdictKind::WouldDeny,
-                Mode::Enforce => VerdictKind::Denied,
-            },
-            action: Action::Reject,
-            address: Some(address),
-            size,
-            limit: limit.size.0,
-            rule: limit.rule.clone(),
-        };
-        traffic.note_oversized(connection, &fields, &refusal, Some(&limits));
-        false
+        traffic.meter(connection);
+        let message = judged(&limits, address, *size);
+        traffic.observe(connection, &message);
+        traffic.add_samples(connection, || fields);
+        message.verdict == VerdictKind::Allowed
     }
 }
 

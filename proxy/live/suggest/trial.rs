@@ -1,4 +1,4 @@
-//! Tries planned rules on the flows with the real matcher, so that the plan never guesses which rule applies.
+//! Tries planned rules on the classes with the real matcher, so that the plan never guesses which rule applies.
 
 use std::sync::Arc;
 
@@ -46,11 +46,11 @@ impl<K: Copy> Trial<K> {
         }
     }
 
-    /// The rules whose limits a flow must keep. The first is for its client's own names, and `None` is the default.
-    pub(super) fn deciding(&self, flow: &SizeClass) -> Vec<Option<K>> {
+    /// The rules whose limits a class must keep. The first is for its client's own names, and `None` is the default.
+    pub(super) fn deciding(&self, class: &SizeClass) -> Vec<Option<K>> {
         let key = |id: RuleId| self.keys.get(id.index()).copied();
-        let limits = flow.largest.limits(&self.policy);
-        let (own, others) = deciding_rules(&limits, flow.largest.address.as_bytes());
+        let limits = class.largest.limits(&self.policy);
+        let (own, others) = deciding_rules(&limits, class.largest.address.as_bytes());
         [own.and_then(key)]
             .into_iter()
             .chain(others.into_iter().map(key))

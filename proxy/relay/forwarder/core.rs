@@ -4,7 +4,8 @@
 
 use std::task::Context;
 
-use gate::{Gate, Meter, Side, Step};
+use gate::internal::Recorder;
+use gate::{Gate, Side, Step};
 
 use super::pacer::{Pacer, Permit};
 
@@ -68,14 +69,14 @@ impl Core {
         cx: &mut Context<'_>,
         input: &[u8],
         gate: &mut dyn Gate,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
         inject: &mut Vec<u8>,
     ) -> Ruling {
         assert_eq!(self.run, Run::Undecided, "one step at a time");
         let mut needed = 0;
         let step = loop {
             let permit = match &mut self.pacer {
-                Some(pacer) => pacer.permit(cx, input, gate, meter, inject),
+                Some(pacer) => pacer.permit(cx, input, gate, recorder, inject),
                 None => Permit::Bytes(input.len()),
             };
             let shown = match permit {
@@ -84,7 +85,10 @@ impl Core {
                 Permit::Delay | Permit::Await => &[],
                 Permit::Step(step) => break step,
             };
-            let step = match (gate.step(self.from, shown, meter, inject), permit) {
+            let step = match (
+                gate.step_observed(self.from, shown, recorder, inject),
+                permit,
+            ) {
                 (Step::More(_), Permit::Delay) => return Ruling::Delayed,
                 (Step::More(_), Permit::Await) => Step::Wait,
                 (Step::More(len), _) if len <= input.len() => {
@@ -98,7 +102,7 @@ impl Core {
                 (step, _) => step,
             };
             break match &mut self.pacer {
-                Some(pacer) => pacer.review(step, shown, gate, meter, inject),
+                Some(pacer) => pacer.review(step, shown, gate, recorder, inject),
                 None => step,
             };
         };

@@ -29,6 +29,7 @@ mod source;
 
 use std::task::{Context, Poll, ready};
 
+use gate::internal::Recorder;
 use gate::{Gate, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 
@@ -150,9 +151,10 @@ impl<S: Socket> Forwarder<S> {
             ready!(self.sink.poll_flush(round.cx, sockets.receiver()));
         }
         let (from, input, mut inject) = (self.core.from(), self.source.input(), Vec::new());
+        let recorder = &mut Recorder::new(round.meter, round.observer);
         let ruling = self
             .core
-            .decide(round.cx, input, round.gate, round.meter, &mut inject);
+            .decide(round.cx, input, round.gate, recorder, &mut inject);
         let Ruling::Step(step) = ruling else {
             ready!(self.poll_delayed(round, sockets));
             return Poll::Ready(None);

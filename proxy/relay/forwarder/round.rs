@@ -3,6 +3,7 @@
 
 use std::task::Context;
 
+use gate::internal::Observer;
 use gate::{Gate, Meter};
 
 use crate::memory::Allowance;
@@ -13,6 +14,7 @@ pub(in crate::relay) struct Round<'a, 'b, 'm> {
     pub(in crate::relay) cx: &'a mut Context<'b>,
     pub(in crate::relay) gate: &'a mut dyn Gate,
     pub(in crate::relay) meter: &'a mut Meter,
+    pub(in crate::relay) observer: &'a mut dyn Observer,
     pub(in crate::relay) closing: &'a mut Closing,
     pub(in crate::relay) memory: &'a mut Allowance<'m>,
 }

@@ -3,7 +3,7 @@
 //! A listed client has counters, to which its connections add without a lock. While the list is full, each
 //! client without counters has a chance to get listed that grows with its bytes: it replaces the smallest
 //! one when it sends the byte that completes another share, where a share is what the smallest listed client
-//! sent. So clients that send much are listed soon, and many small ones do not take their places.
+//! sent. So clients that send much are listed soon, and many small ones do not displace them.
 //!
 //! Example: the smallest client has sent 1,000 bytes. Unlisted clients send 600 bytes (a), 300 (b) and 200
 //! (c). The message of c completes the first 1,000 bytes, so c is listed. It is compared with others as if it
@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex};
 use gate::{Direction, Meter};
 
 use super::history::{History, Period, Sums};
-use super::{ConnectionTraffic, Note, Peaks, lock};
+use super::{Note, Peaks, lock};
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::ConnectionFields;
 use crate::telemetry::sizes::{SizeHistogram, plausible};
@@ -85,14 +85,22 @@ pub(super) enum KnownCounters {
     Unknown,
     /// There are none.
     None,
-    /// The ones at this place, while they have this owner.
-    At { place: u32, owner: u64 },
+    /// The ones at this index, while they have this owner.
+    At { index: u32, owner: u64 },
+}
+
+/// Whether a connection has just found the counters of its client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Row {
+    Found,
+    /// It had them before, or has none.
+    Unchanged,
 }
 
 /// The clients with counters.
 #[derive(Debug)]
 pub(super) struct ListedClients {
-    /// One for each place in the list.
+    /// One for each client that the list can hold.
     counters: Vec<ClientCounters>,
     list: Mutex<HashMap<ClientKey, ListedClient>>,
     /// The weight of the smallest listed client when it was last needed; 0 while the list has room.
@@ -103,8 +111,8 @@ pub(super) struct ListedClients {
 
 #[derive(Debug)]
 struct ListedClient {
-    /// The place of its counters.
-    place: usize,
+    /// The index of its counters.
+    index: usize,
     /// The address of its latest connection.
     peer: IpAddr,
     /// The difference between its weight and its bytes: what it is assumed to have sent before it was
@@ -149,18 +157,20 @@ impl Default for ListedClients {
 }
 
 impl ListedClients {
-    /// Adds the messages of one turn of a connection.
+    /// Adds the messages of one turn of a connection. `sampled` is the size of its largest sample in that turn.
     #[inline]
     pub(super) fn add<'a>(
         &self,
-        connection: &mut ConnectionTraffic,
+        known: &mut KnownCounters,
         meter: &Meter,
+        sampled: Option<u64>,
         fields: impl FnOnce() -> ConnectionFields<'a>,
-    ) {
-        match self.own(connection.counters) {
-            Some(counters) => counters.add(meter),
-            None => self.add_unlisted(connection, meter, &fields()),
-        }
+    ) -> Row {
+        let Some(counters) = self.own(*known) else {
+            return self.add_unlisted(known, meter, sampled, &fields());
+        };
+        counters.add(meter);
+        Row::Unchanged
     }
 
     /// Records a message that may be the largest of its client.
@@ -168,7 +178,7 @@ impl ListedClients {
         if matches!(known, KnownCounters::Unknown)
             && let Some(listed) = lock(&self.list).get(&note.client)
         {
-            known = self.known(listed.place);
+            known = self.known(listed.index);
         }
         if let Some(counters) = self.own(known) {
             lock(&counters.peaks).add(note);
@@ -178,10 +188,10 @@ impl ListedClients {
     /// The known counters, unless they belong to another client by now.
     #[inline]
     fn own(&self, known: KnownCounters) -> Option<&ClientCounters> {
-        let KnownCounters::At { place, owner } = known else {
+        let KnownCounters::At { index, owner } = known else {
             return None;
         };
-        let counters = self.counters.get(place as usize)?;
+        let counters = self.counters.get(index as usize)?;
         (counters.owner.load(Relaxed) == owner).then_some(counters)
     }
 
@@ -189,29 +199,31 @@ impl ListedClients {
     #[cold]
     fn add_unlisted(
         &self,
-        connection: &mut ConnectionTraffic,
+        known: &mut KnownCounters,
         meter: &Meter,
+        sampled: Option<u64>,
         fields: &ConnectionFields<'_>,
-    ) {
+    ) -> Row {
         let [sent, received] = meter.sizes.map(|sizes| plausible(sizes.sum));
-        let before = self.unlisted.fetch_add(sent + received, Relaxed);
-        let after = before.wrapping_add(sent + received);
+        // A large message gives its client a chance at its head already, so that the row gets its sample.
+        let bytes = (sent + received).max(plausible(sampled.unwrap_or(0)));
+        let before = self.unlisted.fetch_add(bytes, Relaxed);
+        let after = before.wrapping_add(bytes);
         let is_due = |share: u64| share == 0 || before / share != after / share;
         // A new connection may belong to a listed client.
-        if !is_due(self.share.load(Relaxed))
-            && !matches!(connection.counters, KnownCounters::Unknown)
-        {
-            return;
+        if !is_due(self.share.load(Relaxed)) && !matches!(known, KnownCounters::Unknown) {
+            return Row::Unchanged;
         }
         let found = self.find(fields, is_due);
-        if let Some(counters) = self.own(found) {
-            counters.add(meter);
-            connection.chooser.begin_anew();
-        }
         // The names of a client are not final before the broker has accepted it.
         if fields.is_accepted {
-            connection.counters = found;
+            *known = found;
         }
+        let Some(counters) = self.own(found) else {
+            return Row::Unchanged;
+        };
+        counters.add(meter);
+        Row::Found
     }
 
     /// The counters of a client. It gets new ones if the list has room, or if it `is_due` for this share.
@@ -221,10 +233,10 @@ impl ListedClients {
         let mut list = lock(&self.list);
         if let Some(listed) = list.get_mut(&client) {
             listed.peer = peer;
-            return self.known(listed.place);
+            return self.known(listed.index);
         }
-        let (mut place, mut handicap) = (list.len(), 0);
-        if place >= MOST_CLIENTS {
+        let (mut index, mut handicap) = (list.len(), 0);
+        if index >= MOST_CLIENTS {
             if !is_due(self.share.load(Relaxed)) {
                 return KnownCounters::None;
             }
@@ -237,28 +249,28 @@ impl ListedClients {
             if !is_due(share.unsigned_abs()) {
                 return KnownCounters::None;
             }
-            (place, handicap) = (listed.place, share.saturating_mul(2));
+            (index, handicap) = (listed.index, share.saturating_mul(2));
             let smallest = smallest.clone();
             list.remove(&smallest);
         }
-        if let Some(counters) = self.counters.get(place) {
+        if let Some(counters) = self.counters.get(index) {
             counters.begin();
         }
         let listed = ListedClient {
-            place,
+            index,
             peer,
             handicap,
             history: Box::default(),
         };
         list.insert(client, listed);
-        self.known(place)
+        self.known(index)
     }
 
-    fn known(&self, place: usize) -> KnownCounters {
-        let owner = self.counters.get(place).map(|it| it.owner.load(Relaxed));
+    fn known(&self, index: usize) -> KnownCounters {
+        let owner = self.counters.get(index).map(|it| it.owner.load(Relaxed));
         let owner = owner.unwrap_or_default();
         KnownCounters::At {
-            place: place as u32,
+            index: index as u32,
             owner,
         }
     }
@@ -289,7 +301,7 @@ impl ListedClients {
             };
             let largest = self
                 .counters
-                .get(listed.place)
+                .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
             (sums, largest.unwrap_or_default())
         });
@@ -297,14 +309,14 @@ impl ListedClients {
     }
 
     fn sums(&self, listed: &ListedClient) -> [Sums; 2] {
-        let counters = self.counters.get(listed.place);
+        let counters = self.counters.get(listed.index);
         counters.map(ClientCounters::sums).unwrap_or_default()
     }
 
     /// The bytes of a client, of which it is assumed to have sent some before it was listed. Old ones count
     /// less.
     fn weight(&self, listed: &ListedClient) -> i64 {
-        let bytes = self.counters.get(listed.place).map(ClientCounters::bytes);
+        let bytes = self.counters.get(listed.index).map(ClientCounters::bytes);
         let bytes = i64::try_from(bytes.unwrap_or_default()).unwrap_or(i64::MAX);
         bytes.saturating_add(listed.handicap)
     }

@@ -1,29 +1,30 @@
 //! Who sends what: facts for `sizegate top` and the live page, in a fixed amount of memory.
 //!
-//! The gate counts each message in a [`Meter`], and reports a few with their address ([`chooser`]). Each such report
-//! becomes a note ([`notes`]).
+//! The gate counts each message in a [`Meter`], and shows a few with their address. [`sampler`] chooses among these,
+//! and [`notes`] takes them to the tables. Each table keeps another part of the traffic when it is full:
 //!
-//! | table | from counts | from notes |
+//! | table | keeps | for |
 //! | --- | --- | --- |
-//! | [`clients`], [`users`] | the sums of each | its largest message |
-//! | [`history`] | the sums of the last hour and the last day | |
-//! | [`flows`] | | the largest sizes by user and address, for `sizegate suggest` |
-//! | [`latest`] | | the largest and the refused messages |
-//!
-//! [`problems`] and [`guests`] list events that are not messages.
+//! | [`totals`] | the counts of all messages | the view of sizes, and what another default would refuse |
+//! | [`clients`] | the clients with the most bytes | the view of clients |
+//! | [`users`] | the users with the largest messages | the view of users |
+//! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
+//! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
+//! | [`problems`] | events that are not messages | the view of problems |
 
-mod chooser;
+mod classes;
 mod clients;
-mod flows;
-mod guests;
 mod history;
 mod latest;
 mod note;
 mod notes;
 mod problems;
+mod repeats;
+mod sampler;
 pub(crate) mod shape;
 #[cfg(test)]
 pub(crate) mod tests;
+mod totals;
 mod users;
 
 use std::cell::LazyCell;
@@ -31,25 +32,25 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use gate::{Meter, Refusal, VerdictKind};
+use gate::{Direction, Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
+pub(crate) use classes::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
 pub use clients::ClientSums;
 pub(crate) use clients::MOST_CLIENTS;
-pub(crate) use flows::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
-pub(crate) use guests::RemoteGuestReport;
 pub use history::Sums;
 pub use latest::NotedMessage;
 pub(crate) use note::{Note, Peak, Peaks};
-pub(crate) use problems::ProblemReport;
+pub(crate) use problems::{ProblemReport, REMOTE_GUEST};
 
-use chooser::{NoteChooser, SharedNeeds};
-use clients::{KnownCounters, ListedClients};
-use flows::FlowTable;
-use guests::RemoteGuests;
-use history::{History, Period};
+use classes::SizeClasses;
+use clients::{KnownCounters, ListedClients, Row};
+use history::Period;
 use latest::NotedMessages;
+use note::Sample;
 use problems::ProblemList;
+use sampler::{Sampler, SharedSampling};
+use totals::Totals;
 use users::{ListedUsers, UserCounters, UserSums};
 
 use super::report::ConnectionFields;
@@ -57,20 +58,16 @@ use super::report::ConnectionFields;
 /// The traffic of all clients.
 #[derive(Debug)]
 pub struct Traffic {
+    totals: Mutex<Totals>,
     clients: ListedClients,
     users: Mutex<ListedUsers>,
-    flows: Mutex<FlowTable>,
-    needs: SharedNeeds,
-    remote_guests: RemoteGuests,
-    problems: ProblemList,
+    classes: Mutex<SizeClasses>,
     noted: Mutex<NotedMessages>,
+    problems: ProblemList,
+    sampling: SharedSampling,
     started: Instant,
     /// The number of the current second, from 1.
     second: AtomicU64,
-    /// The sums of all clients, by direction.
-    history: Mutex<[History; 2]>,
-    /// The sizes of the messages over the default limit since the last reload, by direction.
-    over_default: Mutex<[(Sums, History); 2]>,
     reloads: AtomicU32,
 }
 
@@ -79,36 +76,28 @@ pub struct Traffic {
 pub struct ConnectionTraffic {
     counters: KnownCounters,
     user: UserCounters,
-    chooser: NoteChooser,
-    /// Its messages until the broker accepts it.
+    sampler: Sampler,
+    /// The samples of the current turn.
+    samples: Vec<Sample>,
+    /// Its notes until the broker accepts it.
     early: Vec<Arc<Note>>,
     /// The reloads of the limits before its latest turn.
     reloads: u32,
-}
-
-impl ConnectionTraffic {
-    /// The number within which the gate skips repeated notes in this turn.
-    #[inline]
-    pub(crate) fn scope(&self) -> u64 {
-        self.chooser.scope()
-    }
 }
 
 impl Traffic {
     /// No traffic yet.
     pub fn new(now: Instant) -> Self {
         Self {
+            totals: Mutex::default(),
             clients: ListedClients::default(),
             users: Mutex::default(),
-            flows: Mutex::default(),
-            needs: SharedNeeds::default(),
-            remote_guests: RemoteGuests::default(),
-            problems: ProblemList::default(),
+            classes: Mutex::default(),
             noted: Mutex::default(),
+            problems: ProblemList::default(),
+            sampling: SharedSampling::default(),
             started: now,
             second: AtomicU64::new(1),
-            history: Mutex::default(),
-            over_default: Mutex::default(),
             reloads: AtomicU32::new(0),
         }
     }
@@ -116,13 +105,15 @@ impl Traffic {
     /// The meter for the next turn of a connection.
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
+        let sampler = &mut connection.sampler;
         if connection.reloads != self.reloads() {
             connection.reloads = self.reloads();
-            connection.chooser.begin_anew();
+            sampler.begin_anew(&self.sampling);
         }
-        let second = self.second.load(Relaxed);
+        sampler.begin_turn(self.second.load(Relaxed) as u32, &self.sampling);
         Meter {
-            noted_from: connection.chooser.thresholds(second, &self.needs),
+            noted_from: Direction::ALL
+                .map(|direction| sampler.threshold(direction, &self.sampling)),
             ..Meter::default()
         }
     }
@@ -136,9 +127,17 @@ impl Traffic {
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) {
         let fields = LazyCell::new(fields);
-        connection.chooser.end_turn(meter, &self.needs);
-        if meter.messages != [[0; 3]; 2] {
-            self.clients.add(connection, meter, || *fields);
+        // A message is judged by its head but counted with its last byte, and its sample needs a row before that.
+        let has_samples = !connection.samples.is_empty() && fields.is_accepted;
+        if meter.messages != [[0; 3]; 2] || has_samples {
+            let sampled = connection.samples.iter().map(|it| it.size).max();
+            let row = self
+                .clients
+                .add(&mut connection.counters, meter, sampled, || *fields);
+            if row == Row::Found {
+                // The row may lack the earlier messages of this connection, so it needs a sample.
+                connection.sampler.begin_anew(&self.sampling);
+            }
             connection.user.add(meter);
         }
         if !connection.early.is_empty() && fields.is_accepted {
@@ -148,14 +147,17 @@ impl Traffic {
 
     /// Adds a message over its limit.
     pub fn refused(&self, fields: &ConnectionFields<'_>, refusal: &Refusal) {
-        let refused = NotedMessage::refused(fields, refusal);
-        self.add_large(refused.clone());
-        lock(&self.noted).refuse(refused, refusal.verdict);
+        self.add_oversized(NotedMessage::refused(fields, refusal), refusal.verdict);
+    }
+
+    fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {
+        self.add_large(message.clone());
+        lock(&self.noted).refuse(message, verdict);
     }
 
     fn add_large(&self, large: NotedMessage) {
         let smallest = lock(&self.noted).add_large(large);
-        self.needs.least_of_largest.store(smallest, Relaxed);
+        self.sampling.least_of_largest.store(smallest, Relaxed);
     }
 
     /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
@@ -163,28 +165,23 @@ impl Traffic {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
-        self.needs.samples.refill();
+        self.sampling.budget.refill();
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
             }
             self.clients.begin(period);
             lock(&self.users).begin(period);
-            for (history, sums) in lock(&self.history).iter_mut().zip(sums()) {
-                history.begin(period, sums);
-            }
-            for (sums, history) in lock(&self.over_default).iter_mut() {
-                history.begin(period, *sums);
-            }
+            lock(&self.totals).begin(period, sums());
             let smallest = lock(&self.noted).forget(now);
-            self.needs.least_of_largest.store(smallest, Relaxed);
+            self.sampling.least_of_largest.store(smallest, Relaxed);
         }
     }
 
     /// Records that earlier verdicts were made under other limits.
     pub(crate) fn limits_reloaded(&self) {
         self.reloads.fetch_add(1, Relaxed);
-        *lock(&self.over_default) = Default::default();
+        lock(&self.totals).forget_over_default();
     }
 
     #[inline]
@@ -194,14 +191,7 @@ impl Traffic {
 
     /// The messages over the default limit in the last hour and the last day, by direction.
     pub(crate) fn over_default(&self) -> [[Sums; 2]; 2] {
-        lock(&self.over_default)
-            .each_ref()
-            .map(|(now, before)| before.latest(*now))
-    }
-
-    /// The remote clients that a loopback broker accepted as `guest`.
-    pub(crate) fn remote_guests(&self) -> &RemoteGuests {
-        &self.remote_guests
+        lock(&self.totals).over_default()
     }
 
     /// The problems other than oversized messages.
@@ -223,9 +213,7 @@ impl Traffic {
     /// The messages of all clients in the last hour and the last day, by direction, from those since the
     /// start.
     pub fn latest(&self, now: [Sums; 2]) -> [[Sums; 2]; 2] {
-        let [sent_before, received_before] = &*lock(&self.history);
-        let [sent, received] = now;
-        [sent_before.latest(sent), received_before.latest(received)]
+        lock(&self.totals).all(now)
     }
 
     /// The clients that send and receive the most, in no order.
@@ -244,8 +232,8 @@ impl Traffic {
     }
 
     /// The largest sizes by user and address.
-    pub(crate) fn flows(&self) -> Vec<SizeClass> {
-        lock(&self.flows).seen()
+    pub(crate) fn size_classes(&self) -> Vec<SizeClass> {
+        lock(&self.classes).seen()
     }
 
     /// The messages that were refused in the last hour, the newest first.

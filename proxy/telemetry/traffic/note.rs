@@ -1,14 +1,63 @@
-//! A message with the gate's verdict on it. All tables share one such note.
+//! The copy of a judged message: first a [`Sample`], and with its client a [`Note`] that all tables share.
 
 use std::ops::Deref;
 use std::sync::Arc;
 
-use gate::internal::rule_id;
+use gate::internal::{JudgedMessage, SetBy};
 use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
-use gate::{Direction, Limits, VerdictKind};
+use gate::{Direction, LargeMessage, Limits, VerdictKind};
 
 use super::NotedMessage;
+use crate::telemetry::ConnectionFields;
+use crate::telemetry::report::LONGEST;
 
+/// A message with the gate's verdict on it.
+#[derive(Debug)]
+pub(super) struct Sample {
+    pub(super) direction: Direction,
+    pub(super) size: u64,
+    pub(super) set_by: SetBy,
+    address: String,
+    limit: Limit,
+    verdict: VerdictKind,
+    syntax: AddressSyntax,
+    is_verified: bool,
+}
+
+impl Sample {
+    pub(super) fn new(message: &JudgedMessage<'_>) -> Self {
+        let address = message.address.get(..MAX_COPIED);
+        Self {
+            direction: message.direction,
+            size: message.size,
+            set_by: message.set_by,
+            address: String::from_utf8_lossy(address.unwrap_or(message.address)).into_owned(),
+            limit: message.limit.clone(),
+            verdict: message.verdict,
+            syntax: message.limits.syntax(),
+            is_verified: !message.limits.has_unverified_user(),
+        }
+    }
+
+    /// An allowed message of a client that has no limits yet.
+    pub(super) fn of_unknown_client(large: &LargeMessage) -> Self {
+        Self {
+            direction: large.direction,
+            size: large.size,
+            set_by: SetBy::Other,
+            address: large.address.clone(),
+            limit: Limit::new(ByteSize(0), ""),
+            verdict: VerdictKind::Allowed,
+            syntax: AddressSyntax::Name,
+            is_verified: true,
+        }
+    }
+}
+
+/// More than a note keeps of an address, so that it can mark the cut.
+const MAX_COPIED: usize = 2 * LONGEST;
+
+/// A sample with its client.
 #[derive(Clone, Debug)]
 pub(crate) struct Note {
     pub(super) message: NotedMessage,
@@ -23,22 +72,16 @@ pub(crate) struct Note {
 }
 
 impl Note {
-    /// `limits` are those of the client, if the gate has identified it.
-    pub(super) fn new(
-        message: NotedMessage,
-        verdict: VerdictKind,
-        limits: Option<&Limits>,
-        reloads: u32,
-    ) -> Arc<Self> {
-        let rule = limits.and_then(|it| rule_id(it.policy(), message.direction, &message.rule));
-        Arc::new(Self {
-            message,
-            verdict,
-            syntax: limits.map_or(AddressSyntax::Name, Limits::syntax),
-            has_rule: rule.is_some(),
-            is_verified: !limits.is_some_and(Limits::has_unverified_user),
+    pub(super) fn new(sample: Sample, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
+        let (direction, size) = (sample.direction, sample.size);
+        Self {
+            message: NotedMessage::new(fields, direction, &sample.address, size, sample.limit),
+            verdict: sample.verdict,
+            syntax: sample.syntax,
+            has_rule: matches!(sample.set_by, SetBy::Rule(_)),
+            is_verified: sample.is_verified,
             reloads,
-        })
+        }
     }
 
     /// The user, if a rule for it can raise the limit.

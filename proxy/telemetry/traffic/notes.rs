@@ -1,21 +1,66 @@
-//! The one way from a message that the gate has reported to the tables.
+//! The one way from a message that the gate has judged to the tables.
 //!
-//! A report becomes one [`Note`] with its client, its rule and its verdict, whether the message was allowed or not.
-//! All tables share that note. `chooser` decides which allowed messages the gate reports.
+//! The gate shows a message while it reads it, when the address is still in the buffer and nothing may be locked.
+//! The tables also need the client's names, which can change until the turn of the connection ends. So the way has
+//! two steps:
+//!
+//! ```text
+//! during the turn   JudgedMessage --counted for its rule, chosen by the sampler, copied--> Sample
+//! after the turn    Sample + client = Note --shared by--> clients, users, size classes, latest
+//! ```
+//!
+//! A message over its limit always becomes a sample. An allowed one that does not costs no allocation and no lock.
+//!
+//! Anybody can claim a user name, so a note reaches the users and the size classes only after the broker has
+//! accepted its client. An MQTT client may publish before that; its largest notes wait in the connection.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use gate::policy::{ByteSize, Limit};
-use gate::{Direction, Histogram, LargeMessage, Limits, Refusal, VerdictKind};
+use gate::internal::{JudgedMessage, SetBy, count_message, set_by};
+use gate::{Direction, LargeMessage, Limits, VerdictKind};
 
-use super::chooser::Novelty;
-use super::{ConnectionTraffic, Note, NotedMessage, Traffic, lock};
+use super::note::{Note, Sample};
+use super::sampler::Novelty;
+use super::{ConnectionTraffic, Traffic, lock};
 use crate::telemetry::{ClientKey, ConnectionFields};
 
 impl Traffic {
-    /// Notes a message that may be one of the largest.
+    /// The first step. Returns the size from which the gate is to show further messages in that direction.
+    pub(crate) fn observe(
+        &self,
+        connection: &mut ConnectionTraffic,
+        message: &JudgedMessage<'_>,
+    ) -> u64 {
+        count_message(message);
+        let is_over_limit = message.verdict != VerdictKind::Allowed;
+        if is_over_limit || connection.sampler.takes(message, &self.sampling) {
+            connection.samples.push(Sample::new(message));
+        }
+        connection
+            .sampler
+            .threshold(message.direction, &self.sampling)
+    }
+
+    /// The second step. It follows [`Traffic::add`], which may give the client its row.
+    #[inline]
+    pub(crate) fn add_samples<'a>(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: impl FnOnce() -> ConnectionFields<'a>,
+    ) {
+        if !connection.samples.is_empty() {
+            let fields = fields();
+            // Taking the list also frees it, so that an idle connection keeps no memory.
+            for sample in std::mem::take(&mut connection.samples) {
+                self.add_sample(connection, &fields, sample);
+            }
+        }
+    }
+
+    /// Notes a message that may be one of the largest. This is for programs that call [`gate::Gate::step`], which
+    /// chooses and copies such messages itself.
     pub fn note(
         &self,
         connection: &mut ConnectionTraffic,
@@ -23,114 +68,96 @@ impl Traffic {
         large: &LargeMessage,
         limits: Option<&Limits>,
     ) {
-        let (direction, size) = (large.direction, large.size);
-        let message = NotedMessage::new(
-            fields,
-            direction,
-            &large.address,
-            size,
-            limit_of(large, limits),
-        );
-        let note = Note::new(message, VerdictKind::Allowed, limits, connection.reloads);
-        let is_record = self.add_to_client(connection, fields, &note);
-        let novelty = self.add_to_flows(connection, fields, &note);
-        let is_offered = is_record || connection.chooser.has_notes_left();
-        if novelty == Novelty::New || is_offered && size > self.needs.least_of_largest.load(Relaxed)
-        {
-            self.add_large(note.message.clone());
-        }
-        connection
-            .chooser
-            .noted(direction, size, novelty, &self.needs);
+        let sampler = &mut connection.sampler;
+        sampler.count_foreign(large.direction, large.size, &self.sampling);
+        self.add_sample(connection, fields, sample_of(large, limits));
     }
 
-    /// Notes a message over its limit.
-    pub(crate) fn note_oversized(
+    #[cold]
+    fn add_sample(
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
-        refusal: &Refusal,
-        limits: Option<&Limits>,
+        sample: Sample,
     ) {
-        let message = NotedMessage::refused(fields, refusal);
-        let note = Note::new(message, refusal.verdict, limits, connection.reloads);
-        self.add_to_client(connection, fields, &note);
-        self.add_to_flows(connection, fields, &note);
-        if !note.has_rule
-            && let Some((sums, _)) = lock(&self.over_default).get_mut(note.direction as usize)
-            && let Some(count) = sums.counts.get_mut(Histogram::bucket(note.size))
-        {
-            *count += 1;
+        let (direction, size) = (sample.direction, sample.size);
+        let is_under_default = sample.set_by == SetBy::Default;
+        let note = Arc::new(Note::new(sample, fields, connection.reloads));
+        let novelty = self.add_note(connection, fields, &note);
+        if note.verdict == VerdictKind::Allowed {
+            // A new address is offered even if it is small: it may displace a user that crowds the list.
+            if novelty == Novelty::New || size > self.sampling.least_of_largest.load(Relaxed) {
+                self.add_large(note.message.clone());
+            }
+            let sampler = &mut connection.sampler;
+            sampler.stored(direction, size, novelty, &self.sampling);
+        } else {
+            self.add_oversized(note.message.clone(), note.verdict);
+            if is_under_default {
+                lock(&self.totals).add_over_default(direction, size);
+            }
         }
-        self.refused(fields, refusal);
     }
 
-    /// Adds the messages that a client sent before its login was answered, once the broker has accepted it.
+    /// Gives a note to the tables that share it.
+    fn add_note(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+        note: &Arc<Note>,
+    ) -> Novelty {
+        // Until it is accepted, a client is listed under its IP address.
+        self.clients.note(connection.counters, note);
+        if !fields.is_accepted {
+            connection.early.push(Arc::clone(note));
+            connection.early.sort_by_key(|note| Reverse(note.size));
+            connection.early.truncate(MAX_EARLY);
+            return Novelty::Known;
+        }
+        lock(&self.users).note(note, &mut connection.user);
+        match note.direction {
+            Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
+            // Only limits for sending are suggested.
+            Direction::ToClient => Novelty::Known,
+        }
+    }
+
+    /// Adds the notes that have waited for the broker to accept their client, under the confirmed names.
     #[cold]
     pub(super) fn add_early(
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
     ) {
-        connection.chooser.begin_anew();
+        connection.sampler.begin_anew(&self.sampling);
         for mut note in std::mem::take(&mut connection.early) {
             Arc::make_mut(&mut note).message.client = ClientKey::new(fields);
-            self.add_to_client(connection, fields, &note);
-            self.add_to_flows(connection, fields, &note);
-        }
-    }
-
-    /// Adds a note to the rows of its client and its user. Returns whether it is the largest of its connection.
-    fn add_to_client(
-        &self,
-        connection: &mut ConnectionTraffic,
-        fields: &ConnectionFields<'_>,
-        note: &Arc<Note>,
-    ) -> bool {
-        let is_record = connection.chooser.is_record(note.direction, note.size);
-        // Another connection may have got the user listed since, and this one then joins its row.
-        if is_record || connection.chooser.is_first_of_second() {
-            self.clients.note(connection.counters, note);
-            if fields.is_accepted {
-                lock(&self.users).note(note, &mut connection.user);
-            }
-        }
-        is_record
-    }
-
-    /// Adds a note to the flows. Anybody can claim a name, so a note waits until the broker has accepted its client.
-    fn add_to_flows(
-        &self,
-        connection: &mut ConnectionTraffic,
-        fields: &ConnectionFields<'_>,
-        note: &Arc<Note>,
-    ) -> Novelty {
-        if !fields.is_accepted {
-            connection.early.push(Arc::clone(note));
-            connection.early.sort_by_key(|it| Reverse(it.size));
-            connection.early.truncate(MAX_EARLY);
-            return Novelty::Known;
-        }
-        match note.direction {
-            Direction::ToBroker => lock(&self.flows).add(note, fields.connection),
-            Direction::ToClient => Novelty::Known,
+            self.add_note(connection, fields, &note);
         }
     }
 }
 
-/// The limit that has allowed a message. The gate has not looked it up if the message is within all limits of its
-/// client.
-fn limit_of(large: &LargeMessage, limits: Option<&Limits>) -> Limit {
+/// The sample for a report, which lacks the limit. It is looked up again.
+fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> Sample {
+    let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
     let Some(limits) = limits else {
-        return Limit::new(ByteSize(0), "");
+        return Sample::of_unknown_client(large);
     };
-    let limit = limits.measure(large.direction, large.address.as_bytes(), large.size);
-    match limit.allows(large.size) {
-        true => limit.clone(),
-        // The gate has known more of the address, such as the queue of a delivery.
-        false => limits.largest(large.direction).clone(),
+    let mut limit = limits.measure(direction, address, size);
+    if !limit.allows(size) {
+        // The gate has allowed it, so it has known more of the address, such as the queue of a delivery.
+        limit = limits.largest(direction);
     }
+    Sample::new(&JudgedMessage {
+        direction,
+        size,
+        address,
+        set_by: set_by(limits.policy(), direction, &limit.rule),
+        verdict: VerdictKind::Allowed,
+        limit,
+        limits,
+    })
 }
 
-/// The most notes that wait for the answer to a login. The largest are kept.
+/// The most notes that wait for the answer to a login. Few, because anybody can cause them.
 const MAX_EARLY: usize = 16;

@@ -1,6 +1,7 @@
 //! Problems other than oversized messages, such as rejected clients and a faulty limits file.
 //!
-//! The problem of a client is forgotten after an hour. The problem of a file stays until the file is repaired.
+//! The problem of a client is forgotten after an hour. The problem of a file stays until the file is repaired,
+//! and a remote guest until sizegate restarts.
 //! Each kind has a maximum of its own, so a flood of one kind hides no other.
 
 use std::net::IpAddr;
@@ -9,12 +10,37 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use tracing::warn;
 
 use crate::telemetry::report::{ConnectionFields, bounded, names};
 
-/// The problems, each with its latest time, the oldest first.
+/// The problems, the oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct ProblemList(Mutex<Vec<(ProblemReport, Instant)>>);
+pub(crate) struct ProblemList(Mutex<Vec<Problem>>);
+
+#[derive(Debug)]
+struct Problem {
+    report: ProblemReport,
+    /// When it last happened.
+    at: Instant,
+    /// When the list last logged it. The other kinds are logged where they happen.
+    logged_at: Option<Instant>,
+}
+
+impl Problem {
+    fn new(report: ProblemReport) -> Self {
+        Self {
+            report,
+            at: Instant::now(),
+            logged_at: None,
+        }
+    }
+
+    /// Whether it concerns the configuration, and so does not pass by itself.
+    fn is_lasting(&self) -> bool {
+        self.report.peer.is_none() || self.report.kind == REMOTE_GUEST
+    }
+}
 
 /// A problem as `sizegate top` shows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -63,14 +89,44 @@ impl ProblemList {
             ..ProblemReport::new(kind, text)
         };
         let mut list = self.current();
-        if let Some(at) = list.iter().position(|(it, _)| it.is_like(&problem)) {
-            problem.count += list.remove(at).0.count;
-        } else if list.iter().filter(|(it, _)| it.kind == kind).count() >= MAX_OF_KIND
-            && let Some(oldest) = list.iter().position(|(it, _)| it.kind == kind)
+        let is_of_kind = |known: &Problem| known.report.kind == kind;
+        if let Some(at) = list.iter().position(|known| known.report.is_like(&problem)) {
+            problem.count += list.remove(at).report.count;
+        } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
+            && let Some(oldest) = list.iter().position(is_of_kind)
         {
             list.remove(oldest);
         }
-        list.push((problem, Instant::now()));
+        list.push(Problem::new(problem));
+    }
+
+    /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
+    /// it if a warning is due. All such clients are one problem.
+    pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
+        let mut guest = Problem::new(ProblemReport {
+            peer: Some(fields.peer.ip()),
+            ..ProblemReport::new(REMOTE_GUEST, "add --local-user guest")
+        });
+        let mut list = self.current();
+        if let Some(at) = list
+            .iter()
+            .position(|known| known.report.kind == REMOTE_GUEST)
+        {
+            let earlier = list.remove(at);
+            guest.report.count += earlier.report.count;
+            guest.logged_at = earlier
+                .logged_at
+                .filter(|&at| guest.at < at + WARNING_INTERVAL);
+        }
+        let is_due = guest.logged_at.is_none();
+        guest.logged_at.get_or_insert(guest.at);
+        list.push(guest);
+        drop(list);
+        if is_due {
+            let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
+            let hint = "the broker sees all clients as local; add --local-user guest";
+            warn!(connection, %peer, protocol, user = "guest", hint, "{REMOTE_GUEST}");
+        }
     }
 
     /// Replaces all problems of a kind that concerns no client.
@@ -78,29 +134,33 @@ impl ProblemList {
         let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
         let problems = errors.iter().rev().map(|it| ProblemReport::new(kind, it));
         let mut list = self.current();
-        list.retain(|(it, _)| it.kind != kind);
-        list.extend(problems.map(|it| (it, Instant::now())));
+        list.retain(|known| known.report.kind != kind);
+        list.extend(problems.map(Problem::new));
     }
 
-    /// The problems without a client, and then all others, the newest first.
+    /// A remote guest, the problems without a client, and then all others, the newest first.
     pub(crate) fn report(&self) -> Vec<ProblemReport> {
-        let aged = |(problem, at): &(ProblemReport, Instant)| ProblemReport {
-            age_seconds: at.elapsed().as_secs(),
-            ..problem.clone()
+        let aged = |problem: &Problem| ProblemReport {
+            age_seconds: problem.at.elapsed().as_secs(),
+            ..problem.report.clone()
         };
         let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
-        problems.sort_by_key(|it| it.peer.is_some());
+        problems.sort_by_key(|it| (it.kind != REMOTE_GUEST, it.peer.is_some()));
         problems
     }
 
-    fn current(&self) -> MutexGuard<'_, Vec<(ProblemReport, Instant)>> {
+    fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
         let mut list = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        list.retain(|(it, at)| it.peer.is_none() || now < *at + KEPT);
+        list.retain(|problem| problem.is_lasting() || now < problem.at + KEPT);
         list
     }
 }
 
+/// The kind of [`ProblemList::add_remote_guest`].
+pub(crate) const REMOTE_GUEST: &str = "remote guest accepted";
+/// A client that reconnects must not fill the log.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.
 pub(super) const MAX_OF_KIND: usize = 16;
 const KEPT: Duration = Duration::from_secs(60 * 60);

@@ -2,13 +2,14 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
+use gate::internal::{JudgedMessage, set_by};
 use gate::policy::{AddressSyntax, Identity, Mode, OnOversize};
-use gate::policy::{ByteSize, Limit, Policy};
+use gate::policy::{ByteSize, Limit, Policy, PolicySpec, Verdict, limit_spec};
 use gate::{Direction, Histogram, Limits, Report, VerdictKind};
 
-use super::chooser::{MAX_SAMPLES, MOST_NOTES};
 use super::clients::MOST_CLIENTS;
 use super::latest::MOST_MESSAGES;
+use super::sampler::{MAX_BUDGET, MAX_FOR_LIST, MAX_SMALL};
 use super::*;
 
 const MINUTE: u64 = 60;
@@ -156,16 +157,29 @@ fn the_largest_messages_are_kept_one_for_each_client_and_address() {
 #[test]
 fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
     let mut scene = Scene::new();
-    (0..MAX_SAMPLES).for_each(|_| scene.traffic.needs.samples.spend());
     for address in 0..100 {
+        (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
         scene.send("bridge", &format!("topic {address}"), 1000);
     }
-    assert_eq!(scene.traffic.largest().len(), MOST_NOTES as usize);
+    assert_eq!(scene.traffic.largest().len(), MAX_FOR_LIST as usize);
     scene.send("bridge", "backup", 1001);
     assert_eq!(scene.traffic.largest()[0].address, "backup");
     scene.wait_until(1);
     scene.send("bridge", "later", 500);
-    assert_eq!(scene.traffic.largest().len(), MOST_NOTES as usize + 2);
+    assert_eq!(scene.traffic.largest().len(), MAX_FOR_LIST as usize + 2);
+}
+
+#[test]
+fn samples_go_on_without_a_budget_only_while_they_find_addresses() {
+    let mut scene = Scene::new();
+    (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
+    for address in 0..40 {
+        scene.send("gateway", &format!("topic {address}"), 100);
+    }
+    assert_eq!(scene.traffic.size_classes().len(), 40);
+    scene.send("gateway", "topic 0", 100);
+    scene.send("gateway", "unseen", 100);
+    assert_eq!(scene.traffic.size_classes().len(), 40);
 }
 
 #[test]
@@ -235,7 +249,26 @@ pub(crate) fn watch(traffic: &Traffic, messages: &[Message]) {
     }
 }
 
-/// Returns the number of notes.
+/// The verdict of a gate on a sent message.
+pub(crate) fn judged<'a>(limits: &'a Limits, address: &'a str, size: u64) -> JudgedMessage<'a> {
+    let (direction, address) = (Direction::ToBroker, address.as_bytes());
+    let limit = limits.limit(direction, address);
+    JudgedMessage {
+        direction,
+        size,
+        address,
+        set_by: set_by(limits.policy(), direction, &limit.rule),
+        verdict: match limits.weigh(limit, size) {
+            Verdict::Allowed => VerdictKind::Allowed,
+            Verdict::Denied(_) => VerdictKind::Denied,
+            Verdict::WouldDeny(_) => VerdictKind::WouldDeny,
+        },
+        limit,
+        limits,
+    }
+}
+
+/// Returns the number of samples.
 fn turn(
     traffic: &Traffic,
     connection: &mut ConnectionTraffic,
@@ -245,18 +278,126 @@ fn turn(
     static LIMITS: LazyLock<Limits> = LazyLock::new(|| {
         Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic)
     });
+    turn_under(&LIMITS, traffic, connection, fields, messages)
+}
+
+fn turn_under(
+    limits: &Limits,
+    traffic: &Traffic,
+    connection: &mut ConnectionTraffic,
+    fields: ConnectionFields<'_>,
+    messages: &[Message],
+) -> usize {
     let mut meter = traffic.meter(connection);
-    gate::contract::set_note_scope(connection.scope());
     for (_, address, size) in messages {
-        meter.allowed(Direction::ToBroker, *size, || address);
-    }
-    traffic.add(connection, &meter, || fields);
-    for report in &meter.reports {
-        if let Report::Large(large) = report {
-            traffic.note(connection, &fields, large, Some(&LIMITS));
+        meter.message(Direction::ToBroker, VerdictKind::Allowed, *size);
+        if !meter.is_small(Direction::ToBroker, *size) {
+            meter.noted_from[0] = traffic.observe(connection, &judged(limits, address, *size));
         }
     }
-    meter.reports.len()
+    let samples = connection.samples.len();
+    assert_eq!(connection.samples.capacity() > 0, samples > 0);
+    traffic.add(connection, &meter, || fields);
+    traffic.add_samples(connection, || fields);
+    samples
+}
+
+#[test]
+fn only_a_new_address_size_connection_or_second_is_no_repeat() {
+    let scene = Scene::new();
+    let mut connections = [(); 2].map(|()| ConnectionTraffic::default());
+    for connection in &mut connections {
+        turn(
+            &scene.traffic,
+            connection,
+            fields_of("u"),
+            &[message("u", "first", 1)],
+        );
+    }
+    for (second, connection, address, size, samples) in [
+        (0, 0, "a", 10_000, 1),
+        (0, 0, "a", 9_000, 0),
+        (0, 0, "a", 10_000, 0),
+        (0, 0, "a", 10_001, 1),
+        (0, 0, "b", 9_000, 1),
+        (0, 0, "a", 100, 1),
+        (0, 0, "a", 100, 0),
+        (0, 1, "b", 9_000, 1),
+        (1, 0, "b", 9_000, 1),
+        (1, 0, "b", 1 << 32, 1),
+    ] {
+        scene.wait_until(second);
+        let (connection, messages) = (&mut connections[connection], [message("u", address, size)]);
+        let taken = turn(&scene.traffic, connection, fields_of("u"), &messages);
+        assert_eq!(taken, samples, "{second} {address} {size}");
+    }
+}
+
+#[test]
+fn small_messages_show_in_each_second_which_rules_apply_until_all_have() {
+    let limit = |flag| Limit::new(ByteSize(1000), flag);
+    let mut spec = PolicySpec::new(limit("--max-message-size"), limit("--max-receive-size"));
+    for rule in ["address:b=999", "address:c=999"] {
+        spec.send_rules.push(limit_spec("--limit", rule).unwrap());
+    }
+    let policy = Arc::new(Policy::compile(&spec));
+    let limits = policy.identify(&Identity::default(), AddressSyntax::Topic);
+    let (scene, mut connection) = (Scene::new(), ConnectionTraffic::default());
+    let mut applied_after = |address: &str, count: u8| {
+        (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
+        let messages = vec![message("u", address, 20); count.into()];
+        turn_under(
+            &limits,
+            &scene.traffic,
+            &mut connection,
+            fields_of("u"),
+            &messages,
+        );
+        policy.usage().filter(|it| it.has_applied).count()
+    };
+    assert_eq!(applied_after("a", MAX_SMALL - 1), 1);
+    assert_eq!(applied_after("b", 1), 2);
+    assert_eq!(
+        applied_after("c", 1),
+        2,
+        "no samples are left in this second"
+    );
+    scene.wait_until(1);
+    assert_eq!(applied_after("c", 1), 3);
+    applied_after("a", MAX_FOR_LIST);
+    let meter = scene.traffic.meter(&mut connection);
+    assert!(meter.is_small(Direction::ToBroker, 20));
+}
+
+#[test]
+fn a_message_that_ends_in_a_later_turn_is_the_largest_of_its_client() {
+    let mut scene = Scene::new();
+    (0..MOST_CLIENTS).for_each(|it| scene.send(&it.to_string(), "a", 100));
+    let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
+    let (traffic, connection) = (&scene.traffic, &mut ConnectionTraffic::default());
+    let meter = traffic.meter(connection);
+    traffic.observe(connection, &judged(&limits, "a", 900_000));
+    traffic.add(connection, &meter, || fields_of("backup"));
+    traffic.add_samples(connection, || fields_of("backup"));
+    let clients = traffic.clients_with_largest();
+    assert!(clients.iter().any(|it| it.1.sizes() == [900_000, 0]));
+}
+
+#[test]
+fn a_program_without_an_observer_gets_the_same_rows_from_its_reports() {
+    let (traffic, mut connection) = (Scene::new().traffic, ConnectionTraffic::default());
+    let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
+    let mut meter = traffic.meter(&mut connection);
+    meter.allowed(Direction::ToBroker, 9_000, || "a");
+    traffic.add(&mut connection, &meter, || fields_of("u"));
+    let [Report::Large(large)] = &meter.reports[..] else {
+        panic!("{:?}", meter.reports)
+    };
+    traffic.note(&mut connection, &fields_of("u"), large, Some(&limits));
+    let largest = &traffic.largest()[0];
+    assert_eq!((&*largest.address, largest.size), ("a", 9_000));
+    assert_eq!(&*largest.rule, "--max-message-size");
+    assert_eq!(traffic.users()[0].peaks.sizes(), [9_000, 0]);
 }
 
 #[test]
@@ -267,9 +408,9 @@ fn a_stream_of_small_messages_is_hardly_noted_and_hides_no_larger_one() {
     // The client gets its row with the first message, and the second is noted for that row.
     assert_eq!(notes, 2);
     send(&[("b", 900_000), ("c", 9_000), ("c", 101)].map(|(to, size)| message("u", to, size)));
-    let sizes = Vec::from_iter(traffic.flows().iter().map(|it| it.largest.size));
+    let sizes = Vec::from_iter(traffic.size_classes().iter().map(|it| it.largest.size));
     assert_eq!(sizes, [900_000, 9_000, 101, 100]);
-    // The repetitions have spent the samples, so the gate's fast path takes all further ones.
+    // The repeats have used up the samples of this second, so the gate's fast path takes all further ones.
     let meter = traffic.meter(&mut connection);
     assert!(meter.is_small(Direction::ToBroker, 100));
 }
@@ -302,16 +443,16 @@ fn messages_before_a_login_count_only_when_it_is_accepted() {
     };
     let messages = Vec::from_iter((0..30).map(|it| message("u", it.to_string(), 8_000 + it * 200)));
     turn(&traffic, &mut connection, waiting, &messages);
-    assert!(traffic.flows().is_empty() && traffic.users().is_empty());
+    assert!(traffic.size_classes().is_empty() && traffic.users().is_empty());
     turn(&traffic, &mut connection, fields_of("u"), &[]);
-    let seen = traffic.flows();
+    let seen = traffic.size_classes();
     assert_eq!((seen.len(), seen[0].largest.size), (16, 13_800));
     assert_eq!(seen[0].largest.user(), Some("u"));
     assert_eq!(traffic.users()[0].counts[0][0][0], 30);
 }
 
 #[test]
-fn users_and_flows_have_a_ceiling_and_keep_the_largest() {
+fn users_and_classes_have_a_ceiling_and_keep_the_largest() {
     let traffic = Scene::new().traffic;
     let messages = (0..4000).map(|it| {
         message(
@@ -321,11 +462,14 @@ fn users_and_flows_have_a_ceiling_and_keep_the_largest() {
         )
     });
     watch(&traffic, &Vec::from_iter(messages));
-    let (users, flows) = (traffic.users(), traffic.flows());
+    let (users, classes) = (traffic.users(), traffic.size_classes());
     assert_eq!(users.len(), users::MAX_USERS);
     assert!(users.iter().any(|it| it.name == "3999"));
-    assert_eq!(flows.len(), flows::MAX_EXACT + 3 * flows::MAX_SHARED + 1);
-    assert_eq!(flows[0].largest.size, 13_999);
+    assert_eq!(
+        classes.len(),
+        classes::MAX_EXACT + 3 * classes::MAX_SHARED + 1
+    );
+    assert_eq!(classes[0].largest.size, 13_999);
 }
 
 #[tokio::test(start_paused = true)]
@@ -336,6 +480,8 @@ async fn problems_are_counted_limited_by_kind_and_forgotten() {
     (0..99).for_each(|it| list.add("flood", &fields_of("u"), &it.to_string()));
     assert_eq!(list.report().len(), problems::MAX_OF_KIND + 2);
     assert_eq!(list.report().last().unwrap().count, 3);
+    (0..2).for_each(|_| list.add_remote_guest(&fields_of("guest")));
     tokio::time::advance(Duration::from_secs(HOUR)).await;
-    assert!(list.report().iter().map(|it| &it.kind).eq(["file"]));
+    let lasting = Vec::from_iter(list.report().into_iter().map(|it| (it.kind, it.count)));
+    assert_eq!(lasting, [(REMOTE_GUEST.into(), 2), ("file".into(), 1)]);
 }

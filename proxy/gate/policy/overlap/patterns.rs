@@ -123,7 +123,7 @@ impl Address {
         if !self.is_comparable(other) {
             return None;
         }
-        // A pattern with dots also matches the topics with slashes in their place.
+        // A pattern with dots also matches the topics with slashes instead.
         let with_slashes = |text: &str| text.replace('.', "/");
         if let Some((own, other)) = self.filter().zip(other.filter()) {
             let shared = shared_levels(&own, &other)

@@ -20,7 +20,7 @@ use crate::policy::precedence::Fit;
 pub struct AddressPattern {
     /// The pattern as a glob. Every text that is not empty is a valid glob.
     glob: Glob,
-    /// Whether it has `+` or `#`, and each wildcard is a whole word in a valid place.
+    /// Whether it has `+` or `#`, and each wildcard is a whole word in a valid position.
     has_word_wildcards: bool,
 }
 
@@ -108,7 +108,7 @@ impl AddressPattern {
         written.into_iter().chain(exchange.flatten())
     }
 
-    /// The pattern with `#` in place of ActiveMQ's `>`.
+    /// The pattern with `#` instead of ActiveMQ's `>`.
     pub(crate) fn with_hash(&self) -> Cow<'_, str> {
         with_hash(self.text())
     }

@@ -9,7 +9,7 @@
 use std::borrow::Cow;
 
 /// The exchange to which RabbitMQ publishes messages of MQTT clients, with a slash after its name. The
-/// routing key is the topic with a dot in place of each slash.
+/// routing key is the topic with a dot instead of each slash.
 pub(crate) const MQTT_EXCHANGE: &str = "amq.topic/";
 
 /// The canonical form of an AMQP 1.0 address. Allocates memory only if the result is not a part of the
@@ -76,7 +76,7 @@ pub(super) fn split_key(address: &[u8]) -> (&[u8], &[u8]) {
     address.split_at(at + usize::from(start.ends_with(b":/") && rest.starts_with(b"/")))
 }
 
-/// Calls `find` with a topic as RabbitMQ delivers it, with a slash in place of each dot. Allocates
+/// Calls `find` with a topic as RabbitMQ delivers it, with a slash instead of each dot. Allocates
 /// memory only for long topics.
 pub(crate) fn as_delivered<T>(topic: &[u8], find: impl FnOnce(&[u8]) -> T) -> T {
     let (mut short, mut long) = ([0; 256], Vec::new());

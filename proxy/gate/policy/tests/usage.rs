@@ -10,24 +10,17 @@ fn applied(policy: &Policy) -> Vec<&str> {
 }
 
 #[test]
-fn small_messages_are_sampled_in_each_second() {
+fn only_a_lookup_for_a_verdict_marks_a_rule() {
     let policy = policy(100, &["address:#=99", "address:b=99", "user:alice=99"], &[]);
     let limits = policy.identify(&alice(), AddressSyntax::Topic);
     limits.limit(ToBroker, b"b");
-    for _ in 0..1_000 {
-        limits.judge(ToBroker, b"a", 20);
-    }
-    for (second, rules) in [(0, 1), (1, 2)] {
-        limits.renew_samples(|| second);
-        limits.judge(ToBroker, b"b", 20);
-        assert_eq!(
-            applied(&policy),
-            ["--limit address:#=99", "--limit address:b=99"][..rules]
-        );
-    }
+    limits.judge(ToBroker, b"b", 99);
+    limits.judge(ToBroker, b"a", 100);
+    assert_eq!(applied(&policy), ["--limit address:#=99"]);
 }
 
 #[test]
+#[allow(deprecated, reason = "the released counter must keep working")]
 fn unchanged_rules_keep_their_usage_across_reloads() {
     let settings = |rules| Settings::new(Policy::compile(&spec(100, rules, &[])));
     let first = settings(&[]);

@@ -14,7 +14,6 @@ fn cost(form: fn(usize) -> String, address: &str, syntax: AddressSyntax) -> [u64
             matches!(judge(17), Verdict::Denied(_)),
             "one of the rules applies"
         );
-        (0..super::super::usage::Samples::PER_SECOND).for_each(|_| _ = judge(16));
         assert_eq!(lookups_in(|| assert_eq!(judge(16), Verdict::Allowed)), 0);
         assert!(size_of_val(&limits) <= 128);
         assert!(

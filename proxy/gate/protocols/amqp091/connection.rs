@@ -14,7 +14,7 @@ use super::leftovers::RefusedContents;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
 use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Refusal, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
@@ -263,10 +263,15 @@ impl FrameHandler for Connection {
     }
 
     #[inline]
-    fn frame(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
-        match self.common_frame(from, input, meter) {
+    fn frame(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
+        match self.common_frame(from, input, recorder) {
             Some(len) => Ok(len),
-            None => self.next_frame(from, input, meter),
+            None => self.next_frame(from, input, recorder),
         }
     }
 

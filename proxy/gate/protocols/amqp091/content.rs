@@ -14,7 +14,7 @@ use super::connection::Connection;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::{ContentMethod, IncomingContent, look_ahead};
-use crate::contract::{Direction, Meter, Side};
+use crate::contract::{Direction, Meter, Recorder, Side, VerdictKind};
 use crate::guard::{Excess, observe_control};
 use crate::policy::Verdict;
 use crate::walk::{Decision, arrived};
@@ -23,7 +23,12 @@ impl Connection {
     /// Reads a complete message in its most common form. Returns whether it is forwarded; if not, it is
     /// read again by the other functions.
     #[inline]
-    pub(super) fn common(&mut self, from: Side, common: &Common<'_>, meter: &mut Meter) -> bool {
+    pub(super) fn common(
+        &mut self,
+        from: Side,
+        common: &Common<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> bool {
         let (direction, method) = match (from, common.method) {
             (Side::Client, CommonMethod::Publish(publish)) => {
                 (Direction::ToBroker, ContentMethod::Publish(publish))
@@ -47,7 +52,7 @@ impl Connection {
         }
         let size = common.message_size();
         let (consumers, address) = (&state.consumers, &mut self.address);
-        if limits.needs_address(direction, size)
+        if !limits.allow_anywhere(direction, size)
             && method.judge(limits, consumers, common.properties, size, address) != Verdict::Allowed
         {
             return false;
@@ -60,7 +65,10 @@ impl Connection {
         if follows_jobs {
             state.record_delivery(&method);
         }
-        meter.judged(direction, size, None, || method.address(&mut self.address));
+        recorder.message(direction, VerdictKind::Allowed, size);
+        recorder.allowed(limits, direction, size, || {
+            method.address_and_limit(limits, &state.consumers, &mut self.address)
+        });
         true
     }
 
@@ -71,7 +79,7 @@ impl Connection {
         header: &FrameHeader,
         method: ContentMethod<'_>,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (channel, len) = (header.channel, header.frame_len());
         if matches!(method, ContentMethod::Return) {
@@ -94,7 +102,7 @@ impl Connection {
             octets: behind,
             before: len,
         };
-        match self.judge(&incoming, meter) {
+        match self.judge(&incoming, recorder) {
             // A method only waits for a content header within the limit.
             Err(Halt::NeedMore(octets)) if octets > self.guard.ceiling() => {
                 self.hold(from, channel, input, len)
@@ -162,7 +170,7 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let channel = header.channel;
         let state = self.channels.get(&channel).ok_or_else(unexpected)?;
@@ -183,7 +191,7 @@ impl Connection {
                 octets: input,
                 before: 0,
             };
-            let fate = self.judge(&incoming, meter)?;
+            let fate = self.judge(&incoming, recorder)?;
             let passes = self.set_fate(from, channel, fate);
             self.weigh(channel)?;
             if passes && !has_passed {
@@ -209,11 +217,11 @@ impl Connection {
         if let Content::Header(fate) = std::mem::take(due) {
             *due = Content::Body(fate, content.body_size);
         }
-        observe_control(from, len, limit, meter);
+        observe_control(from, len, limit, recorder);
         match *due {
             Content::Body(Fate::Passes { uncounted }, left) => {
                 let completes = uncounted.filter(|_| left == 0);
-                self.pass_content(from, header, input, completes, meter)
+                self.pass_content(from, header, input, completes, recorder)
             }
             _ => self.drop_frame(from, header, input),
         }
@@ -278,7 +286,11 @@ impl Connection {
     }
 
     /// Judges a message: it is forwarded, or dropped with these replies.
-    fn judge(&mut self, incoming: &IncomingContent<'_>, meter: &mut Meter) -> Result<Fate, Halt> {
+    fn judge(
+        &mut self,
+        incoming: &IncomingContent<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> Result<Fate, Halt> {
         let (from, method, size) = (incoming.from, incoming.method, incoming.size);
         let (Some(limits), Some(state)) =
             (self.guard.limits(), self.channels.get(&incoming.channel))
@@ -302,17 +314,20 @@ impl Connection {
             size,
             &mut self.address,
         );
-        let refusal = match Excess::of(verdict, size) {
-            Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, meter),
-            Some(excess) => Some(self.report(incoming, &excess, meter)),
-            None => None,
-        };
-        let uncounted = refusal.is_none().then_some(size);
-        if refusal.is_some() {
-            meter.judged(direction, size, refusal, Meter::no_address);
-        } else {
-            meter.note_if_large(direction, size, || method.address(&mut self.address));
-            self.sides.of_mut(from).stream.unfinished.begin();
+        let excess = Excess::of(verdict, size);
+        let uncounted = excess.is_none().then_some(size);
+        match excess {
+            Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, recorder),
+            Some(excess) => {
+                let refusal = self.report(incoming, &excess, recorder);
+                recorder.over_limit(self.guard.limits(), size, refusal);
+            }
+            None => {
+                recorder.allowed(limits, direction, size, || {
+                    method.address_and_limit(limits, &state.consumers, &mut self.address)
+                });
+                self.sides.of_mut(from).stream.unfinished.begin();
+            }
         }
         let follows_consumers = self.follows_consumers();
         if let Some(state) = self.channels.get_mut(&incoming.channel) {

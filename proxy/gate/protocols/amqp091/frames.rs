@@ -7,7 +7,7 @@ use parsers::amqp091::{
 
 use super::Halt;
 use super::connection::{Connection, Layer, Partial};
-use crate::contract::{Meter, Side};
+use crate::contract::{Meter, Recorder, Side};
 use crate::guard::observe_control;
 use crate::walk::{FrameHandler, LastFrame, arrived};
 
@@ -18,7 +18,7 @@ impl Connection {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Option<usize> {
         let peer = self.sides.of(from);
         let is_plain = peer.layer == Layer::Opened
@@ -26,7 +26,7 @@ impl Connection {
             && self.ending.is_none()
             && self.is_accepted();
         let common = is_plain.then(|| common_content(input))??;
-        self.common(from, &common, meter)
+        self.common(from, &common, recorder)
             .then(|| common.total_len())
     }
 
@@ -35,16 +35,16 @@ impl Connection {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         if self.sides.of(from).partial.is_some() {
-            return self.frame_end(from, input, meter);
+            return self.frame_end(from, input, recorder);
         }
         if self.is_ending_for(from) {
             return self.last_frame(from, input);
         }
         match (self.sides.of(from).layer, from) {
-            (Layer::Header, Side::Client) => return self.protocol_header(input, meter),
+            (Layer::Header, Side::Client) => return self.protocol_header(input, recorder),
             // This letter is not a frame type.
             (Layer::Header, Side::Broker) if input.first() == Some(&b'A') => {
                 return self.other_protocol_header(input);
@@ -59,8 +59,8 @@ impl Connection {
         }
         let header = arrived(frame_header(input)?)?;
         self.guard.admit(from, header.frame_len())?;
-        let passing = self.frame(from, &header, input, meter)?;
-        self.guard.admitted(from, header.frame_len(), meter);
+        let passing = self.frame(from, &header, input, recorder)?;
+        self.guard.admitted(from, header.frame_len(), recorder);
         Ok(passing)
     }
 
@@ -93,7 +93,7 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         if header.frame_type == FrameType::Heartbeat {
             if header.size > 0 {
@@ -113,7 +113,7 @@ impl Connection {
         match header.frame_type {
             FrameType::Method => {
                 if header.frame_len() > self.guard.ceiling() {
-                    return self.long_method(from, header, input, meter);
+                    return self.long_method(from, header, input, recorder);
                 }
                 let frame = arrived(header.whole(input)?)?;
                 let method = method(self.version, header, frame)?;
@@ -128,12 +128,12 @@ impl Connection {
                     }
                     Ok(frame.len())
                 } else {
-                    self.channel_method(from, header, &method, input, meter)
+                    self.channel_method(from, header, &method, input, recorder)
                 }
             }
             _ if header.channel == Channel(0) => Err(fault(1, Fault::ChannelZero)),
-            FrameType::Header => self.content_header(from, header, input, meter),
-            _ => self.body(from, header, input, meter),
+            FrameType::Header => self.content_header(from, header, input, recorder),
+            _ => self.body(from, header, input, recorder),
         }
     }
 
@@ -144,7 +144,7 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         if from == Side::Broker {
             return self.pass(from, header, input);
@@ -160,7 +160,7 @@ impl Connection {
         };
         self.guard.check_control(from, len, limit)?;
         let passing = self.pass(from, header, input)?;
-        observe_control(from, len, limit, meter);
+        observe_control(from, len, limit, recorder);
         if let Some(state) = self.channels.get_mut(&header.channel) {
             state.consumers.request();
         }

@@ -8,7 +8,7 @@ use parsers::amqp091::{
 use super::Halt;
 use super::consumers::Consumers;
 use crate::contract::{Limits, Side};
-use crate::policy::Verdict;
+use crate::policy::{Limit, Verdict};
 use crate::walk::arrived;
 
 /// A method with a content.
@@ -95,7 +95,7 @@ impl<'a> ContentMethod<'a> {
             write_address(exchange, routing_key, address);
             let len = address.len();
             address.push(b'/');
-            if limits.needs_address(direction, size) {
+            if !limits.allow_anywhere(direction, size) {
                 consumers.write_queue(self, address);
             }
             let verdict = match address.split_at(len) {
@@ -116,11 +116,24 @@ impl<'a> ContentMethod<'a> {
         verdict
     }
 
-    /// The address that it names, written to a buffer.
-    pub(super) fn address<'b>(&self, address: &'b mut Vec<u8>) -> &'b [u8] {
+    /// The address that it names, written to a buffer, and the limit there.
+    pub(super) fn address_and_limit<'b>(
+        &self,
+        limits: &'b Limits,
+        consumers: &Consumers,
+        buffer: &'b mut Vec<u8>,
+    ) -> (&'b [u8], &'b Limit) {
         let (exchange, routing_key) = self.names();
-        write_address(exchange, routing_key, address);
-        address
+        write_address(exchange, routing_key, buffer);
+        let len = buffer.len();
+        buffer.push(b'/');
+        if self.sender() == Side::Broker {
+            consumers.write_queue(self, buffer);
+        }
+        match buffer.split_at(len) {
+            (address, b"/") => (address, limits.limit(self.sender().direction(), address)),
+            (address, queue) => (address, limits.limit_of_delivery(address, queue)),
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
 use super::prefetch::Prefetch;
-use crate::contract::{Meter, Side};
+use crate::contract::{Recorder, Side};
 use crate::walk::MAX_TO_SEND;
 
 impl Connection {
@@ -23,7 +23,7 @@ impl Connection {
         header: &FrameHeader,
         method: &Method<'_>,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use {ChannelMode as Mode, Method as M};
         let (channel, len) = (header.channel, header.frame_len());
@@ -51,7 +51,7 @@ impl Connection {
             if from == Side::Client && state.parked.client.len() > MAX_TO_SEND {
                 return Err(Halt::Wait);
             }
-            return self.content_method(from, header, content, input, meter);
+            return self.content_method(from, header, content, input, recorder);
         }
         let is_settling = matches!(method, M::BasicAck(_) | M::BasicReject(_) | M::BasicNack(_));
         if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {

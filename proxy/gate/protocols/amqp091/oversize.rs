@@ -9,7 +9,7 @@ use super::incoming::{ContentMethod, IncomingContent};
 use super::refuse::{CONTENT_TOO_LARGE, CloseReason, NOT_ALLOWED, text};
 use super::transaction::RefusedDelivery;
 use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::{Meter, Reason, Refusal, Side};
+use crate::contract::{Meter, Reason, Recorder, Refusal, Side};
 use crate::guard::{Circumstances, Excess, NackHandling};
 use crate::policy::{Action, OnOversize};
 use crate::settings::repeats::{Attempt, PublisherKey};
@@ -22,20 +22,15 @@ impl Connection {
         &mut self,
         incoming: &IncomingContent<'_>,
         excess: &Excess,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
         let action = self.action(incoming);
         let properties = match action {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        let refusal = self.report(incoming, excess, meter);
-        meter.judged(
-            refusal.direction,
-            incoming.size,
-            Some(refusal),
-            Meter::no_address,
-        );
+        let refusal = self.report(incoming, excess, recorder);
+        recorder.over_limit(self.guard.limits(), incoming.size, refusal);
         let text = text(incoming.size, &excess.limit);
         let close_text = || format!("PRECONDITION_FAILED - {text}");
         let (channel, mut replies) = (incoming.channel, Replies::default());

@@ -33,7 +33,7 @@ pub(super) struct Delivery {
     second: bool,
     /// Its transaction.
     txn_id: Option<Box<[u8]>>,
-    /// The limit that applies to it; none for exempt and unlimited messages.
+    /// The limit that applies to it; none on a link without limits.
     limit: Option<Limit>,
     /// The action, once it is over its limit. A dry run only reports it.
     action: Option<Action>,
@@ -222,18 +222,21 @@ impl Delivery {
         self.change.as_mut().map(|it| it.for_frame())
     }
 
+    /// Whether it is within its limit so far, and its sender has not aborted it.
+    pub(super) fn is_allowed(&self) -> bool {
+        self.action.is_none() && !self.is_aborted
+    }
+
     /// Counts the message with its last frame, unless it was aborted or has a report.
     pub(super) fn record(
         &self,
         last: &IncomingTransfer<'_>,
-        address: Option<&str>,
         unfinished: &mut Unfinished,
         meter: &mut Meter,
     ) {
-        if self.action.is_none() && !self.is_aborted {
+        if self.is_allowed() {
             meter.own[RESTORED] += i64::from(self.is(How::Restored));
             let (direction, size) = (last.from.direction(), self.size_so_far());
-            meter.note_if_large(direction, size, || address.unwrap_or_default());
             unfinished.begin();
             unfinished.end(
                 direction,
@@ -259,6 +262,10 @@ impl Delivery {
 
     pub(super) fn received_id(&self) -> Option<u32> {
         self.received_id
+    }
+
+    pub(super) fn limit(&self) -> Option<&Limit> {
+        self.limit.as_ref()
     }
 
     pub(super) fn txn_id(&self) -> Option<&[u8]> {

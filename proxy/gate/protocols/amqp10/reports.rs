@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::store::LinkId;
-use crate::contract::{Meter, Refusal};
+use crate::contract::{Recorder, Refusal};
+use crate::guard::Guard;
 use crate::timer::Timer;
 
 /// The reports of one connection.
@@ -32,8 +33,14 @@ pub(super) enum Precision {
 
 impl Reports {
     /// Keeps the report of the current message of a link.
-    pub(super) fn begin(&mut self, link: LinkId, refusal: Refusal, meter: &mut Meter) {
-        self.finish(link, Precision::LowerBound, meter);
+    pub(super) fn begin(
+        &mut self,
+        link: LinkId,
+        refusal: Refusal,
+        guard: &Guard,
+        recorder: &mut Recorder<'_>,
+    ) {
+        self.finish(link, Precision::LowerBound, guard, recorder);
         self.waiting.insert(link, refusal);
     }
 
@@ -45,23 +52,24 @@ impl Reports {
     }
 
     /// Records the waiting report of a link.
-    pub(super) fn finish(&mut self, link: LinkId, precision: Precision, meter: &mut Meter) {
+    pub(super) fn finish(
+        &mut self,
+        link: LinkId,
+        precision: Precision,
+        guard: &Guard,
+        recorder: &mut Recorder<'_>,
+    ) {
         let Some(refusal) = self.waiting.remove(&link) else {
             return;
         };
-        let position = meter.reports.len();
-        // Later positions are from an earlier meter.
+        let position = recorder.reports.len();
+        // Later positions are from an earlier recorder.
         self.lower_bounds
             .truncate(self.lower_bounds.partition_point(|&at| at < position));
         if precision == Precision::LowerBound {
             self.lower_bounds.push(position);
         }
-        meter.judged(
-            refusal.direction,
-            refusal.size,
-            Some(refusal),
-            Meter::no_address,
-        );
+        recorder.over_limit(guard.limits(), refusal.size, refusal);
         if self.waiting.is_empty() {
             self.timer = Timer::default();
         }
@@ -69,10 +77,10 @@ impl Reports {
 
     /// Records all waiting reports.
     #[cold]
-    pub(super) fn finish_all(&mut self, meter: &mut Meter) {
+    pub(super) fn finish_all(&mut self, guard: &Guard, recorder: &mut Recorder<'_>) {
         self.is_due = false;
         while let Some(&link) = self.waiting.keys().next() {
-            self.finish(link, Precision::LowerBound, meter);
+            self.finish(link, Precision::LowerBound, guard, recorder);
         }
     }
 

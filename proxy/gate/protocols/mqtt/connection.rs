@@ -14,7 +14,7 @@ use super::peer::Peer;
 use super::pings::Pings;
 use super::refuse::{Answer, Answers};
 use super::{Halt, VhostSource};
-use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
@@ -214,8 +214,13 @@ impl FrameHandler for Connection {
     }
 
     #[inline]
-    fn frame(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
-        self.next_packet(from, input, meter)
+    fn frame(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
+        self.next_packet(from, input, recorder)
     }
 
     fn malformed(&mut self, from: Side, fault: Fault, meter: &mut Meter) {

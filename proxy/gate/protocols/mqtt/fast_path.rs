@@ -5,7 +5,7 @@
 use parsers::mqtt::{Version, common_publish};
 
 use super::connection::{Connection, Stage};
-use crate::contract::{Meter, Side};
+use crate::contract::{Meter, Side, VerdictKind};
 
 impl Connection {
     /// Counts the PUBLISHes at the front of `input` that can be forwarded. Returns their length.
@@ -23,12 +23,13 @@ impl Connection {
             return 0;
         };
         let direction = from.direction();
-        if limits.is_sampling(direction) {
+        let counts = self.guard.settings().mqtt.message_size;
+        // A larger message is judged or observed by its topic.
+        let largest = limits.floor(direction).min(meter.largest_small(direction));
+        if largest == 0 {
+            // The observer asks for all messages, also for empty ones.
             return 0;
         }
-        let counts = self.guard.settings().mqtt.message_size;
-        // A larger message is judged or noted by its topic.
-        let largest = limits.floor(direction).min(meter.largest_small(direction));
         let mut rest = input;
         while let Some(packet) = common_publish(version, rest)
             && let Some(behind) = rest.get(packet.packet_len..)
@@ -39,7 +40,7 @@ impl Connection {
             if !fits || size > largest {
                 break;
             }
-            meter.judged(direction, size, None, Meter::no_address);
+            meter.message(direction, VerdictKind::Allowed, size);
             rest = behind;
         }
         input.len() - rest.len()

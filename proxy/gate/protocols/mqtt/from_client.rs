@@ -9,7 +9,7 @@ use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
 use super::ending::disconnect_reason;
 use super::packets::{Fault, packet_id, reason_code};
-use crate::contract::{Direction, Meter, Side};
+use crate::contract::{Direction, Meter, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
 use crate::walk::arrived;
@@ -57,20 +57,24 @@ impl Connection {
     }
 
     /// The first packet of the client.
-    pub(super) fn connect(&mut self, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
+    pub(super) fn connect(
+        &mut self,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
         let start =
             arrived(connect_start(input))?.ok_or(Halt::Malformed(Fault::UnreadableConnect))?;
         let len = start.header.packet_len();
         let limit = self.guard.ceiling();
         if let Some(version) = start.version.filter(|_| len <= limit) {
             let packet = input.get(..len).ok_or(Halt::NeedMore(len))?;
-            return self.whole_connect(&start.header, version, packet, meter);
+            return self.whole_connect(&start.header, version, packet, recorder);
         }
         // A CONNECT that is too long to be read, or of an unknown version, is forwarded. Further packets wait for
         // the broker's answer. The version is in the first bytes, so a refusal can have the right format.
         self.client = Some(Client::unread(start.version.unwrap_or(Version::V3)));
         self.guard.check_unreadable(Side::Client)?;
-        self.guard.control(Side::Client, len, limit, meter)?;
+        self.guard.control(Side::Client, len, limit, recorder)?;
         self.guard.identify();
         self.guard.admit_no_more();
         // Its topic alias settings are unknown.
@@ -86,7 +90,7 @@ impl Connection {
         header: &FixedHeader,
         version: Version,
         packet: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         self.client = Some(Client::unread(version));
         let connect = connect(header, version, packet)?;
@@ -104,9 +108,10 @@ impl Connection {
             let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
                 let refusal = excess.report(Side::Client, Action::Close, Some(topic));
-                meter.judged(Direction::ToBroker, size, Some(refusal), || topic);
+                recorder.over_limit(Some(limits), size, refusal);
             } else {
-                meter.note_if_large(Direction::ToBroker, size, || topic);
+                let find = || (topic, limits.limit(Direction::ToBroker, topic));
+                recorder.allowed(limits, Direction::ToBroker, size, find);
             }
             if let Some(excess) = excess.filter(Excess::is_denied) {
                 return Err(self.too_large(Side::Client, excess.text()));
@@ -118,7 +123,7 @@ impl Connection {
         self.sides.client.has_aliases = true;
         self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));
-        self.guard.admitted(Side::Client, packet.len(), meter);
+        self.guard.admitted(Side::Client, packet.len(), recorder);
         Ok(packet.len())
     }
 }

@@ -6,7 +6,7 @@ use super::Halt;
 use super::connection::{Connection, Stage};
 use super::publish::PublishHead;
 use super::refuse::Answer;
-use crate::contract::{Meter, Side};
+use crate::contract::{Recorder, Side};
 use crate::walk::arrived;
 
 /// Why the messages of a side can no longer be counted.
@@ -30,13 +30,13 @@ impl Connection {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         if self.sides.of(from).long_properties.is_some() {
             return self
                 .sides
                 .of_mut(from)
-                .read_properties(from.direction(), input, meter);
+                .read_properties(from.direction(), input, recorder);
         }
         let version = match (self.stage, from, &self.client) {
             // A client may send nothing after its DISCONNECT (MQTT 5.0 §3.14.4).
@@ -47,20 +47,20 @@ impl Connection {
                     len => Err(Halt::drop(len)),
                 };
             }
-            (Stage::AwaitingConnect, Side::Client, _) => return self.connect(input, meter),
+            (Stage::AwaitingConnect, Side::Client, _) => return self.connect(input, recorder),
             (stage, _, Some(client)) if stage != Stage::AwaitingConnect => client.version,
             _ if input.is_empty() => return Err(Halt::NeedMore(1)),
             // The broker may not send anything before the CONNECT.
             _ => return Err(Halt::Wait),
         };
         if let [0x30 | 0x31, ..] = input {
-            let run = self.fast_path(from, version, input, meter);
+            let run = self.fast_path(from, version, input, recorder);
             if run > 0 {
                 return Ok(run);
             }
         }
-        let len = self.packet(from, version, input, meter)?;
-        self.guard.admitted(from, len, meter);
+        let len = self.packet(from, version, input, recorder)?;
+        self.guard.admitted(from, len, recorder);
         Ok(len)
     }
 
@@ -71,7 +71,7 @@ impl Connection {
         from: Side,
         version: Version,
         packet: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let header = &arrived(fixed_header(packet)?)?;
         match (header.packet_type, from) {
@@ -84,11 +84,11 @@ impl Connection {
                         publish,
                         packet,
                     },
-                    meter,
+                    recorder,
                 )
             }
-            (_, Side::Client) => self.client_control(header, packet, meter),
-            (_, Side::Broker) => self.broker_control(version, header, packet, meter),
+            (_, Side::Client) => self.client_control(header, packet, recorder),
+            (_, Side::Broker) => self.broker_control(version, header, packet, recorder),
         }
     }
 

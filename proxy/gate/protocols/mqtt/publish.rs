@@ -13,7 +13,7 @@ use super::connection::Connection;
 use super::from_broker::LONGEST_PACKET;
 use super::peer::LongProperties;
 use super::refuse::Answer;
-use crate::contract::{Ceiling, Meter, Side};
+use crate::contract::{Ceiling, Meter, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
 use crate::walk::LastFrame;
@@ -34,7 +34,7 @@ impl Connection {
     pub(super) fn publish(
         &mut self,
         head: &PublishHead<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (from, publish, len) = (head.from, head.publish, head.header.packet_len());
         let (direction, stream) = (from.direction(), self.sides.of(from));
@@ -43,20 +43,22 @@ impl Connection {
         let is_unlimited =
             || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
         if may_have_alias && !(stream.aliases.is_none() && is_unlimited()) {
-            return self.publish_with_properties(head, meter);
+            return self.publish_with_properties(head, recorder);
         }
         let counts = self.guard.settings().mqtt.message_size;
         let size = counts.of(len, head.header.remaining_length, publish.payload_len);
         let fits = from == Side::Client || self.client.as_ref().is_some_and(|it| it.takes(len));
         let verdict = limits.judge(direction, publish.topic, size);
         if !matches!(verdict, Verdict::Allowed) || !fits {
-            return self.publish_with_properties(head, meter);
+            return self.publish_with_properties(head, recorder);
         }
         self.guard.admit(from, len)?;
+        let limits = self.guard.limits().expect("a client has sent a CONNECT");
+        let find = || (publish.topic, limits.limit(direction, publish.topic));
+        recorder.allowed(limits, direction, size, find);
         let unfinished = &mut self.sides.of_mut(from).walk.unfinished;
-        meter.note_if_large(direction, size, || publish.topic);
         unfinished.begin();
-        unfinished.end(direction, size, LastFrame::of(len, head.packet), meter);
+        unfinished.end(direction, size, LastFrame::of(len, head.packet), recorder);
         self.passes(from, publish);
         Ok(len)
     }
@@ -66,7 +68,7 @@ impl Connection {
     fn publish_with_properties(
         &mut self,
         head: &PublishHead<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (from, publish) = (head.from, head.publish);
         let measured = self.measure(head)?;
@@ -75,20 +77,18 @@ impl Connection {
         if !is_denied {
             self.guard.admit(from, measured.len)?;
         }
-        let topic = || measured.topic.text();
-        let refusal = excess.as_ref().map(|(excess, on_oversize)| {
+        let (direction, size, topic) = (from.direction(), measured.size, measured.topic.text());
+        let limits = self.guard.limits().expect("a client has sent a CONNECT");
+        if let Some((excess, on_oversize)) = &excess {
             let client = self.client.as_ref();
             let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
             let action = action(*on_oversize, publish.qos, takes_error);
-            excess.report(from, action, Some(topic()))
-        });
-        let (direction, size) = (from.direction(), measured.size);
-        let uncounted = refusal.is_none().then_some(size);
-        if refusal.is_some() {
-            meter.judged(direction, size, refusal, topic);
+            recorder.over_limit(Some(limits), size, excess.report(from, action, Some(topic)));
         } else {
-            meter.note_if_large(direction, size, topic);
+            let find = || (topic, limits.limit(direction, topic));
+            recorder.allowed(limits, direction, size, find);
         }
+        let uncounted = excess.is_none().then_some(size);
         let (alias, may_hide_alias) = (measured.alias, measured.may_hide_alias);
         let is_alias_unknown = measured.is_alias_unknown;
         // Long properties are read in further calls, and the last of them ends the message.
@@ -98,7 +98,7 @@ impl Connection {
             unfinished.begin();
             if !ends_later {
                 let frame = LastFrame::of(head.header.packet_len(), head.packet);
-                unfinished.end(direction, size, frame, meter);
+                unfinished.end(direction, size, frame, recorder);
             }
         }
         let (receiver, mut owed) = match excess.filter(|_| is_denied) {
@@ -110,7 +110,7 @@ impl Connection {
             None => {
                 self.passes(from, publish);
                 if let Some(alias) = alias.filter(|_| is_alias_unknown) {
-                    return Err(self.repair(head, alias, meter));
+                    return Err(self.repair(head, alias, recorder));
                 }
                 (ReceiverAlias::Known, None)
             }

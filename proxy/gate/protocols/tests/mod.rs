@@ -8,11 +8,13 @@
 //! | `judging` | Nothing passes that could be part of an uncounted message. |
 //! | `observing` | What only observes harms nobody. |
 //! | `traces`, `losses` | No message vanishes without a trace. |
+//! | `traces`, `observed` | No message vanishes without a trace. |
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
 mod logins;
 mod losses;
+mod observed;
 mod refused_ahead;
 mod verified_names;
 mod words;

@@ -11,7 +11,7 @@ use super::super::session::Session;
 use super::super::store::{MAX_SESSIONS, SessionKey};
 use super::super::{Halt, unexpected};
 use super::{Connection, Layer};
-use crate::contract::{Ceiling, Meter, Side};
+use crate::contract::{Ceiling, Meter, Recorder, Side};
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
 
@@ -40,14 +40,14 @@ impl Connection {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         self.sides.of_mut(from).waits_on = None;
         match self.sides.of(from).layer {
-            Layer::Header => return self.protocol_header(from, input, meter),
+            Layer::Header => return self.protocol_header(from, input, recorder),
             // A SASL frame with this first byte would be too long.
             Layer::Sasl if input.starts_with(b"A") => {
-                return self.protocol_header(from, input, meter);
+                return self.protocol_header(from, input, recorder);
             }
             Layer::Opaque | Layer::Closed if input.is_empty() => return Err(Halt::NeedMore(1)),
             // Nothing may follow a close (AMQP 1.0 §2.4.3).
@@ -64,13 +64,13 @@ impl Connection {
         }
         self.guard.admit(from, len)?;
         let passing = match (self.sides.of(from).layer, header.frame_type) {
-            (Layer::Sasl, FrameType::Sasl) => self.sasl_frame(from, &header, input, meter)?,
+            (Layer::Sasl, FrameType::Sasl) => self.sasl_frame(from, &header, input, recorder)?,
             (Layer::Open | Layer::Opened, FrameType::Amqp) => {
-                self.amqp_frame(from, &header, input, meter)?
+                self.amqp_frame(from, &header, input, recorder)?
             }
             _ => return Err(unexpected(&header)),
         };
-        self.guard.admitted(from, passing, meter);
+        self.guard.admitted(from, passing, recorder);
         Ok(passing)
     }
 
@@ -79,7 +79,7 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let len = header.frame_len();
         if header.is_empty() {
@@ -87,12 +87,12 @@ impl Connection {
         }
         let opened = self.sides.of(from).layer == Layer::Opened;
         if opened && let Some(transfer) = common_transfer(header, input) {
-            return self.transfer(from, header, &transfer, input, meter);
+            return self.transfer(from, header, &transfer, input, recorder);
         }
         let ceiling = self.guard.ceiling();
         let body = match performative(header, input, ceiling) {
             Err(fault) if fault.what == Fault::OverCeiling => {
-                self.guard.control(from, len, ceiling, meter)?;
+                self.guard.control(from, len, ceiling, recorder)?;
                 // The connection cannot be followed without its open.
                 if !opened && self.forward_unread() {
                     return Err(Halt::Over);
@@ -105,18 +105,18 @@ impl Connection {
             return Err(unexpected(header));
         }
         if body.descriptor == Descriptor::Transfer {
-            return self.transfer(from, header, &body.transfer()?, input, meter);
+            return self.transfer(from, header, &body.transfer()?, input, recorder);
         }
-        self.guard.control(from, len, ceiling, meter)?;
+        self.guard.control(from, len, ceiling, recorder)?;
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.place(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
-            (Descriptor::Begin, _) => self.begin(from, &body, meter)?,
+            (Descriptor::Begin, _) => self.begin(from, &body, recorder)?,
             (descriptor, Some(at))
                 if self.sessions[at].is_refused() && descriptor != Descriptor::Close =>
             {
                 if descriptor == Descriptor::End {
-                    self.end_session(from, header.channel, meter);
+                    self.end_session(from, header.channel, recorder);
                 }
                 return Err(Halt::drop(len));
             }
@@ -127,7 +127,7 @@ impl Connection {
                 return self.with_session(at, |it, cx| it.flow(from, &body, cx));
             }
             (Descriptor::Detach, Some(at)) => {
-                return self.with_session(at, |it, cx| it.detach(from, &body, cx, meter));
+                return self.with_session(at, |it, cx| it.detach(from, &body, cx, recorder));
             }
             (Descriptor::Disposition, Some(at)) => {
                 // A worker must not accept its job while the close for its result waits.
@@ -137,7 +137,8 @@ impl Connection {
                 {
                     return Err(Halt::drop(len));
                 }
-                let next = self.with_session(at, |it, cx| it.disposition(from, &body, cx, meter));
+                let next =
+                    self.with_session(at, |it, cx| it.disposition(from, &body, cx, recorder));
                 self.close_if_settled();
                 return next;
             }
@@ -147,7 +148,7 @@ impl Connection {
                 if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
                 }
-                self.end_session(from, header.channel, meter);
+                self.end_session(from, header.channel, recorder);
             }
             (Descriptor::Close, _) => {
                 let outcomes = self.unsettled_deliveries();
@@ -178,7 +179,7 @@ impl Connection {
         header: &FrameHeader,
         transfer: &Transfer<'_>,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let incoming = &IncomingTransfer {
             from,
@@ -193,7 +194,7 @@ impl Connection {
             self.sides.of_mut(from).waits_on = Some(at);
             return Err(Halt::Wait);
         }
-        self.with_session(at, |session, cx| session.transfer(incoming, cx, meter))
+        self.with_session(at, |session, cx| session.transfer(incoming, cx, recorder))
     }
 
     fn begin(

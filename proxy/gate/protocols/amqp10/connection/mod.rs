@@ -25,7 +25,7 @@ use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::{Direction, Ending, Meter, PerSide, Reason, Refusal, Side, Step};
+use crate::contract::{Direction, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::Action;
 use crate::policy::AddressSyntax;
@@ -246,9 +246,14 @@ impl FrameHandler for Connection {
         }
     }
 
-    fn frame(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
-        match self.fast_path(from, input, meter) {
-            0 => self.next_frame(from, input, meter),
+    fn frame(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
+        match self.fast_path(from, input, recorder) {
+            0 => self.next_frame(from, input, recorder),
             run => Ok(run),
         }
     }
@@ -336,8 +341,8 @@ impl FrameHandler for Connection {
         }
     }
 
-    fn finish(&mut self, meter: &mut Meter) {
-        self.shared.reports.finish_all(meter);
+    fn finish(&mut self, recorder: &mut Recorder<'_>) {
+        self.shared.reports.finish_all(&self.guard, recorder);
     }
 
     fn is_lower_bound(&self, position: usize) -> bool {

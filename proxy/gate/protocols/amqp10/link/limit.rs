@@ -60,7 +60,7 @@ impl LinkLimit {
                 limits.apply(direction, to.as_bytes())
             }
         };
-        Ok(((limit.size.0 != 0).then(|| limit.clone()), head.size))
+        Ok((Some(limit.clone()), head.size))
     }
 
     /// The size to advertise to a client that sends.

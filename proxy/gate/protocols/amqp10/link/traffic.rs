@@ -4,13 +4,13 @@ use parsers::amqp10::encode::uint;
 use parsers::amqp10::{Flow, ReceiverSettleMode, Scalar, Transfer, WholeDelivery, whole_delivery};
 
 use super::super::Halt;
+use super::super::connection::Context;
 use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
 use super::super::refuse::Cause;
 use super::{Link, LinkLimit, LinkState};
-use crate::contract::{Meter, Side};
+use crate::contract::{Meter, Recorder, Side, VerdictKind};
 use crate::guard::Guard;
-use crate::walk::Unfinished;
 
 impl Link {
     /// The fast path: counts the messages at the front of `input` that are on this link, in one complete frame
@@ -29,7 +29,7 @@ impl Link {
             return (0, 0);
         };
         let direction = self.sender.direction();
-        // The address of a large message is noted.
+        // The address of a large message is shown to the observer.
         let most = limit.ceiling().min(meter.largest_small(direction));
         let (mut rest, mut frames, carries_jobs) = (input, 0, self.carries_jobs());
         let mut next = Some(first);
@@ -39,12 +39,7 @@ impl Link {
             && delivery.payload_len as u64 <= most
             && let Some(behind) = rest.get(delivery.frame_len..)
         {
-            meter.judged(
-                direction,
-                delivery.payload_len as u64,
-                None,
-                Meter::no_address,
-            );
+            meter.message(direction, VerdictKind::Allowed, delivery.payload_len as u64);
             if carries_jobs
                 && !delivery.is_settled(rest)
                 && let Some(id) = delivery.id(rest)
@@ -131,11 +126,21 @@ impl Link {
     pub(in super::super) fn end_forwarded(
         &mut self,
         last: &IncomingTransfer<'_>,
-        unfinished: &mut Unfinished,
-        meter: &mut Meter,
+        cx: &mut Context<'_>,
+        recorder: &mut Recorder<'_>,
     ) {
         if let Some(delivery) = &self.current {
-            delivery.record(last, self.address(), unfinished, meter);
+            delivery.record(last, cx.unfinished(last.from), recorder);
+            if let Some(limits) = cx.guard.limits().filter(|_| delivery.is_allowed()) {
+                let direction = self.sender.direction();
+                recorder.allowed(limits, direction, delivery.size_so_far(), || {
+                    let address = self.address().unwrap_or_default().as_bytes();
+                    match (delivery.limit(), &self.limit) {
+                        (Some(limit), _) | (None, LinkLimit::One(limit)) => (address, limit),
+                        _ => (address, limits.limit(direction, address)),
+                    }
+                });
+            }
         }
         self.current = None;
     }

@@ -14,7 +14,7 @@ use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{Meter, NotAccepted, Report, Side};
+use crate::contract::{Meter, NotAccepted, Recorder, Report, Side};
 use crate::guard::Escalation;
 use crate::policy::{Action, OnOversize};
 
@@ -26,7 +26,7 @@ impl Session {
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Option<Halt> {
         let jobs = self.jobs_of(incoming.from);
         let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
@@ -36,7 +36,9 @@ impl Session {
                 true => Precision::LowerBound,
                 false => Precision::Exact,
             };
-            cx.shared.reports.finish(link, precision, meter);
+            cx.shared
+                .reports
+                .finish(link, precision, cx.guard, recorder);
         }
         let drop = || {
             let then = incoming.is_last().then_some(FollowUp::Answer(link));
@@ -55,13 +57,17 @@ impl Session {
                 cx.guard.on_oversize() == OnOversize::Reject && !delivery.is_settled();
             match delivery.action()? {
                 Action::Detach if escalation == Some(Escalation::ReturnJobs) => {
-                    cx.shared.reports.finish(link, Precision::LowerBound, meter);
+                    cx.shared
+                        .reports
+                        .finish(link, Precision::LowerBound, cx.guard, recorder);
                     self.cut(key, cx);
                     self.end_both(cause, cx);
                     return Some(Halt::drop(incoming.len()));
                 }
                 Action::Detach if !has_outcome => {
-                    cx.shared.reports.finish(link, Precision::LowerBound, meter);
+                    cx.shared
+                        .reports
+                        .finish(link, Precision::LowerBound, cx.guard, recorder);
                     return Some(self.refuse_link(key, incoming, &cause, cx));
                 }
                 // The receiver drops its incomplete part when the connection closes.

@@ -14,7 +14,7 @@ use super::super::transactions::{MAX_FAILED, Request};
 use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
-use crate::contract::{Ceiling, Meter, Side};
+use crate::contract::{Ceiling, Meter, Recorder, Side};
 use crate::guard::observe_control;
 use crate::policy::OnOversize;
 
@@ -68,28 +68,28 @@ impl Session {
         &mut self,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let from = incoming.from;
         if cx.shared.transactions.overflows() || self.rollbacks.len() > MAX_FAILED {
             return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
         }
         let Some(key) = self.link_of(incoming) else {
-            return self.stray(incoming, cx, meter);
+            return self.stray(incoming, cx, recorder);
         };
         if self.links[key].is_next(incoming.transfer) {
             self.answer(key, cx);
             if !self.links[key].carries(from) {
-                return self.stray(incoming, cx, meter);
+                return self.stray(incoming, cx, recorder);
             }
         }
         let refusal = match self.links[key].is_control() {
-            true => self.judge_request(key, incoming, cx, meter)?,
-            false => self.judge_message(key, incoming, cx, meter)?,
+            true => self.judge_request(key, incoming, cx, recorder)?,
+            false => self.judge_message(key, incoming, cx, recorder)?,
         };
         let next = match refusal {
             Some(halt) => Err(halt),
-            None => self.forward(key, incoming, cx, meter),
+            None => self.forward(key, incoming, cx, recorder),
         };
         if cx.shared.unsettles {
             self.send_credit_if_due(key, cx);
@@ -106,7 +106,7 @@ impl Session {
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Option<Halt>, Halt> {
         let jobs = self.jobs_of(incoming.from);
         let delivery = self.receive(key, incoming, cx)?;
@@ -114,11 +114,11 @@ impl Session {
             let address = self.links[key].address().map(str::as_bytes);
             let report = excess.report(incoming.from, action, address);
             let link = cx.link_id(key);
-            cx.shared.reports.begin(link, report, meter);
+            cx.shared.reports.begin(link, report, cx.guard, recorder);
         } else if delivery.action().is_none() {
             return Ok(None);
         }
-        Ok(self.over_limit(key, incoming, cx, meter))
+        Ok(self.over_limit(key, incoming, cx, recorder))
     }
 
     /// The same for a request to the transaction coordinator.
@@ -196,7 +196,7 @@ impl Session {
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (from, len) = (incoming.from, incoming.len());
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
@@ -222,7 +222,7 @@ impl Session {
         deliveries.window.forward();
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {
-                link.end_forwarded(incoming, cx.unfinished(from), meter);
+                link.end_forwarded(incoming, cx, recorder);
             }
             return Ok(len);
         };
@@ -231,7 +231,7 @@ impl Session {
             translator.forget(id);
         }
         if incoming.is_last() {
-            link.end_forwarded(incoming, cx.unfinished(from), meter);
+            link.end_forwarded(incoming, cx, recorder);
         }
         let is_first = known_id.is_none();
         let wanted = Wanted {

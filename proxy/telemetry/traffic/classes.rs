@@ -1,7 +1,8 @@
 //! The largest messages that each user has sent to each address since the start.
 //!
-//! A full table loses names, but never a size: further messages share a flow with others of the same shape, user
-//! or first word. Only messages that need the same limit share a flow, so an outlier keeps its own flow.
+//! A *size class* is the messages that need the same limit and have the same user, address and verdict.
+//! A full table loses names, but never a size: further messages share a class with others of the same shape, user
+//! or first word. Only messages that need the same limit share a class, so an outlier keeps its own class.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use gate::{Meter, VerdictKind};
 
 use super::Note;
-use super::chooser::Novelty;
+use super::sampler::Novelty;
 use super::shape::{has_name, shape, words};
 
 /// Messages of similar size.
@@ -67,11 +68,11 @@ impl SizeClass {
     }
 }
 
-/// All flows.
+/// All classes.
 #[derive(Debug, Default)]
-pub(super) struct FlowTable {
+pub(super) struct SizeClasses {
     /// By size band and detail, so that a flood of one kind displaces no other, and then by a keyed hash.
-    flows: HashMap<(Band, Detail), HashMap<u64, SizeClass>>,
+    classes: HashMap<(Band, Detail), HashMap<u64, SizeClass>>,
     hasher: RandomState,
 }
 
@@ -97,7 +98,7 @@ impl Band {
     }
 }
 
-/// What the messages of a flow have in common, besides their size and their verdict.
+/// What the messages of a class have in common, besides their size and their verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Detail {
     /// The user and the address.
@@ -119,7 +120,7 @@ impl Detail {
         Self::Size,
     ];
 
-    /// The most flows of one band.
+    /// The most classes of one band.
     fn room(self) -> usize {
         match self {
             Self::Exact => MAX_EXACT,
@@ -149,7 +150,7 @@ impl Detail {
     }
 }
 
-impl FlowTable {
+impl SizeClasses {
     /// Adds a message.
     pub(super) fn add(&mut self, note: &Arc<Note>, connection: u64) -> Novelty {
         let limit = with_room(note.size).min(LARGEST_CLASS);
@@ -164,13 +165,16 @@ impl FlowTable {
             let key = self
                 .hasher
                 .hash_one((name, limit, note.verdict, note.syntax));
-            let flows = self.flows.entry((Band::of(note.size), detail)).or_default();
-            let is_new = !flows.contains_key(&key);
-            if is_new && flows.len() >= detail.room() {
+            let classes = self
+                .classes
+                .entry((Band::of(note.size), detail))
+                .or_default();
+            let is_new = !classes.contains_key(&key);
+            if is_new && classes.len() >= detail.room() {
                 continue;
             }
-            let flow = flows.entry(key).or_insert_with(|| SizeClass::new(note));
-            let has_grown = flow.add(note, sender);
+            let class = classes.entry(key).or_insert_with(|| SizeClass::new(note));
+            let has_grown = class.add(note, sender);
             return if is_new || has_grown {
                 Novelty::New
             } else {
@@ -182,9 +186,9 @@ impl FlowTable {
 
     /// The largest first.
     pub(super) fn seen(&self) -> Vec<SizeClass> {
-        let mut flows = Vec::from_iter(self.flows.values().flat_map(HashMap::values).cloned());
-        flows.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
-        flows
+        let mut classes = Vec::from_iter(self.classes.values().flat_map(HashMap::values).cloned());
+        classes.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
+        classes
     }
 }
 
@@ -210,10 +214,10 @@ pub(crate) fn with_room_below_floor(size: u64) -> u64 {
 
 /// An advertised limit also applies to SUBSCRIBE, so it must not be below the default of `--max-control-size`.
 pub(crate) const MIN_SUGGESTED: u64 = 128 << 10;
-/// The most flows of one band with a whole address, and with each lesser detail.
+/// The most classes of one band with a whole address, and with each lesser detail.
 pub(super) const MAX_EXACT: usize = 192;
 pub(super) const MAX_SHARED: usize = 32;
 /// Enough to tell a fleet from a few faulty devices.
 const MAX_SENDERS: usize = 8;
-/// No broker takes larger messages, so all of them share a flow.
+/// No broker takes larger messages, so all of them share a class.
 const LARGEST_CLASS: u64 = 1 << 32;

@@ -1,0 +1,143 @@
+//! The one way on which a judged message leaves the gate.
+//!
+//! Every message is counted in the [`Meter`]. A message that is over its limit, or at least as large as
+//! [`Meter::noted_from`], is also shown to the [`Observer`], once and without a copy. The gate remembers nothing
+//! about it: sampling, recognizing repeats and keeping figures are left to the observer.
+
+use std::ops::{Deref, DerefMut};
+
+use super::{Direction, Limits, Meter, Refusal, Report, VerdictKind};
+use crate::policy::internal::SetBy;
+use crate::policy::{ByteSize, Limit};
+
+/// Where a gate records the events of a step.
+pub struct Recorder<'a> {
+    meter: &'a mut Meter,
+    /// `None` for a caller of [`Gate::step`](super::Gate::step), which gets a [`Report::Large`] instead.
+    observer: Option<&'a mut dyn Observer>,
+}
+
+/// Is shown judged messages while the gate reads them.
+pub trait Observer {
+    /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
+    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64;
+}
+
+/// A message and the gate's verdict on it.
+#[derive(Clone, Copy, Debug)]
+pub struct JudgedMessage<'a> {
+    /// Its direction.
+    pub direction: Direction,
+    /// Its size in bytes.
+    pub size: u64,
+    /// Its address; empty if it has none.
+    pub address: &'a [u8],
+    /// The id of the rule that has set its limit, in the policy of `limits`.
+    pub set_by: SetBy,
+    /// The verdict.
+    pub verdict: VerdictKind,
+    /// The limit that the gate has applied.
+    pub limit: &'a Limit,
+    /// All limits of its client.
+    pub limits: &'a Limits,
+}
+
+impl<'a> Recorder<'a> {
+    /// Counts in a meter, and shows messages to an observer.
+    #[inline]
+    pub fn new(meter: &'a mut Meter, observer: &'a mut dyn Observer) -> Self {
+        let observer = Some(observer);
+        Self { meter, observer }
+    }
+
+    #[inline]
+    pub(crate) fn unobserved(meter: &'a mut Meter) -> Self {
+        let observer = None;
+        Self { meter, observer }
+    }
+
+    /// Records the verdict on a message within its limit. `find` returns its address and its limit, which few
+    /// messages need.
+    ///
+    /// This does not count the message, because its sender may still give it up: see
+    /// [`Unfinished`](crate::walk::Unfinished).
+    #[inline(always)]
+    pub(crate) fn allowed<'m>(
+        &mut self,
+        limits: &'m Limits,
+        direction: Direction,
+        size: u64,
+        find: impl FnOnce() -> (&'m [u8], &'m Limit),
+    ) {
+        // A `noted_from` of 1 asks for all messages, also for empty ones.
+        if !self.meter.is_small(direction, size.max(1)) {
+            self.show_allowed(limits, direction, size, find);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn show_allowed<'m>(
+        &mut self,
+        limits: &'m Limits,
+        direction: Direction,
+        size: u64,
+        find: impl FnOnce() -> (&'m [u8], &'m Limit),
+    ) {
+        let (address, limit) = find();
+        if self.observer.is_none() {
+            return self.meter.report_if_large(direction, size, || address);
+        }
+        self.show(&JudgedMessage {
+            direction,
+            size,
+            address,
+            set_by: limits.policy().set_by(direction, &limit.rule),
+            verdict: VerdictKind::Allowed,
+            limit,
+            limits,
+        });
+    }
+
+    /// Counts a message of `size` bytes that is over its limit, and records its verdict and its line for the log.
+    #[cold]
+    pub(crate) fn over_limit(&mut self, limits: Option<&Limits>, size: u64, refusal: Refusal) {
+        let (direction, verdict) = (refusal.direction, refusal.verdict);
+        self.meter.message(direction, verdict, size);
+        if let Some(limits) = limits {
+            self.show(&JudgedMessage {
+                direction,
+                size: refusal.size,
+                address: refusal.address.as_deref().unwrap_or_default().as_bytes(),
+                set_by: limits.policy().set_by(direction, &refusal.rule),
+                verdict,
+                limit: &Limit::new(ByteSize(refusal.limit), refusal.rule.clone()),
+                limits,
+            });
+        }
+        self.meter.reports.push(Report::Refused(refusal));
+    }
+
+    fn show(&mut self, message: &JudgedMessage<'_>) {
+        if let Some(observer) = &mut self.observer {
+            let noted_from = observer.observe(message);
+            self.meter.set_noted_from(message.direction, noted_from);
+        }
+    }
+}
+
+impl Deref for Recorder<'_> {
+    type Target = Meter;
+
+    #[inline]
+    fn deref(&self) -> &Meter {
+        self.meter
+    }
+}
+
+impl DerefMut for Recorder<'_> {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut Meter {
+        self.meter
+    }
+}

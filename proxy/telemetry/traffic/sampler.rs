@@ -1,0 +1,238 @@
+//! Chooses the allowed messages of a connection that the tables get with their address.
+//!
+//! Such a *sample* costs more than forwarding a small message. So the gate only counts the messages below a
+//! threshold, and the sampler keeps that threshold as high as these needs allow:
+//!
+//! | need | the messages that it takes |
+//! | --- | --- |
+//! | `suggest` must know each large message | all sent ones over [`Meter::MAX_UNNOTED`] |
+//! | the largest size of each client is exact | each that is the largest of its connection so far |
+//! | the list of the largest messages | [`MAX_FOR_LIST`] a second that are large enough for it |
+//! | the addresses of small messages | [`MAX_SMALL`] sent ones a second, while the [`SampleBudget`] lasts |
+//! | whether each rule has applied | [`MAX_SMALL`] a second, while a rule has not. They are counted, but not kept |
+//!
+//! Of these, [`RepeatFilter`] drops the messages that add nothing to an earlier one.
+//!
+//! ```text
+//! The budget is spent, all rules have applied, and the list is full of larger messages:
+//!     sent      100   100   300   200   20,000   200   9,000 to another address
+//!     sampled   yes   no    yes   no    yes      no    yes
+//! ```
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::internal::{JudgedMessage, may_reveal_rule};
+use gate::{Direction, Meter};
+
+use super::repeats::{RepeatFilter, Scope};
+
+/// The state of one connection.
+#[derive(Debug, Default)]
+pub(super) struct Sampler {
+    sent: Progress,
+    received: Progress,
+    /// The second of its latest turn, from 1; 0 before the first turn.
+    second: u32,
+    /// This connection in this second.
+    scope: Scope,
+}
+
+/// What the sampler has seen in one direction.
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    /// The largest size so far. For sent messages `largest <= Meter::MAX_UNNOTED`, because larger ones do not count.
+    largest: u64,
+    /// The messages that the gate has shown in this second.
+    shown: u8,
+    /// Those of them that a table needed; `needed <= shown`.
+    needed: u8,
+    /// Whether a rule that may concern the client had not applied at its latest message.
+    seeks_rule: bool,
+}
+
+/// What the samplers of all connections share.
+#[derive(Debug, Default)]
+pub(super) struct SharedSampling {
+    pub(super) budget: SampleBudget,
+    /// The size that a message must exceed to be in the list of the largest.
+    pub(super) least_of_largest: AtomicU64,
+    repeats: RepeatFilter,
+}
+
+impl Sampler {
+    /// Begins a turn in this second.
+    #[inline]
+    pub(super) fn begin_turn(&mut self, second: u32, shared: &SharedSampling) {
+        if second != self.second {
+            self.second = second;
+            self.scope = shared.repeats.new_scope();
+            for progress in [&mut self.sent, &mut self.received] {
+                progress.shown = 0;
+                progress.needed = 0;
+            }
+        }
+    }
+
+    /// Makes the next message in each direction a sample, because the limits or the tables have changed.
+    pub(super) fn begin_anew(&mut self, shared: &SharedSampling) {
+        self.sent.largest = 0;
+        self.received.largest = 0;
+        self.scope = shared.repeats.new_scope();
+    }
+
+    /// The size from which the gate is to show messages: see [`Meter::noted_from`].
+    #[inline]
+    pub(super) fn threshold(&self, direction: Direction, shared: &SharedSampling) -> u64 {
+        let progress = self.progress(direction);
+        if progress.seeks_rule && progress.shown < MAX_SMALL {
+            return 1;
+        }
+        self.largest_unneeded(direction, shared).saturating_add(1)
+    }
+
+    /// Looks at an allowed message that the gate shows. Returns whether it becomes a sample.
+    pub(super) fn takes(&mut self, message: &JudgedMessage<'_>, shared: &SharedSampling) -> bool {
+        let (direction, size) = (message.direction, message.size);
+        // An empty message counts as one byte, because a threshold cannot be lower.
+        let is_needed = size.max(1) > self.largest_unneeded(direction, shared);
+        let progress = self.progress_mut(direction);
+        progress.seeks_rule = may_reveal_rule(message.limits, direction);
+        progress.shown = progress.shown.saturating_add(1);
+        if !is_needed {
+            return false;
+        }
+        progress.needed = progress.needed.saturating_add(1);
+        self.raise(direction, size);
+        if shared.repeats.is_repeated(self.scope, message) {
+            return false;
+        }
+        if is_budgeted(direction, size) {
+            shared.budget.spend();
+        }
+        true
+    }
+
+    /// Records that the tables have got a sample, and whether they have learnt something from it.
+    pub(super) fn stored(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        novelty: Novelty,
+        shared: &SharedSampling,
+    ) {
+        // The sampler may have begun anew since it took the message.
+        self.raise(direction, size);
+        // A sample that finds something pays for another one, so that a new fleet is known soon.
+        if novelty == Novelty::New && is_budgeted(direction, size) {
+            shared.budget.add(1);
+        }
+    }
+
+    /// Counts a message that was chosen outside of the sampler.
+    pub(super) fn count_foreign(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        shared: &SharedSampling,
+    ) {
+        let progress = self.progress_mut(direction);
+        progress.shown = progress.shown.saturating_add(1);
+        progress.needed = progress.needed.saturating_add(1);
+        if is_budgeted(direction, size) {
+            shared.budget.spend();
+        }
+    }
+
+    /// The largest size that no table needs now.
+    #[inline]
+    fn largest_unneeded(&self, direction: Direction, shared: &SharedSampling) -> u64 {
+        let progress = self.progress(direction);
+        let seeks_addresses = direction == Direction::ToBroker
+            && progress.needed < MAX_SMALL
+            && !shared.budget.is_spent();
+        if seeks_addresses {
+            0
+        } else if progress.needed < MAX_FOR_LIST {
+            progress.largest.min(shared.least_of_largest.load(Relaxed))
+        } else {
+            progress.largest
+        }
+    }
+
+    fn raise(&mut self, direction: Direction, size: u64) {
+        if direction == Direction::ToClient || size <= Meter::MAX_UNNOTED {
+            let progress = self.progress_mut(direction);
+            progress.largest = progress.largest.max(size).max(1);
+        }
+    }
+
+    #[inline]
+    fn progress(&self, direction: Direction) -> &Progress {
+        match direction {
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
+
+    fn progress_mut(&mut self, direction: Direction) -> &mut Progress {
+        match direction {
+            Direction::ToBroker => &mut self.sent,
+            Direction::ToClient => &mut self.received,
+        }
+    }
+}
+
+/// Whether a sample is paid for from the [`SampleBudget`].
+fn is_budgeted(direction: Direction, size: u64) -> bool {
+    direction == Direction::ToBroker && size <= Meter::MAX_UNNOTED
+}
+
+/// What a sample has added to the size classes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Novelty {
+    /// A new address, or a larger size for one.
+    New,
+    Known,
+}
+
+/// The small messages that all connections together may still sample in vain. Threads may lose an update to each
+/// other, which only costs a sample.
+#[derive(Debug)]
+pub(super) struct SampleBudget(AtomicU64);
+
+impl Default for SampleBudget {
+    fn default() -> Self {
+        Self(AtomicU64::new(MAX_BUDGET))
+    }
+}
+
+impl SampleBudget {
+    /// Adds the samples of one second.
+    pub(super) fn refill(&self) {
+        self.add(SAMPLES_A_SECOND);
+    }
+
+    pub(super) fn spend(&self) {
+        let left = self.0.load(Relaxed).saturating_sub(1);
+        self.0.store(left, Relaxed);
+    }
+
+    fn add(&self, samples: u64) {
+        let left = self.0.load(Relaxed) + samples;
+        self.0.store(left.min(MAX_BUDGET), Relaxed);
+    }
+
+    #[inline]
+    fn is_spent(&self) -> bool {
+        self.0.load(Relaxed) == 0
+    }
+}
+
+/// One connection must not keep the lock of the list of the largest messages busy.
+pub(super) const MAX_FOR_LIST: u8 = 16;
+/// Enough for the addresses of a gateway. The other messages of a stream stay on the gate's fast path.
+pub(super) const MAX_SMALL: u8 = 128;
+/// Enough to find the addresses of a small site right after the start.
+pub(super) const MAX_BUDGET: u64 = 256;
+/// Few enough not to be measurable under any load.
+const SAMPLES_A_SECOND: u64 = 8;
