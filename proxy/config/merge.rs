@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-use gate::internal::{AnyRule, Origin, UnitedRule, united};
+use gate::internal::{AnyRule, Origin, Surplus, UnitedRule, united};
 use gate::policy::Selector;
 
 use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
@@ -84,7 +84,7 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
     let line = |UnitedRule {
                     rule,
                     origin,
-                    raised_for,
+                    surplus,
                 }: UnitedRule<'_>| {
         let size = rule.limit().size.0;
         let mut line = match written.remove(rule.selectors()) {
@@ -95,11 +95,10 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
             line.comment(String::new());
             line.comment("# Where two merged rules overlap.".to_owned());
         }
-        if let Some(other) = raised_for {
-            let other = other.text();
-            line.comment(format!(
-                "# Raised for {other}, because no rule can name what both match."
-            ));
+        if let Some(comment) = surplus.map(surplus_comment)
+            && !line.above.contains(&comment)
+        {
+            line.comment(comment);
         }
         line
     };
@@ -107,6 +106,17 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
         .into_iter()
         .map(line)
         .collect()
+}
+
+/// Marks a rule for the operator's review.
+fn surplus_comment(surplus: Surplus<'_>) -> String {
+    let (change, other) = match surplus {
+        Surplus::RaisedFor(other) => ("Raised", other.text()),
+        Surplus::NotLoweredFor(other) => ("Not lowered", other.text()),
+    };
+    format!(
+        "# May permit what all files refuse. {change} for {other}, because no rule names just what both match."
+    )
 }
 
 /// The line of a limit, merged with the lines of the same limit in other files.

@@ -227,5 +227,5 @@ fn is_raised(file: &str, rule: &str) -> bool {
     let is_rule = |line: &str| line.replace('\'', "").starts_with(rule);
     lines
         .windows(2)
-        .any(|it| it[0].starts_with("# Raised for ") && is_rule(it[1]))
+        .any(|it| it[0].starts_with("# May permit what all files refuse.") && is_rule(it[1]))
 }

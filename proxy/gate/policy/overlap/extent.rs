@@ -4,10 +4,13 @@
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-use super::patterns::{Address, Shared, glob_covers, shared_globs, shared_vhosts};
+use super::addresses::Address;
+use super::ends::Ends;
+use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
 use crate::policy::pattern::{Pattern, matches_user};
 use crate::policy::precedence::{Fit, Precedence};
 use crate::policy::rule::{address_of, group_of};
@@ -23,10 +26,19 @@ pub(super) struct Extent<'a> {
     selectors: Cow<'a, [Selector]>,
     /// Made when it is needed, because most rules of a long list are never compared by address.
     address: OnceCell<Box<Address>>,
+    /// The ends of its patterns for the client id and the user, for [`Extent::is_apart`].
+    names: OnceCell<[Option<Ends>; 2]>,
     /// The range of its precedence, which depends on the member of a group and on the reading of an address.
     /// `best <= worst`, and neither includes the order on the command line.
     pub(super) best: Precedence,
     pub(super) worst: Precedence,
+}
+
+/// The parts of a precedence that depend on the message: see [`Precedence::of`].
+#[derive(Clone, Copy)]
+struct Fits {
+    member: Option<Fit>,
+    reading: Option<Fit>,
 }
 
 /// The users of each declared group.
@@ -38,6 +50,7 @@ impl<'a> Extent<'a> {
         let selectors = selectors.into();
         Self {
             address: OnceCell::new(),
+            names: OnceCell::new(),
             best: Precedence::of(&selectors, RuleId::at(0), Some(Fit::NAME), None),
             worst: Precedence::of(&selectors, RuleId::at(0), None, loosest_reading(&selectors)),
             selectors,
@@ -55,36 +68,91 @@ impl<'a> Extent<'a> {
         narrow: &Self,
         members: &Members<'_>,
     ) -> RangeInclusive<Precedence> {
+        if self.best == self.worst {
+            return self.best.clone()..=self.worst.clone();
+        }
+        let (best, worst) = self.fits_within(narrow, members);
+        self.precedence(best)..=self.precedence(worst)
+    }
+
+    /// Compares its worst precedence with the best one that a wider extent has for the same messages.
+    pub(super) fn compare_with(&self, whole: &Self, members: &Members<'_>) -> Ordering {
+        let (theirs, _) = whole.fits_within(self, members);
+        let (_, mut own) = self.fits_within(self, members);
+        // The same selector is equally specific in both rules, whatever the message.
+        if group_of(&self.selectors) == group_of(&whole.selectors) {
+            own.member = theirs.member;
+        }
+        if address_of(&self.selectors) == address_of(&whole.selectors) {
+            own.reading = theirs.reading;
+        }
+        self.precedence(own).cmp(&whole.precedence(theirs))
+    }
+
+    /// How specific it is at best and at worst for the messages of another extent.
+    fn fits_within(&self, narrow: &Self, members: &Members<'_>) -> (Fits, Fits) {
+        let mut best = Fits {
+            member: Some(Fit::NAME),
+            reading: None,
+        };
+        let mut worst = Fits {
+            member: None,
+            reading: loosest_reading(&self.selectors),
+        };
         let user = narrow.selectors.iter().find_map(|selector| match selector {
             Selector::User(user) if user.wildcard().is_none() => Some(user.text()),
             _ => None,
         });
-        let Some((group, user)) = group_of(&self.selectors).zip(user) else {
-            return self.best.clone()..=self.worst.clone();
-        };
-        let entries = members.of(group).filter(|it| matches_user(it, user));
-        let fit = entries.map(|it| Fit::of(it.wildcard())).max();
-        let of = |address| Precedence::of(&self.selectors, RuleId::at(0), fit, address);
-        of(None)..=of(loosest_reading(&self.selectors))
+        if let Some((group, user)) = group_of(&self.selectors).zip(user) {
+            let entries = members.of(group).filter(|it| matches_user(it, user));
+            worst.member = entries.map(|it| Fit::of(it.wildcard())).max();
+            best.member = worst.member;
+        }
+        // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
+        let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
+        match narrow.address() {
+            Some(address) if is_bare && address.is_only_for_exchanges() => {
+                best.reading = worst.reading
+            }
+            Some(address) if address.is_for_no_exchange() => worst.reading = None,
+            _ => {}
+        }
+        (best, worst)
+    }
+
+    fn precedence(&self, fits: Fits) -> Precedence {
+        Precedence::of(&self.selectors, RuleId::at(0), fits.member, fits.reading)
+    }
+
+    /// A quick test for extents that share no message, which keeps long lists fast. It errs towards `false`.
+    #[inline]
+    pub(super) fn is_apart(&self, other: &Self) -> bool {
+        let differ = |(own, theirs): (&Option<Ends>, &Option<Ends>)| matches!((own, theirs), (Some(own), Some(theirs)) if !own.fit(theirs));
+        self.names().iter().zip(other.names()).any(differ)
+            || self
+                .addresses(other)
+                .is_some_and(|(own, theirs)| !own.may_overlap(theirs))
     }
 
     /// Whether it certainly matches all messages of another extent.
     pub(super) fn covers(&self, narrow: &Self, members: &Members<'_>) -> bool {
         use Selector::{Address, Client, Group, Peer, User, Vhost};
-        self.selectors
-            .iter()
-            .all(|wide| match (wide, narrow.like(wide)) {
-                (_, Some(same)) if same == wide => true,
-                (Peer(wide), Some(Peer(narrow))) => wide.contains(narrow),
-                (Address(_), _) => self
-                    .addresses(narrow)
-                    .is_some_and(|(wide, narrow)| wide.covers(narrow)),
-                (Client(wide), Some(Client(narrow))) => glob_covers(wide.text(), narrow.text()),
-                (User(wide), Some(User(narrow))) => matches_user(wide, narrow.text()),
-                (Group(group), _) => members.contains_all(group, narrow.selectors()),
-                (Vhost(wide), Some(Vhost(narrow))) => vhost_covers(wide, narrow),
-                _ => false,
-            })
+        !self.is_apart(narrow)
+            && self
+                .selectors
+                .iter()
+                .all(|wide| match (wide, narrow.like(wide)) {
+                    (_, Some(same)) if same == wide => true,
+                    (Peer(wide), Some(Peer(narrow))) => wide.contains(narrow),
+                    (Address(_), _) => self
+                        .addresses(narrow)
+                        .is_some_and(|(wide, narrow)| wide.covers(narrow)),
+                    (Client(wide), Some(Client(narrow))) => glob_covers(wide.text(), narrow.text()),
+                    (User(wide), Some(User(narrow))) => matches_user(wide, narrow.text()),
+                    (Group(group), _) => members.contains_all(group, narrow.selectors()),
+                    (Vhost(wide), Some(Vhost(narrow))) => vhost_covers(wide, narrow),
+                    _ => false,
+                })
     }
 
     /// Whether a message may match both extents.
@@ -95,6 +163,9 @@ impl<'a> Extent<'a> {
     /// Selectors that together match all messages of both extents. Where no selector can name what two others
     /// share, that of `self` is kept, and so the result matches more.
     pub(super) fn shared(&self, other: &Self, members: &Members<'_>) -> Vec<Vec<Selector>> {
+        if self.is_apart(other) {
+            return Vec::new();
+        }
         let mut all = vec![Vec::new()];
         for own in self.selectors.iter() {
             let choices = match other.like(own) {
@@ -112,9 +183,23 @@ impl<'a> Extent<'a> {
         {
             return Vec::new();
         }
-        // A rule has only one group, so what two groups share is named by its users.
+        // A rule has only one group, so what two groups share is named by its users and its vhost.
         if let Some(users) = members.of_both(&self.selectors, &other.selectors) {
             all = each_with(&all, &users);
+        }
+        let has_vhost = |it: &Self| {
+            it.selectors
+                .iter()
+                .any(|it| matches!(it, Selector::Vhost(_)))
+        };
+        let own_group = group_of(&self.selectors);
+        let dropped_group = own_group.and(group_of(&other.selectors));
+        if let Some(vhost) = dropped_group.and_then(GroupName::vhost)
+            && own_group.and_then(GroupName::vhost) != Some(vhost)
+            && !has_vhost(self)
+            && !has_vhost(other)
+        {
+            all = each_with(&all, &[Selector::Vhost(vhost.clone())]);
         }
         for selectors in &mut all {
             let missing = other.selectors.iter().filter(|it| self.like(it).is_none());
@@ -132,9 +217,7 @@ impl<'a> Extent<'a> {
             (Peer(a), Peer(b)) => Some(Vec::from_iter(b.contains(a).then(|| own.clone()))),
             (Address(_), _) => {
                 let (a, b) = self.addresses(other)?;
-                if !a.may_overlap(b) {
-                    Some(Vec::new())
-                } else if b.covers(a) {
+                if b.covers(a) {
                     Some(vec![own.clone()])
                 } else if a.covers(b) {
                     Some(vec![theirs.clone()])
@@ -159,7 +242,24 @@ impl<'a> Extent<'a> {
     }
 
     fn addresses<'b>(&'b self, other: &'b Self) -> Option<(&'b Address, &'b Address)> {
-        self.address().zip(other.address())
+        Some((self.address()?, other.address()?))
+    }
+
+    fn names(&self) -> &[Option<Ends>; 2] {
+        self.names.get_or_init(|| {
+            let (mut client, mut user) = (None, None);
+            for selector in self.selectors.iter() {
+                match selector {
+                    Selector::Client(glob) => client = Some(Ends::of(glob.text())),
+                    // A pattern for an attribute matches anywhere in a subject.
+                    Selector::User(glob) if !glob.text().contains('=') => {
+                        user = Some(Ends::of(glob.text()));
+                    }
+                    _ => {}
+                }
+            }
+            [client, user]
+        })
     }
 
     fn address(&self) -> Option<&Address> {

@@ -62,9 +62,12 @@ pub(super) fn rivals<'l, 'a>(
     list: &'l [Entry<'a>],
     cover: Option<&Entry<'_>>,
 ) -> impl Iterator<Item = &'l Entry<'a>> {
-    list.iter().filter(move |it| {
-        cover.is_none_or(|cover| {
-            it.id != cover.id && (&it.extent.best, it.id) < (&cover.extent.worst, cover.id)
-        })
+    list.iter().filter(move |it| may_precede(it, cover))
+}
+
+/// Whether a rule may come before a cover. All rules come before the default.
+pub(super) fn may_precede(rule: &Entry<'_>, cover: Option<&Entry<'_>>) -> bool {
+    cover.is_none_or(|cover| {
+        rule.id != cover.id && (&rule.extent.best, rule.id) < (&cover.extent.worst, cover.id)
     })
 }

@@ -1,7 +1,8 @@
 //! Compares rules with each other instead of with messages.
 //!
-//! `patterns` finds the names that two patterns share, and `extent` the messages that two rules share. `list`
-//! finds the rules of a list that decide on the messages of another rule. Three users build on these:
+//! `patterns` and `addresses` find the names that two patterns share, and `extent` the messages that two rules
+//! share. `list` finds the rules of a list that decide on the messages of another rule.
+//! Three users build on these:
 //!
 //! | module | question |
 //! | --- | --- |
@@ -9,6 +10,8 @@
 //! | `guards` | Which rules keep a new rule from outranking those in force? |
 //! | `lifted` | Which rates and connection limits take clients out of a shared allowance? |
 
+mod addresses;
+mod ends;
 mod extent;
 mod guards;
 mod lifted;
@@ -18,4 +21,4 @@ mod union;
 
 pub use guards::{Guard, RulesInForce};
 pub use lifted::lifted_quotas;
-pub use union::{Origin, UnitedRule, unite, united};
+pub use union::{Origin, Surplus, UnitedRule, unite, united};

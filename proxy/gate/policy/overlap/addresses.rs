@@ -1,0 +1,397 @@
+//! The addresses that two patterns share, as patterns.
+//!
+//! One pattern can stand for topics, queues and routing keys at once. So it is split into *paths*, which all have
+//! the form `EXCHANGE/KEY`, `/QUEUE` or `TOPIC`, and can be compared word by word:
+//!
+//! ```text
+//! orders.#   is  the topics orders/#  and  the keys +/orders.#
+//! shop/*     is  the topics and keys shop/*
+//! they share     the keys shop/orders.#, written /exchanges/shop/orders.#
+//! ```
+
+use super::ends::{Ends, WILDCARDS};
+use super::patterns::{Shared, glob_covers, shared_globs, shared_levels};
+use crate::policy::pattern::MQTT_EXCHANGE;
+use crate::policy::{AddressPattern, AddressSyntax};
+
+/// An address pattern in a form that can be compared with others.
+#[derive(Clone, Debug)]
+pub(super) struct Address {
+    /// Together they match what the pattern matches. Empty for a URL, which can only be compared by its ends.
+    paths: Vec<Path>,
+    /// Its topics as routing keys of the MQTT exchange, which a wildcard for the exchange matches too.
+    routed: Option<Path>,
+    /// Whether it applies to the routing keys of any exchange.
+    is_key: bool,
+    /// The ends of all its spellings, with a slash after each word.
+    spellings: Vec<Ends>,
+    /// The same for the routing keys that it may match.
+    keys: Vec<Ends>,
+}
+
+#[derive(Clone, Debug)]
+struct Path {
+    /// With one spelling for each wildcard, and for each of RabbitMQ's addresses.
+    text: String,
+    /// Whether `+` and `#` are wildcards. Otherwise `*` is, for any characters.
+    is_filter: bool,
+    reach: Reach,
+}
+
+/// The addresses to which a path applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    Both,
+    /// `/queues/a` is the queue `/a`, but not the topic `/a`.
+    Amqp,
+    /// `amq.topic/a.b` is the topic `a/b`, but not the exchange `a`.
+    Topics,
+}
+
+impl Address {
+    pub(super) fn new(pattern: &AddressPattern) -> Self {
+        let (mut spellings, mut keys) = (Vec::new(), Vec::new());
+        for (reading, _) in pattern.readings(AddressSyntax::Name) {
+            for text in [reading.with_hash().into_owned(), reading.canonical()] {
+                let text = text.rsplit("://").next().unwrap_or_default();
+                let whole = with_slashes(text) + "/";
+                let topic = whole
+                    .trim_start_matches("amq/topic")
+                    .trim_start_matches('/');
+                spellings.extend([topic.to_owned(), whole.clone()]);
+                keys.extend(key_of(text).map(|key| with_slashes(&key) + "/"));
+            }
+        }
+        let ends = |mut texts: Vec<String>| {
+            texts.sort();
+            texts.dedup();
+            Vec::from_iter(texts.iter().map(|text| Ends::of(text)))
+        };
+        let (paths, routed) = paths(pattern);
+        Self {
+            paths,
+            routed,
+            is_key: pattern.is_bare_pattern() && pattern.has_word_wildcards(),
+            spellings: ends(spellings),
+            keys: ends(keys),
+        }
+    }
+
+    /// A quick test that errs towards `true`.
+    pub(super) fn may_overlap(&self, other: &Self) -> bool {
+        self.ends_for(other)
+            .any(|own| other.ends_for(self).any(|other| own.fit(other)))
+    }
+
+    /// Whether it certainly matches all addresses of another pattern.
+    pub(super) fn covers(&self, narrow: &Self) -> bool {
+        let is_covered = |path: &Path| self.paths.iter().any(|wide| wide.covers(path));
+        if narrow.paths.is_empty() {
+            return self.paths.iter().any(|it| it.text == "*" || it.text == "#");
+        }
+        narrow.paths.iter().all(is_covered)
+    }
+
+    /// The addresses that both patterns match. Of a filter and a glob, the result may match a few more.
+    pub(super) fn shared(&self, other: &Self) -> Shared {
+        if self.paths.is_empty() || other.paths.is_empty() {
+            return None;
+        }
+        let mut found = Vec::new();
+        for (own, theirs) in pairs(&self.paths, &other.paths) {
+            found.extend(own.shared(theirs)?);
+        }
+        let routed = pairs(self.routed.as_slice(), &other.paths)
+            .chain(pairs(other.routed.as_slice(), &self.paths));
+        for (routed, path) in routed.filter(|(_, path)| path.text.starts_with(WILDCARDS)) {
+            // The key of a topic has dots instead of slashes.
+            let is_topic = |it: &Path| it.text.matches('/').count() == 1;
+            found.extend(routed.shared(path)?.into_iter().filter(is_topic));
+        }
+        let mut widest = Vec::<(String, Self)>::new();
+        for path in found {
+            let text = path.written()?;
+            let new = Self::new(&AddressPattern::new(&*text).ok()?);
+            if !widest.iter().any(|(_, known)| known.covers(&new)) {
+                widest.retain(|(_, known)| !new.covers(known));
+                widest.push((text, new));
+            }
+        }
+        Some(widest.into_iter().map(|(text, _)| text).collect())
+    }
+
+    /// Whether it matches only routing keys of named exchanges, and so no queue and no topic.
+    pub(super) fn is_only_for_exchanges(&self) -> bool {
+        let is_for_exchange =
+            |it: &Path| it.reach == Reach::Amqp && !it.text.starts_with(['/', '*', '+', '#']);
+        !self.paths.is_empty() && self.paths.iter().all(is_for_exchange)
+    }
+
+    /// Whether it matches only queues and topics.
+    pub(super) fn is_for_no_exchange(&self) -> bool {
+        let is_for_none = |it: &Path| it.reach == Reach::Topics || it.text.starts_with('/');
+        !self.paths.is_empty() && self.paths.iter().all(is_for_none)
+    }
+
+    /// Its spellings, and also its routing keys if the other pattern applies to the keys of any exchange.
+    fn ends_for(&self, other: &Self) -> impl Iterator<Item = &Ends> {
+        let keys = if other.is_key && !self.is_key {
+            &self.keys[..]
+        } else {
+            &[]
+        };
+        self.spellings.iter().chain(keys)
+    }
+}
+
+/// The paths of a pattern, and [`Address::routed`].
+fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
+    let (written, canonical) = (pattern.with_hash(), pattern.canonical());
+    let is_filter = pattern.has_word_wildcards();
+    let path = |reach, text: &str| Path {
+        text: text.replace('*', if is_filter { "+" } else { "*" }),
+        is_filter,
+        reach,
+    };
+    let all_keys_of = |exchange: &str| Path {
+        text: format!("{exchange}/#"),
+        is_filter: true,
+        reach: Reach::Amqp,
+    };
+    let routed = |key: &str| Some(path(Reach::Amqp, &format!("{MQTT_EXCHANGE}{key}")));
+    let is_name = pattern.wildcard().is_none();
+    if written.contains("://") || !pattern.can_match_topics() {
+        return (Vec::new(), None);
+    }
+    if is_name && (written == "amq.topic" || canonical == MQTT_EXCHANGE) {
+        // The whole MQTT exchange comes after all other patterns, although it is a name.
+        return (Vec::new(), None);
+    }
+    if written == "#" || written == "*" {
+        return (vec![path(Reach::Both, &written)], None);
+    }
+    if !written.contains('/') {
+        let topics = path(Reach::Topics, &with_slashes(&written));
+        let queues = path(Reach::Amqp, &canonical);
+        let all = if is_filter {
+            // The wildcard also matches the default exchange, whose keys are the queues.
+            vec![topics, path(Reach::Amqp, &format!("+/{written}"))]
+        } else if is_name {
+            vec![topics, queues, all_keys_of(&written)]
+        } else {
+            vec![path(Reach::Both, &written), queues]
+        };
+        return (all, routed(&written));
+    }
+    if let Some(key) = canonical.strip_prefix(MQTT_EXCHANGE) {
+        // `/topic/KEY` is also an ordinary topic filter.
+        let is_plain = !written.starts_with("/topic/");
+        let topics = is_plain.then(|| path(Reach::Topics, &with_slashes(key)));
+        return (Vec::from_iter(topics), routed(key));
+    }
+    let only = match canonical.strip_suffix('/') {
+        _ if written == canonical => path(Reach::Both, &canonical),
+        // `/exchanges/shop` stands for all keys of that exchange.
+        Some(exchange) if is_name && !written.ends_with('/') => all_keys_of(exchange),
+        _ => path(Reach::Amqp, &canonical),
+    };
+    (vec![only], None)
+}
+
+impl Path {
+    /// Whether it certainly matches all addresses of another path.
+    fn covers(&self, narrow: &Self) -> bool {
+        // A wildcard at the beginning of a filter does not match a topic that begins with `$`.
+        let misses_system_topics = self.is_filter
+            && self.text.starts_with(['+', '#'])
+            && narrow.reach != Reach::Amqp
+            && narrow.text.starts_with(['$', '*']);
+        if misses_system_topics || self.reach != Reach::Both && self.reach != narrow.reach {
+            return false;
+        }
+        if self.text == "*" || self.text == "#" {
+            return true;
+        }
+        let wide = self.spelt_for(narrow.reach);
+        if let Some((wide, narrow)) = wide.filter().zip(narrow.filter()) {
+            return shared_levels(&wide, &narrow) == Some(narrow);
+        }
+        let (has_exact_globs, globs) = (!wide.is_filter || !wide.text.contains('+'), wide.globs());
+        let is_covered = |narrow: &String| globs.iter().any(|wide| glob_covers(wide, narrow));
+        has_exact_globs && !wide.has_inner_hash() && narrow.globs().iter().all(is_covered)
+    }
+
+    /// `None` if no list of paths can name what both match.
+    fn shared(&self, other: &Self) -> Option<Vec<Self>> {
+        let reach = match (self.reach, other.reach) {
+            (Reach::Both, reach) | (reach, Reach::Both) => reach,
+            (own, theirs) if own == theirs => own,
+            _ => return Some(Vec::new()),
+        };
+        let mut shared = self.shared_within(other, reach)?;
+        // A pattern with dots also matches the topics with slashes instead.
+        if reach == Reach::Both && (self.text.contains('.') || other.text.contains('.')) {
+            shared.extend(self.shared_within(other, Reach::Topics)?);
+        }
+        Some(shared)
+    }
+
+    fn shared_within(&self, other: &Self, reach: Reach) -> Option<Vec<Self>> {
+        let (own, other) = (self.spelt_for(reach), other.spelt_for(reach));
+        let mut texts = Vec::new();
+        if let Some((own, other)) = own.filter().zip(other.filter()) {
+            texts.extend(shared_levels(&own, &other));
+        } else if own.has_inner_hash() || other.has_inner_hash() {
+            return None;
+        } else {
+            for (own, other) in pairs(&own.globs(), &other.globs()) {
+                texts.extend(shared_globs(own, other)?);
+            }
+            // As a glob, a filter also matches several levels for each `+`. Drop what only that has added.
+            texts.retain(|glob| own.has_levels_of(glob) && other.has_levels_of(glob));
+        }
+        // A name without a slash would stand for a queue and an exchange too.
+        let path = |text: String| match reach {
+            Reach::Both if !text.contains(['/', '*']) => Self::new(text, Reach::Topics),
+            _ => Self::new(text, reach),
+        };
+        Some(texts.into_iter().map(path).collect())
+    }
+
+    fn new(text: String, reach: Reach) -> Self {
+        Self {
+            is_filter: text.contains(['+', '#']),
+            text,
+            reach,
+        }
+    }
+
+    /// The same path for comparisons within a reach. Among topics alone, dots and slashes are the same.
+    fn spelt_for(&self, reach: Reach) -> Self {
+        let text = match reach {
+            Reach::Topics => with_slashes(&self.text),
+            Reach::Amqp | Reach::Both => self.text.clone(),
+        };
+        let reach = if self.reach == Reach::Both {
+            reach
+        } else {
+            self.reach
+        };
+        Self {
+            text,
+            reach,
+            is_filter: self.is_filter,
+        }
+    }
+
+    /// The pattern for this path alone, if there is one.
+    fn written(&self) -> Option<String> {
+        let text = &self.text;
+        match self.reach {
+            Reach::Both => Some(text.clone()),
+            Reach::Topics => Some(format!("{MQTT_EXCHANGE}{}", text.replace('/', "."))),
+            // It would be decoded a second time, or would be read as an exchange without keys.
+            Reach::Amqp if text.contains('%') || !text.contains('/') => None,
+            Reach::Amqp if text.starts_with('/') => Some(format!("/queues{text}")),
+            Reach::Amqp if text.starts_with(MQTT_EXCHANGE) => Some(text.clone()),
+            Reach::Amqp => Some(format!("/exchanges/{text}")),
+        }
+    }
+
+    /// Whether it is a binding key with words after a `#`.
+    fn has_inner_hash(&self) -> bool {
+        self.is_filter && self.text.trim_end_matches('#').contains('#')
+    }
+
+    /// The same pattern as a filter, if there is one: `a/*` is `a/+/#`.
+    fn filter(&self) -> Option<String> {
+        if self.is_filter {
+            return (!self.has_inner_hash()).then(|| self.text.clone());
+        }
+        let (start, rest) = match self.text.strip_suffix("/*") {
+            // After an exchange there is always a key, if only an empty one.
+            Some(start) if self.reach == Reach::Amqp && !start.contains('/') => (start, "/#"),
+            Some(start) => (start, "/+/#"),
+            None => (&*self.text, ""),
+        };
+        (!start.contains(WILDCARDS)).then(|| format!("{start}{rest}"))
+    }
+
+    /// Globs that together match the same addresses, and more if it has a `+`: `a/#` is `a` and `a/*`.
+    fn globs(&self) -> Vec<String> {
+        if !self.is_filter {
+            return vec![self.text.clone()];
+        }
+        let text = self.text.replace('+', "*");
+        // A `#` may match no word, and then takes the separator before it along. An exchange keeps its slash.
+        let without_words = text.strip_suffix("/#").or(text.strip_suffix(".#"));
+        let without_words =
+            without_words.filter(|it| self.reach != Reach::Amqp || it.contains('/'));
+        let all = [&*text].into_iter().chain(without_words);
+        all.map(|it| it.replace(".#.", "*").replace('#', "*"))
+            .collect()
+    }
+
+    /// Whether the shortest addresses of a glob have a number of levels that this path matches.
+    fn has_levels_of(&self, glob: &str) -> bool {
+        let levels = |text: &str| text.split('/').count();
+        !self.is_filter || self.text.contains(['#', '.']) || levels(glob) <= levels(&self.text)
+    }
+}
+
+fn pairs<'a, T>(own: &'a [T], others: &'a [T]) -> impl Iterator<Item = (&'a T, &'a T)> {
+    own.iter()
+        .flat_map(move |own| others.iter().map(move |other| (own, other)))
+}
+
+/// A pattern for the routing keys that a pattern for `EXCHANGE/KEY` may match.
+fn key_of(text: &str) -> Option<String> {
+    let (exchange, key) = text.split_once('/').unwrap_or((text, ""));
+    match exchange.contains(['*', '#']) {
+        // Such a wildcard may reach into the key.
+        true => Some("*".to_owned()),
+        false => text.contains('/').then(|| key.to_owned()),
+    }
+}
+
+fn with_slashes(text: &str) -> String {
+    text.replace('.', "/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_addresses_share_the_narrower_of_each_pair_of_words() {
+        let address = |text: &str| Address::new(&AddressPattern::new(text).unwrap());
+        for (one, other, shared) in [
+            ("site/+/image", "site/hall/#", "site/hall/image"),
+            ("site/+/image", "site/+/log", ""),
+            ("+/+/image", "site/*", "site/+/image"),
+            ("+/A/#", "spBv1.0/+/DDATA/#", "spBv1.0/A/DDATA/#"),
+            (
+                "shop/*.eu.#",
+                "/exchanges/shop/orders.#",
+                "/exchanges/shop/orders.eu.#",
+            ),
+            (
+                "/reply_*",
+                "/queues/*_big",
+                "/queues/reply_*_big /queues/reply_big",
+            ),
+            ("site/+/image", "site/a/log*", ""),
+            ("orders.#", "shop/*", "/exchanges/shop/orders.#"),
+            ("jobs", "+/large", "/exchanges/jobs/large"),
+            (
+                "amq.topic/site.+.image",
+                "site/hall/#",
+                "amq.topic/site.hall.image",
+            ),
+        ] {
+            let mut found = address(one).shared(&address(other)).unwrap();
+            found.sort();
+            assert_eq!(found.join(" "), shared, "{one} {other}");
+        }
+    }
+}
