@@ -139,9 +139,9 @@ fn run(name: &str, messages: u64) {
     let &(_, kind, size, batch) = case.expect("a known case");
     let traffic = Traffic::new(kind, size);
     // The bytes of all messages exist before the first one is counted, whatever their number.
-    let turns: Vec<_> = (0..20_000 / batch)
-        .map(|turn| {
-            let (first, mut acks) = (turn * batch, Vec::new());
+    let batches: Vec<_> = (0..20_000 / batch)
+        .map(|number| {
+            let (first, mut acks) = (number * batch, Vec::new());
             let mut sent = traffic.message.repeat(batch as usize);
             traffic.number(&mut sent, first);
             traffic.acknowledge(first..first + batch, &mut acks);
@@ -162,12 +162,12 @@ fn run(name: &str, messages: u64) {
         |protocol: &&gate::protocols::Protocol| (protocol.recognise)(first) == Recognition::Ours;
     let mut gate = (PROTOCOLS.iter().find(ours).expect("a protocol").open)(&opening);
     let now = Instant::now();
-    let turns = turns.iter().take((messages / batch) as usize);
+    let batches = batches.iter().take((messages / batch) as usize);
     let greeting = traffic
         .greeting
         .iter()
         .map(|[client, broker]| (client, broker));
-    for (client, broker) in greeting.chain(turns.map(|(sent, acks)| (sent, acks))) {
+    for (client, broker) in greeting.chain(batches.map(|(sent, acks)| (sent, acks))) {
         for (side, bytes) in [(Side::Client, client), (Side::Broker, broker)] {
             if !bytes.is_empty() {
                 forward(&mut *gate, side, bytes, now);

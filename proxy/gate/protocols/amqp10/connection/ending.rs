@@ -125,7 +125,7 @@ impl Connection {
             return Ok(Leftover::harmless(len));
         }
         let transfer = body.transfer()?;
-        let session = self.place(from, header.channel);
+        let session = self.session_of(from, header.channel);
         let is_loss =
             session.is_none_or(|at| !self.sessions[at].continues_refusal(from, &transfer));
         Ok(Leftover { len, is_loss })

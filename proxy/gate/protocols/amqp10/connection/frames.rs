@@ -29,7 +29,7 @@ impl Connection {
             return 0;
         }
         let ceiling = self.sides.of(from.other()).frame_ceiling();
-        match self.place(from, first.channel) {
+        match self.session_of(from, first.channel) {
             Some(at) => self.sessions[at].pass_whole(from, first, input, ceiling, meter),
             None => 0,
         }
@@ -109,7 +109,7 @@ impl Connection {
         }
         self.guard.control(from, len, ceiling, recorder)?;
         let broker = self.sides.broker.layer;
-        match (body.descriptor, self.place(from, header.channel)) {
+        match (body.descriptor, self.session_of(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
             (Descriptor::Begin, _) => self.begin(from, &body, recorder)?,
             (descriptor, Some(at))
@@ -187,7 +187,7 @@ impl Connection {
             transfer,
             input,
         };
-        let Some(at) = self.place(from, header.channel) else {
+        let Some(at) = self.session_of(from, header.channel) else {
             return self.shared.unknown(from, header, &self.guard);
         };
         if self.sessions[at].exceeds_window(incoming) && !self.waits_for_window(from.other()) {
@@ -211,14 +211,14 @@ impl Connection {
             self.shared.unsettles |= self.guard.begin_rewriting();
         }
         let channel = body.header.channel;
-        if let Some(at) = self.place(from, channel) {
+        if let Some(at) = self.session_of(from, channel) {
             if !self.sessions[at].is_ended(from.other()) {
                 return Err(unexpected(&body.header));
             }
             // The other side has ended that session. RabbitMQ 3 does not answer this end.
             self.end_session(from, channel, meter);
         }
-        let theirs = |channel| self.place(from.other(), channel);
+        let theirs = |channel| self.session_of(from.other(), channel);
         let at = match begin.remote_channel.map(theirs) {
             Some(at) => at.ok_or_else(|| unexpected(&body.header))?,
             None => (self.sessions.insert(Session::default()))
@@ -243,7 +243,7 @@ impl Connection {
 
     /// The session on a side's channel.
     #[inline]
-    pub(super) fn place(&self, from: Side, channel: Channel) -> Option<SessionKey> {
+    pub(super) fn session_of(&self, from: Side, channel: Channel) -> Option<SessionKey> {
         self.sides.of(from).channels.get(&channel).copied()
     }
 }

@@ -45,7 +45,7 @@ impl Connection {
         let Ok(Parsed::Value(body)) = performative(header, input, self.guard.ceiling()) else {
             return false;
         };
-        let session = self.place(Side::Client, header.channel);
+        let session = self.session_of(Side::Client, header.channel);
         body.descriptor == Descriptor::Transfer
             && body.transfer().is_ok_and(|transfer| {
                 session.is_none_or(|at| !self.sessions[at].is_within_delivery(transfer.handle))
