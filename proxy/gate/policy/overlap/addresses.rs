@@ -27,6 +27,8 @@ pub(super) struct Address {
     spellings: Vec<Ends>,
     /// The same for the routing keys that it may match.
     keys: Vec<Ends>,
+    /// For a filter without dots, its levels before a `#`; `None` is a wildcard. Many filters differ only there.
+    levels: Vec<Option<Box<str>>>,
 }
 
 #[derive(Clone, Debug)]
@@ -68,7 +70,15 @@ impl Address {
             Vec::from_iter(texts.iter().map(|text| Ends::of(text)))
         };
         let (paths, routed) = paths(pattern);
+        let levels = match &paths[..] {
+            [path] if path.reach == Reach::Both && path.is_filter && !path.text.contains('.') => {
+                let levels = path.text.split('/').take_while(|it| *it != "#");
+                Vec::from_iter(levels.map(|it| (it != "+").then(|| it.into())))
+            }
+            _ => Vec::new(),
+        };
         Self {
+            levels,
             paths,
             routed,
             is_key: pattern.is_bare_pattern() && pattern.has_word_wildcards(),
@@ -79,8 +89,13 @@ impl Address {
 
     /// A quick test that errs towards `true`.
     pub(super) fn may_overlap(&self, other: &Self) -> bool {
-        self.ends_for(other)
-            .any(|own| other.ends_for(self).any(|other| own.fit(other)))
+        let do_ends_fit = self
+            .ends_for(other)
+            .any(|own| other.ends_for(self).any(|other| own.fit(other)));
+        let differ = |(own, theirs): (&Option<Box<str>>, &Option<Box<str>>)| {
+            own.is_some() && theirs.is_some() && own != theirs
+        };
+        do_ends_fit && !self.levels.iter().zip(&other.levels).any(differ)
     }
 
     /// Whether it certainly matches all addresses of another pattern.
