@@ -156,7 +156,7 @@ pub enum Reason {
     WebSocket,
     /// The broker was unreachable.
     UpstreamUnreachable,
-    /// More clients than `--max-connections`, or too many that have not finished their handshake.
+    /// More clients than `--max-connections`, or than the memory limit has room for.
     TooManyConnections,
     /// sizegate is shutting down.
     Drain,
