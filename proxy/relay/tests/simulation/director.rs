@@ -79,6 +79,10 @@ impl<'a> Director<'a> {
             // A calm client waits for its broker until sizegate gives up.
             return scene.end != Calm;
         }
+        // An actor has no time-out of its own for the handshake, so it would wait for ever, also without sizegate.
+        if matches!(scene.end, BrokerVanishes | BrokerReboots) && actors[0].speaker.is_greeting() {
+            return false;
+        }
         let is_connected = actors.iter().all(|it| it.last_heard > self.start);
         is_connected && (scene.end != Calm || self.is_all_done(actors))
     }

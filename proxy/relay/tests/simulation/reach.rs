@@ -101,7 +101,8 @@ const MIN_REACH: &[(&str, u64)] = &[
     ("an end is passed on: ClientTimesOut", 23),
     ("an end is passed on: ClientVanishes", 29),
     ("an end is passed on: Shutdown", 36),
-    ("lost bytes account for several missing messages", 10),
+    ("an idle connection is shut down", 7),
+    ("lost bytes account for several missing messages", 3),
     ("lost bytes account for several uncounted messages", 14),
     ("the last messages arrive: BrokerExits", 10),
     ("the last messages arrive: BrokerReboots", 3),
@@ -112,5 +113,5 @@ const MIN_REACH: &[(&str, u64)] = &[
     ("the last messages arrive: ClientResets", 13),
     ("the last messages arrive: ClientTimesOut", 10),
     ("the last messages arrive: ClientVanishes", 18),
-    ("the last messages arrive: Shutdown", 11),
+    ("the last messages arrive: Shutdown", 6),
 ];

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy, Quota, QuotaKind, Quotas};
-use gate::protocols::Settings;
+use gate::protocols::{Advertise, Settings};
 
 /// Everything about a connection that is fixed before it begins.
 #[derive(Clone, Debug)]
@@ -30,6 +30,8 @@ pub(super) struct Scene {
     pub(super) limit: usize,
     pub(super) on_oversize: OnOversize,
     pub(super) mode: Mode,
+    /// The peers ignore an advertised limit, but a dry run must not add one.
+    pub(super) advertise: Advertise,
     /// Each rule's kind and amount; a rate is for a second.
     pub(super) rules: Vec<(QuotaKind, u64)>,
     /// When the rules are switched off and on.
@@ -111,7 +113,9 @@ impl Scene {
             rule: kind.name().into(),
         });
         let policy = Policy::new(limit(), limit(), self.on_oversize, self.mode);
-        Settings::new(policy.with_quotas(Quotas::new(quotas.collect(), &[])))
+        let mut settings = Settings::new(policy.with_quotas(Quotas::new(quotas.collect(), &[])));
+        settings.advertise = self.advertise;
+        settings
     }
 
     /// The silence after which the broker gives a client up. These are the longest times of RabbitMQ.

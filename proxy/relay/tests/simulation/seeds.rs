@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use gate::policy::{Mode, OnOversize, QuotaKind};
+use gate::protocols::Advertise;
 
 use super::dice::Dice;
 use super::scene::{Dial, Scene, SceneEnd, Splicing, Transport, UNREACHED};
@@ -25,7 +26,13 @@ pub(super) fn scene(seed: u64) -> Scene {
         50..56 => lose_broker(&mut scene, &mut dice),
         56..59 => close(&mut scene, &mut dice),
         59..64 => backlog(&mut scene, &mut dice),
+        64..66 => idle_shutdown(&mut scene),
         _ => {}
+    }
+    scene.advertise = dice.pick(&[Advertise::Largest, Advertise::Largest, Advertise::Nothing]);
+    // Steering may have begun to enforce a rule that rejects the client.
+    if scene.is_rejected() {
+        scene.rival = Duration::ZERO;
     }
     scene
 }
@@ -76,6 +83,7 @@ pub(super) fn ordinary(seed: u64) -> Scene {
         frame_size: None,
         dial: Dial::WorksAfter(Duration::ZERO),
         flood: None,
+        advertise: Advertise::Nothing,
         transport: dice.pick(&[
             Transport::Tcp,
             Transport::Tcp,
@@ -228,6 +236,12 @@ fn backlog(scene: &mut Scene, dice: &mut Dice) {
     } else {
         scene.rules = vec![(QuotaKind::Messages, 2)];
     }
+}
+
+fn idle_shutdown(scene: &mut Scene) {
+    (scene.end, scene.end_at) = (SceneEnd::Shutdown, Duration::from_secs(1));
+    (scene.keep_alive, scene.rival) = (Duration::ZERO, Duration::ZERO);
+    scene.messages = Default::default();
 }
 
 /// Adds a message over the limit to one side or to both.

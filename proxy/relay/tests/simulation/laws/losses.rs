@@ -33,16 +33,17 @@ pub(in super::super) fn no_message_is_lost_in_silence(played: &Played<'_>) {
         );
     } else if !missing.is_empty() {
         let lost = played.figures.lost_bytes(from);
-        // The relay counts neither what it has left in the socket, nor what TLS has yet to decrypt or to send.
-        let in_tls = usize::from(scene.transport == Transport::Tls) * TLS_RECORD;
-        let unread = played.sockets[from].with(|it| it.unread.len()) + in_tls;
-        let size = least_size(played, from, missing);
+        // The relay cannot count what it has not read. Some loss must still be reported.
+        let read = played.sockets[from].with(|it| it.arrived - it.unread.len() as u64);
+        let taken = due_within(played, from, read.saturating_sub(held_by(scene.transport)));
+        let taken = &missing[..missing.len().min(taken.len().saturating_sub(received))];
+        let size = least_size(played, from, taken);
         assert!(
-            lost > 0 && lost + unread >= size,
-            "{lost} lost and {unread} unread bytes for {size} in {missing:?}"
+            lost >= size.max(1),
+            "{lost} lost bytes for {size} in {taken:?} of {missing:?}"
         );
         played.cases.note_if(
-            missing.len() > 1,
+            taken.len() > 1,
             "lost bytes account for several missing messages",
         );
     }
@@ -111,4 +112,10 @@ fn least_size(played: &Played<'_>, from: usize, missing: &[u32]) -> usize {
         .map_or(0, |(_, later)| 1 + later.iter().map(size).sum::<usize>())
 }
 
-const TLS_RECORD: usize = 16 << 10;
+/// The most bytes that a transport holds where the relay cannot count them: TLS holds up to a record.
+fn held_by(transport: Transport) -> u64 {
+    match transport {
+        Transport::Tcp | Transport::WebSocket => 0,
+        Transport::Tls => 16 << 10,
+    }
+}

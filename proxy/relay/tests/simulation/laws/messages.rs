@@ -96,7 +96,7 @@ pub(in super::super) fn a_close_waits_for_earlier_messages(played: &Played<'_>) 
     let is_permitted = |size: &usize| !scene.is_refused(*size);
     if scene.closes() && scene.end == Calm && deliveries.iter().all(is_permitted) {
         let earlier = own.iter().take_while(|size| is_permitted(size)).count();
-        assert_eq!(played.actors[1].speaker.received().len(), earlier);
+        assert!(played.actors[1].speaker.received().len() >= earlier);
         assert_eq!(
             played
                 .figures

@@ -11,6 +11,8 @@ use super::SLACK;
 pub(in super::super) struct Seen {
     /// All bytes that each peer was sent.
     bytes: [Vec<u8>; 2],
+    /// All bytes that each peer has sent.
+    said: [Vec<u8>; 2],
     messages: [Vec<u32>; 2],
     /// Whether each peer closed its socket soon after the end began.
     is_prompt: [bool; 2],
@@ -22,6 +24,7 @@ impl Seen {
         let is_prompt = |at: Instant| played.director.end.is_some_and(|end| at < end + SLACK);
         Self {
             bytes: actors.map(|it| it.heard.clone()),
+            said: actors.map(|it| it.said.clone()),
             messages: actors.map(|it| it.speaker.received()),
             is_prompt: actors.map(|it| it.closed.is_some_and(is_prompt)),
         }
@@ -58,6 +61,11 @@ pub(in super::super) fn a_dry_run_changes_no_byte(played: &Played<'_>) {
 
 pub(in super::super) fn a_dry_run_looks_like_no_limits(played: &Played<'_>, without_limits: &Seen) {
     let seen = Seen::of(played);
+    assert_eq!(seen.is_prompt, without_limits.is_prompt);
+    // The timer of a rate gives the actors a further step, after which they may order their frames differently.
+    if !played.scene.rules.is_empty() && seen.said != without_limits.said {
+        return;
+    }
     for (to, (dry, unlimited)) in seen.bytes.iter().zip(&without_limits.bytes).enumerate() {
         assert!(
             dry == unlimited,
@@ -65,7 +73,6 @@ pub(in super::super) fn a_dry_run_looks_like_no_limits(played: &Played<'_>, with
             first_difference(dry, unlimited)
         );
     }
-    assert_eq!(seen.is_prompt, without_limits.is_prompt);
     let figures = &played.figures;
     let would_deny = figures.messages(0, "would-deny") + figures.messages(1, "would-deny") > 0;
     let would_throttle = figures.throttled("would-delay") + figures.throttled("would-hold") > 0;
