@@ -16,6 +16,8 @@ mod paced;
 mod unfinished;
 mod walker;
 
+use std::sync::Arc;
+
 pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
 pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::paced::PacedHandler;
@@ -23,6 +25,7 @@ pub(crate) use self::unfinished::{LastFrame, Unfinished};
 pub(crate) use self::walker::Walker;
 use crate::contract::{Meter, Recorder, Side, Step};
 use crate::guard::Breach;
+use crate::settings::Settings;
 
 /// The next step in the stream of a side.
 #[inline(never)]
@@ -63,13 +66,19 @@ fn last_step<P: FrameHandler>(protocol: &mut P, from: Side, input: &[u8]) -> Opt
 }
 
 /// Applies the settings in force.
-#[inline]
+#[inline(always)]
 fn refresh<P: FrameHandler>(protocol: &mut P, meter: &mut Meter) {
     if let Some(settings) = protocol.guard().settings().replacement() {
-        match protocol.guard_mut().replace_settings(settings) {
-            Ok(()) => protocol.apply_limits(),
-            Err(breach) => close_for(protocol, Side::Client, breach, meter),
-        }
+        replace_settings(protocol, settings, meter);
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn replace_settings<P: FrameHandler>(protocol: &mut P, settings: Arc<Settings>, meter: &mut Meter) {
+    match protocol.guard_mut().replace_settings(settings) {
+        Ok(()) => protocol.apply_limits(),
+        Err(breach) => close_for(protocol, Side::Client, breach, meter),
     }
 }
 

@@ -63,11 +63,16 @@ impl Unfinished {
         }
     }
 
-    /// Records that the relay has carried out the latest decision, so all its bytes have arrived.
+    /// Whether a message waits for [`Unfinished::decision_done`].
     #[inline]
+    pub(super) fn awaits_decision(&self) -> bool {
+        self.ending.is_some()
+    }
+
+    /// Records that the relay has carried out the latest decision, so all its bytes have arrived.
+    #[inline(never)]
     pub(super) fn decision_done(&mut self, direction: Direction, meter: &mut Meter) {
-        if let Some(size) = self.ending {
-            self.ending = None;
+        if let Some(size) = self.ending.take() {
             self.end(direction, size, LastFrame::Whole, meter);
         }
     }

@@ -28,7 +28,7 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
     ) -> Step {
         // The relay asks for a step only when it has completed the one before.
         let stream = self.0.stream_mut(from);
-        if stream.decision.is_none() {
+        if stream.unfinished.awaits_decision() && stream.decision.is_none() {
             stream.unfinished.decision_done(from.direction(), recorder);
         }
         if input.is_empty() && !self.pending(from) {

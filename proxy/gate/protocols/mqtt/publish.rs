@@ -13,7 +13,7 @@ use super::connection::Connection;
 use super::from_broker::LONGEST_PACKET;
 use super::peer::LongProperties;
 use super::refuse::Answer;
-use crate::contract::{Ceiling, Meter, Recorder, Side};
+use crate::contract::{Ceiling, Meter, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
 use crate::walk::LastFrame;
@@ -56,9 +56,14 @@ impl Connection {
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
         let find = || (publish.topic, limits.limit(direction, publish.topic));
         recorder.allowed(limits, direction, size, find);
-        let unfinished = &mut self.sides.of_mut(from).walk.unfinished;
-        unfinished.begin();
-        unfinished.end(direction, size, LastFrame::of(len, head.packet), recorder);
+        // Most packets are whole, and need no record between their first and their last byte.
+        if LastFrame::of(len, head.packet) == LastFrame::Whole {
+            recorder.message(direction, VerdictKind::Allowed, size);
+        } else {
+            let unfinished = &mut self.sides.of_mut(from).walk.unfinished;
+            unfinished.begin();
+            unfinished.end(direction, size, LastFrame::Partial, recorder);
+        }
         self.passes(from, publish);
         Ok(len)
     }
