@@ -14,6 +14,11 @@ use std::path::{Path, PathBuf};
 pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// None if it cannot be read now. This must not allocate.
     fn usage(&self) -> Option<Usage>;
+
+    /// Whether that includes the kernel's records of the sockets.
+    fn counts_sockets(&self) -> bool {
+        true
+    }
 }
 
 /// The bytes that a group uses, without its caches.
@@ -51,6 +56,8 @@ struct Version {
     heap: &'static str,
     cache: &'static str,
     shared: &'static str,
+    /// Whether `memory.stat` tells the kernel's caches from the rest of its memory.
+    lists_kernel_caches: bool,
 }
 
 impl Container {
@@ -133,8 +140,16 @@ impl Gauge for Container {
         let kernel_cache = number("slab_reclaimable").saturating_sub(own_heap);
         let caches = number(self.version.cache).saturating_sub(shared) + kernel_cache;
         let others = number(self.version.heap).saturating_sub(own_heap) + shared;
-        let own = total.saturating_sub(caches + others);
+        let mut own = total.saturating_sub(caches + others);
+        // Another program's cached file names could otherwise fill the limit, and lock all clients out.
+        if !self.version.lists_kernel_caches {
+            own = own.min(own_heap);
+        }
         Some(Usage { own, others })
+    }
+
+    fn counts_sockets(&self) -> bool {
+        self.version.lists_kernel_caches
     }
 }
 
@@ -153,6 +168,7 @@ static VERSIONS: [Version; 2] = [
         heap: "anon",
         cache: "file",
         shared: "shmem",
+        lists_kernel_caches: true,
     },
     // Version 1 does not count socket buffers, neither in the use nor against the limit.
     Version {
@@ -163,6 +179,7 @@ static VERSIONS: [Version; 2] = [
         heap: "total_rss",
         cache: "total_cache",
         shared: "total_shmem",
+        lists_kernel_caches: false,
     },
 ];
 
@@ -209,6 +226,19 @@ mod tests {
         ];
         let found = found("0::/\n", &files);
         assert_eq!(found, Some((9_000_000, usage(300_000, 600_000))));
+    }
+
+    #[test]
+    fn version_1_counts_none_of_the_kernels_memory() {
+        let own_heap = 2 * rustix::param::page_size();
+        let statistics = format!("total_rss {}\n", own_heap + 600_000);
+        let files = [
+            ("memory/memory.limit_in_bytes", "9000000"),
+            ("memory/memory.usage_in_bytes", "8900000"),
+            ("memory/memory.stat", &statistics),
+        ];
+        let found = found("4:memory:/\n", &files);
+        assert_eq!(found, Some((9_000_000, usage(own_heap, 600_000))));
     }
 
     #[test]

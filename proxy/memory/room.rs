@@ -90,7 +90,9 @@ const MAX_PERCENT: usize = 88;
 pub(super) const PAGE: usize = 4 << 10;
 /// An idle connection with its two sockets, on Linux 6.12. Linux 6.1 charges 2 KiB less.
 pub(super) const IDLE_CLIENT: usize = 11 << 10;
-/// What TLS adds to that, for each side that has it.
+/// The kernel's part of that.
+pub(super) const IDLE_SOCKETS: usize = 8 << 10;
+/// What TLS adds to an idle connection, for each side that has it.
 const IDLE_TLS: usize = 8 << 10;
 /// TLS also holds certificates and keys until its handshake is over.
 const TLS_HANDSHAKE: usize = 20 << 10;

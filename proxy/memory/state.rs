@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::room::PAGE;
+use super::room::{IDLE_SOCKETS, PAGE};
 use super::stalls::Stalls;
 use super::{Budget, Gauge, Pressure, Reservation, Room, Stall, Usage};
 
@@ -111,9 +111,10 @@ impl Memory {
     /// What is left beside these clients; none without a limit.
     pub(crate) fn room(&self, connected: usize) -> Option<Room> {
         let limited = self.limited.as_ref()?;
-        let used = self
-            .used_of(limited)
-            .saturating_add(self.reserved.load(Relaxed));
+        let mut used = self.used_of(limited) + self.reserved.load(Relaxed);
+        if !limited.gauge.counts_sockets() {
+            used += connected * IDLE_SOCKETS;
+        }
         Some(Room::new(limited.available(), used, connected))
     }
 
