@@ -113,7 +113,7 @@ pub(super) enum ClosingEvent {
     Drain,
     /// The shutdown has reached this connection.
     HangUp,
-    /// No frame is in flight.
+    /// No frame is in flight, not even in the broker's socket.
     Quiet,
     /// The shutdown has no more time.
     Cut,

@@ -40,6 +40,8 @@ pub(super) struct Pump<S: Socket> {
     /// None unless the connection is held up, or has borrowed memory.
     watch: Option<Box<Watch>>,
     rest: Rest,
+    /// The unsent bytes in the broker's socket at the last look; 0 until the connection ends.
+    last_unsent: u32,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
@@ -83,6 +85,7 @@ impl<S: Socket> Pump<S> {
             timers: Timers::default(),
             watch: None,
             rest: Rest::default(),
+            last_unsent: 0,
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
@@ -163,11 +166,7 @@ impl<S: Socket> Pump<S> {
             self.directions.of(from).discard(&mut *self.gate);
         }
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
-        // A broker that has not closed its connection may be blocked, and its next write resets it.
-        if !self.closing.is_exhausted(Side::Broker) {
-            let broker = self.directions.socket(Side::Broker);
-            lost += broker.map_or(0, |it| it.status().unsent);
-        }
+        lost += self.unsent_to_broker();
         let mut is_whole = self.closing.is_whole() || self.gate.phase() == Phase::Unidentified;
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
@@ -337,7 +336,10 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        if self.closing.is_hanging_up() && self.directions.both().iter().all(|it| it.is_quiet()) {
+        if self.closing.is_hanging_up()
+            && self.directions.both().iter().all(|it| it.is_quiet())
+            && self.unsent_to_broker() == 0
+        {
             self.handle(ClosingEvent::Quiet);
         }
         // A client whose stream has ended before any of it was forwarded gets no broker connection.
@@ -422,6 +424,9 @@ impl<S: Socket> Pump<S> {
     fn check_timers(&mut self, cx: &mut Context<'_>, now: Instant) {
         let tick = self.gate.next_tick(now.into_std());
         self.timers.set(Deadline::Gate, tick.map(Instant::from_std));
+        if self.closing.is_hanging_up() || self.closing.is_lingering() {
+            self.follow_unsent(now);
+        }
         if self.closing.is_lingering() {
             self.timers
                 .set_at_latest(Deadline::Linger, now + self.shared.linger);
@@ -453,12 +458,38 @@ impl<S: Socket> Pump<S> {
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
-            Deadline::Quota | Deadline::Rest => {}
+            Deadline::Quota | Deadline::Rest | Deadline::Unsent => {}
             Deadline::HangUp => self.hang_up(now),
             Deadline::Batch => self.directions.end_batches(),
         }
         // The timer may have caused output, and the next timer is not being waited for yet.
         cx.waker().wake_by_ref();
+    }
+
+    /// Looks at the broker's socket of an ending connection from time to time, because it does not wake the task when
+    /// its last bytes are sent. `--linger` begins again whenever the broker has read some of them.
+    #[cold]
+    fn follow_unsent(&mut self, now: Instant) {
+        if self.timers.get(Deadline::Unsent).is_some() {
+            return;
+        }
+        let unsent = u32::try_from(self.unsent_to_broker()).unwrap_or(u32::MAX);
+        if unsent < self.last_unsent && !self.closing.is_exhausted(Side::Broker) {
+            self.timers.set(Deadline::Linger, None);
+        }
+        self.last_unsent = unsent;
+        if unsent > 0 {
+            self.timers.set(Deadline::Unsent, Some(now + UNSENT_WAIT));
+        }
+    }
+
+    /// The bytes in the broker's socket that a close would put at risk. The kernel would go on sending them, but the
+    /// broker's next write would reset the connection.
+    fn unsent_to_broker(&self) -> u64 {
+        match self.directions.socket(Side::Broker) {
+            Some(broker) if !self.closing.is_exhausted(Side::Broker) => broker.status().unsent,
+            _ => 0,
+        }
     }
 
     /// Begins the shutdown of this connection, once the backlog of a delayed client has stopped arriving.
@@ -524,5 +555,7 @@ impl<S: Socket> Pump<S> {
 
 /// The longest wait for a batch of refused bytes. A sender may slow down, or give up its message.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
+/// The time between two looks at the unsent bytes of an ending connection.
+const UNSENT_WAIT: Duration = Duration::from_millis(100);
 /// A backlog that has not grown for this long has arrived.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);

@@ -24,6 +24,8 @@ pub(super) enum Deadline {
     Rest,
     /// The sockets are looked at, because they would not wake the task.
     Watch,
+    /// The same for the last bytes in the broker's socket, while the connection ends.
+    Unsent,
     /// `--linger` has passed, and the sockets are closed.
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
@@ -92,13 +94,14 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 8] = [
+const ALL: [Deadline; 9] = [
     Deadline::HangUp,
     Deadline::Gate,
     Deadline::Quota,
     Deadline::Batch,
     Deadline::Rest,
     Deadline::Watch,
+    Deadline::Unsent,
     Deadline::Linger,
     Deadline::Cut,
 ];

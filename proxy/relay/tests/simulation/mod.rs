@@ -19,6 +19,7 @@ mod reach;
 mod scene;
 mod seeds;
 mod shortage;
+mod slow_broker;
 mod speakers;
 mod stream;
 mod transports;

@@ -1,0 +1,61 @@
+//! The last bytes of an ending connection, which wait in the socket of a slow broker.
+
+use tokio::time::timeout;
+
+use super::super::*;
+use super::network::SimSocket;
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_lingers_for_as_long_as_its_broker_reads() {
+    const WINDOW: usize = 100;
+    let shared = Setting {
+        on_oversize: OnOversize::Close,
+        ..Setting::default()
+    }
+    .shared();
+    let (mut client, near_client) = duplex(64 << 10);
+    let [near_broker, mut broker] = SimSocket::pair([10_000, WINDOW]);
+    let dial = || async {
+        let broker = TestStream::over(Box::new(near_broker.clone()), near_broker.clone(), None);
+        Ok(BrokerConnection {
+            broker,
+            entry: None,
+        })
+    };
+    let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
+    let opening = Opening {
+        settings: &shared.settings,
+        peer: peer.ip(),
+        server_name: None,
+        subject: None,
+    };
+    let record = ConnectionRecord::new(&shared.metrics, 1, peer);
+    let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
+    let near_client = TestStream::new(near_client);
+    let relaying = relay(&shared, near_client, dial, record, &opening, handshake);
+
+    let peers = async {
+        client.write_all(CONNECT_V5).await.unwrap();
+        broker.write_all(CONNACK_V5).await.unwrap();
+        broker.carry(usize::MAX);
+        expect(&mut client, CONNACK_V5).await;
+        let messages = b"\x30\x05\0\x01t\0x".repeat(WINDOW);
+        client.write_all(&messages).await.unwrap();
+        // This ends the connection.
+        client.write_all(&large()).await.unwrap();
+
+        let mut received = Vec::new();
+        while received.len() < CONNECT_V5.len() + messages.len() {
+            sleep(LINGER / 2).await;
+            assert!(
+                !near_broker.with(|end| end.is_closed),
+                "the broker's next write would reset the connection"
+            );
+            broker.carry(usize::MAX);
+            received.extend(broker.with(|end| std::mem::take(&mut end.unread)));
+        }
+        assert_eq!(received, [CONNECT_V5, &messages].concat());
+    };
+    let both = timeout(10 * LINGER, async { tokio::join!(relaying, peers) });
+    both.await.expect("the connection ends after its last byte");
+}
