@@ -69,10 +69,16 @@ impl<'a> Recorder<'a> {
         size: u64,
         find: impl FnOnce() -> (&'m [u8], &'m Limit),
     ) {
-        // A `noted_from` of 1 asks for all messages, also for empty ones.
-        if !self.meter.is_small(direction, size.max(1)) {
+        if self.wants(direction, size) {
             self.show_allowed(limits, direction, size, find);
         }
+    }
+
+    /// Whether an allowed message of this size is shown.
+    #[inline(always)]
+    pub(crate) fn wants(&self, direction: Direction, size: u64) -> bool {
+        // A `noted_from` of 1 asks for all messages, also for empty ones.
+        !self.meter.is_small(direction, size.max(1))
     }
 
     #[cold]

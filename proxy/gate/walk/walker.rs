@@ -42,6 +42,7 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         step
     }
 
+    #[inline(always)]
     fn pending(&self, from: Side) -> bool {
         is_pending(&self.0, from) || self.0.has_due_reports()
     }

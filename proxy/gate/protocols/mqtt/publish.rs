@@ -53,9 +53,9 @@ impl Connection {
             return self.publish_with_properties(head, recorder);
         }
         self.guard.admit(from, len)?;
-        let limits = self.guard.limits().expect("a client has sent a CONNECT");
-        let find = || (publish.topic, limits.limit(direction, publish.topic));
-        recorder.allowed(limits, direction, size, find);
+        if recorder.wants(direction, size) {
+            self.show(head, size, recorder);
+        }
         // Most packets are whole, and need no record between their first and their last byte.
         if LastFrame::of(len, head.packet) == LastFrame::Whole {
             recorder.message(direction, VerdictKind::Allowed, size);
@@ -66,6 +66,16 @@ impl Connection {
         }
         self.passes(from, publish);
         Ok(len)
+    }
+
+    /// Shows an allowed PUBLISH to the observer. Inlined, this would cost each message some instructions.
+    #[cold]
+    #[inline(never)]
+    fn show(&self, head: &PublishHead<'_>, size: u64, recorder: &mut Recorder<'_>) {
+        let limits = self.guard.limits().expect("a client has sent a CONNECT");
+        let (direction, topic) = (head.from.direction(), head.publish.topic);
+        let find = || (topic, limits.limit(direction, topic));
+        recorder.allowed(limits, direction, size, find);
     }
 
     /// Reads a PUBLISH whose properties matter: a topic alias, or properties added by the broker.
