@@ -23,31 +23,6 @@ fn a_shutdown_accepts_no_clients_and_waits_for_a_packet_in_flight() {
 }
 
 #[test]
-fn a_shutdown_waits_for_the_bytes_in_the_broker_s_socket() {
-    let mut conversation = Conversation::start(&["--drain-timeout", "1h", "--linger", "0s"]);
-    let (mut client, mut broker) = conversation.client(Version::V5, "c");
-    // The broker's own buffer takes only a part of this, and sizegate's socket takes the rest.
-    let publish = sized_publish(Version::V5, 0, "t", 400_000);
-    client.send(&publish);
-    let allowed = [
-        ("protocol", "mqtt"),
-        ("direction", "send"),
-        ("verdict", "allowed"),
-    ];
-    conversation
-        .sidecar
-        .metric_becomes("sizegate_messages_total", &allowed, 1.0);
-    conversation.sidecar.signal("TERM");
-    wait_for("/readyz answers 503", || {
-        (conversation.sidecar.get("/readyz").0 == 503).then_some(())
-    });
-    // A closed socket would answer this with a reset.
-    broker.send(&[0xD0, 0]);
-    broker.expect(&publish, "the message");
-    assert_eq!(conversation.sidecar.wait().code(), Some(0));
-}
-
-#[test]
 fn a_second_signal_cuts_all_connections_and_changes_the_exit_code() {
     let (mut conversation, mut client, _broker, _) = shutdown_within_a_packet();
     conversation.sidecar.signal("TERM");

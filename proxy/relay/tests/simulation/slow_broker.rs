@@ -7,7 +7,22 @@ use super::network::SimSocket;
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_lingers_for_as_long_as_its_broker_reads() {
-    const WINDOW: usize = 100;
+    all_arrives(Cause::Refusal, Duration::ZERO).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_a_broker_that_pauses() {
+    all_arrives(Cause::Shutdown, 2 * LINGER).await;
+}
+
+/// What ends the connection.
+enum Cause {
+    Refusal,
+    Shutdown,
+}
+
+/// The broker reads nothing for `pause`, and then needs several times `--linger` for the client's messages.
+async fn all_arrives(cause: Cause, pause: Duration) {
     let shared = Setting {
         on_oversize: OnOversize::Close,
         ..Setting::default()
@@ -41,8 +56,12 @@ async fn a_connection_lingers_for_as_long_as_its_broker_reads() {
         expect(&mut client, CONNACK_V5).await;
         let messages = b"\x30\x05\0\x01t\0x".repeat(WINDOW);
         client.write_all(&messages).await.unwrap();
-        // This ends the connection.
-        client.write_all(&large()).await.unwrap();
+        sleep(Duration::from_millis(1)).await;
+        match cause {
+            Cause::Refusal => client.write_all(&large()).await.unwrap(),
+            Cause::Shutdown => shared.lifecycle.begin_drain(8 * LINGER),
+        }
+        sleep(pause).await;
 
         let mut received = Vec::new();
         while received.len() < CONNECT_V5.len() + messages.len() {
@@ -59,3 +78,6 @@ async fn a_connection_lingers_for_as_long_as_its_broker_reads() {
     let both = timeout(10 * LINGER, async { tokio::join!(relaying, peers) });
     both.await.expect("the connection ends after its last byte");
 }
+
+/// The bytes that the broker reads at a time.
+const WINDOW: usize = 100;
