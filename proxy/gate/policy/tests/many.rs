@@ -113,6 +113,10 @@ proptest! {
             let who = Identity { vhost, user, client, ..alice() };
             let limits = Vec::from_iter(policies.iter().map(|it| it.identify(&who, syntax)));
             for address in ["a", "/a", "a/b", "a.b", "a/b/b", "x/b", "$a/b"] {
+                // Each address of AMQP 0-9-1 has a slash between its exchange and its routing key.
+                if syntax == AddressSyntax::Name && !address.contains('/') {
+                    continue;
+                }
                 let mut sizes = limits.iter().map(|it| it.limit(Direction::ToBroker, address.as_bytes()).ceiling());
                 prop_assert!(sizes.next() >= sizes.max(), "{who:?} {syntax:?} {address}");
             }
