@@ -53,11 +53,11 @@ class Client(mqtt.Client):
 
 
 def first_client() -> Client:
-    """The Service refuses connections for a moment after its pod has become ready."""
+    """The Service is unreachable for a moment after its pod has become ready."""
     for _ in range(30):
         try:
             return Client("publisher")
-        except (ConnectionRefusedError, TimeoutError):
+        except OSError:
             time.sleep(1)
     sys.exit("the Service is unreachable")
 
