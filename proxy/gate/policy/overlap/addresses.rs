@@ -227,6 +227,9 @@ impl Path {
         if self.text == "*" || self.text == "#" {
             return true;
         }
+        if self.names_another_level_than(narrow) {
+            return false;
+        }
         let wide = self.spelt_for(narrow.reach);
         if let Some((wide, narrow)) = wide.filter().zip(narrow.filter()) {
             return shared_levels(&wide, &narrow) == Some(narrow);
@@ -234,6 +237,18 @@ impl Path {
         let (has_exact_globs, globs) = (!wide.is_filter || !wide.text.contains('+'), wide.globs());
         let is_covered = |narrow: &String| globs.iter().any(|wide| glob_covers(wide, narrow));
         has_exact_globs && !wide.has_inner_hash() && narrow.globs().iter().all(is_covered)
+    }
+
+    /// A quick test for a filter that cannot cover another one. It allocates nothing, which keeps long lists fast.
+    fn names_another_level_than(&self, narrow: &Self) -> bool {
+        // Among topics alone, a dot would begin a level too.
+        if !self.is_filter || !narrow.is_filter || narrow.reach == Reach::Topics {
+            return false;
+        }
+        let levels = self.text.split('/').take_while(|own| !own.contains('#'));
+        levels
+            .zip(narrow.text.split('/'))
+            .any(|(own, theirs)| own != theirs && !own.contains('+'))
     }
 
     /// `None` if no list of paths can name what both match.
