@@ -84,13 +84,14 @@ fn words(name: &str) -> Vec<&str> {
 }
 
 /// Words from the settings of brokers and other proxies, and sizegate's word for the same thing.
-const SYNONYMS: [(&str, &str); 6] = [
+const SYNONYMS: [(&str, &str); 7] = [
     ("packet", "message"),
     ("payload", "message"),
     ("body", "message"),
     ("maximum", "max"),
     ("certificate", "cert"),
     ("ssl", "tls"),
+    ("listener", "listen"),
 ];
 /// A shorter word is too close to too many others to be abbreviated or misspelt.
 const MIN_LETTERS: usize = 3;

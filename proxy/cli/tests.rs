@@ -532,6 +532,7 @@ fn a_program_that_calls_from_args_gets_all_spellings() {
 fn the_advised_flag_has_the_typed_words() {
     for (typed, meant) in [
         ("--max-size", "--max-message-size"),
+        ("--listener", "--listen"),
         ("--size", "--max-message-size"),
         ("--max-msg-size", "--max-message-size"),
         ("--max_packet_size", "--max-message-size"),
