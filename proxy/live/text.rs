@@ -53,7 +53,8 @@ impl TitledTable {
             }
         }
         let layout = match fit {
-            Fit::Shorten => self.shortened(widths, width),
+            Fit::Shorten => shortened(widths, self.numbers, width),
+            Fit::Split => self.split(widths, width),
             Fit::Fold => self.folded(widths, width),
         };
         let mut lines = vec![title];
@@ -61,19 +62,14 @@ impl TitledTable {
         lines
     }
 
-    /// All columns in one line. The widest ones shrink to fit.
-    fn shortened(&self, mut widths: Vec<usize>, width: usize) -> Vec<Column> {
-        while widths.iter().map(|it| it + GAP.len()).sum::<usize>() - GAP.len() > width
-            && let Some(widest) = widths.iter_mut().skip(self.numbers).max()
-            && *widest > MIN_COLUMN
-        {
-            *widest -= 1;
+    /// The numbers and the first text in one line, and all other texts in a second one.
+    fn split(&self, mut widths: Vec<usize>, width: usize) -> Vec<Column> {
+        let others = widths.split_off(widths.len().min(self.numbers + 1));
+        let mut second_line = shortened(others, 0, width.saturating_sub(INDENT.len()));
+        if let Some(first) = second_line.first_mut() {
+            first.begins_line = true;
         }
-        let column = |width| Column {
-            width,
-            begins_line: false,
-        };
-        widths.into_iter().map(column).collect()
+        [shortened(widths, self.numbers, width), second_line].concat()
     }
 
     /// A column that does not fit begins another line. It shrinks only if that line is too short as well.
@@ -114,11 +110,28 @@ impl TitledTable {
     }
 }
 
+/// These columns in one line. The widest ones shrink to fit, except for the first `numbers`.
+fn shortened(mut widths: Vec<usize>, numbers: usize, width: usize) -> Vec<Column> {
+    while widths.iter().map(|it| it + GAP.len()).sum::<usize>() > width.saturating_add(GAP.len())
+        && let Some(widest) = widths.iter_mut().skip(numbers).max()
+        && *widest > MIN_COLUMN
+    {
+        *widest -= 1;
+    }
+    let column = |width| Column {
+        width,
+        begins_line: false,
+    };
+    widths.into_iter().map(column).collect()
+}
+
 /// What happens to rows that are wider than the terminal.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fit {
     /// Each row stays one line, and long texts are cut.
     Shorten,
+    /// Each row takes two lines, and its first text gets most of the first line.
+    Split,
     /// Each row takes several lines, and texts stay whole.
     Fold,
 }

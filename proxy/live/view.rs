@@ -114,16 +114,15 @@ impl View {
         let mut body = Vec::new();
         for table in &tables {
             let lines = |fit| table.lines(self.row.min(last(table)), self.visible, fitted, fit);
-            let (shortened, folded) = (lines(Fit::Shorten), lines(Fit::Fold));
-            body.extend(has_gaps.then(String::new));
+            let shortened = lines(Fit::Shorten);
+            let fewest = shortened.len();
             // No name is cut while there are empty lines for it.
-            match spare.checked_sub(folded.len() - shortened.len()) {
-                Some(rest) => {
-                    spare = rest;
-                    body.extend(folded);
-                }
-                None => body.extend(shortened),
-            }
+            let mut longer = [Fit::Fold, Fit::Split].into_iter().map(lines);
+            let chosen = longer.find(|lines| lines.len() <= fewest + spare);
+            let chosen = chosen.unwrap_or(shortened);
+            spare -= chosen.len() - fewest;
+            body.extend(has_gaps.then(String::new));
+            body.extend(chosen);
         }
         body.resize(room, String::new());
         let widest = body.iter().map(|it| it.chars().count()).max().unwrap_or(0);
