@@ -615,33 +615,3 @@ fn no_error_repeats_the_password_of_a_url() {
         );
     }
 }
-
-/// What bash offers for the last of some words.
-fn completed_by_bash(words: &str) -> String {
-    let script = completions::completions(Shell::Bash);
-    let ask = "COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _sizegate; echo -n \"${COMPREPLY[*]}\"";
-    let script = format!("{script}\nCOMP_WORDS=(sizegate {words}); {ask}");
-    let output = std::process::Command::new("bash")
-        .args(["-c", &script])
-        .output()
-        .unwrap();
-    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-}
-
-#[test]
-fn bash_completes_the_subcommands_and_their_own_flags() {
-    for (words, offered) in [
-        ("t", "top"),
-        ("--lin", "--linger"),
-        ("help ''", "top suggest explain"),
-        ("top ''", "--help --once --json"),
-        ("suggest --m", "--merge"),
-        ("explain --limits", "--limits-file"),
-        ("--check t", ""),
-        ("--check --js", ""),
-        ("--on-oversize d", "detach"),
-        ("--on-oversize = d", "detach"),
-    ] {
-        assert_eq!(completed_by_bash(words), offered, "{words}");
-    }
-}

@@ -16,6 +16,7 @@ use ::support::generate;
 
 mod applications;
 mod choose_a_limit;
+mod completions;
 mod deploy;
 mod devices;
 mod drain;
