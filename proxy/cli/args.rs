@@ -7,7 +7,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use argh::{ArgsInfo, FromArgs};
 use certs::MinVersion;
 use gate::policy::{ByteSize, OnOversize};
 use gate::protocols::amqp10::Presettled;
@@ -17,6 +16,7 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
+use super::private_argh::{self as argh, ArgsInfo, FromArgs};
 use super::{AdminAddress, ForListener, ListenAddress, Shell, Upstream, values};
 use crate::telemetry::LogFormat;
 

@@ -5,10 +5,9 @@
 
 use std::iter;
 
-use argh::FromArgs;
-
 use super::flags::{Holder, definition};
 use super::later::LaterArgs;
+use super::private_argh::FromArgs;
 use super::{Args, TypedFlag, without_password};
 
 /// Parses one flag, or describes what is wrong with its value.

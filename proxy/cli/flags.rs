@@ -3,10 +3,11 @@
 
 use std::sync::LazyLock;
 
-use argh::{ArgsInfo, FlagInfo, FlagInfoKind, Optionality};
+use argh::{FlagInfo, FlagInfoKind, Optionality};
 
 use super::argv::TypedFlag;
 use super::later::{FOLLOWS, LaterArgs};
+use super::private_argh::ArgsInfo;
 use super::{Args, values};
 
 /// The definition of a flag.

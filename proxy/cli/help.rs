@@ -1,9 +1,8 @@
 //! The help text. argh's own has no sections, and would not list the later flags.
 
-use argh::ArgsInfo;
-
 use super::Args;
 use super::flags::flags;
+use super::private_argh::ArgsInfo;
 
 /// The help text, without the last line feed.
 pub(super) fn help() -> String {

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use argh::{ArgsInfo, FromArgs};
 use certs::internal::ClientAuth;
 
 use super::derived::{check, parse_valid};
 use super::flags::{Holder, definition};
+use super::private_argh::{self as argh, ArgsInfo, FromArgs};
 use super::{CommandLine, TypedFlag, values};
 
 /// The values of the later flags.

@@ -22,6 +22,8 @@ mod later;
 mod limits_file;
 mod man;
 mod passwords;
+mod private_argh;
+mod public_traits;
 mod stop;
 mod subcommands;
 mod values;

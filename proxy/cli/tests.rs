@@ -438,7 +438,7 @@ fn the_default_in_the_help_is_the_value_without_the_flag() {
 
 #[test]
 fn each_derived_flag_is_in_the_list() {
-    use argh::ArgsInfo;
+    use private_argh::ArgsInfo;
 
     let derived = [
         <Args as ArgsInfo>::get_args_info(),
@@ -506,26 +506,6 @@ fn a_program_may_override_a_later_flag() {
         });
         assert_eq!(line.later().tcp_keepalive.map(|it| it.as_secs()), seconds);
     }
-}
-
-#[test]
-fn a_program_that_calls_from_args_gets_all_spellings() {
-    let words = [
-        "--upstream=amqps://broker",
-        "--tcp-keepalive",
-        "5s",
-        "--linger",
-        "1",
-        "m",
-    ];
-    let args = Args::from_args(&["sizegate"], &words).unwrap();
-    assert_eq!((args.upstream_tls, args.linger.as_secs()), (true, 60));
-    assert!(
-        Args::get_args_info()
-            .flags
-            .iter()
-            .any(|it| it.long == "--tcp-keepalive")
-    );
 }
 
 #[test]

@@ -21,6 +21,7 @@ mod commit_d762efa {
     mod names;
 }
 
+mod argh_traits;
 mod explain;
 #[allow(deprecated, reason = "it tests these items")]
 mod rules_as_sizes;
