@@ -14,7 +14,6 @@ mod turns;
 mod unidentified;
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
-use gate::protocols::{Opening, mqtt};
+use gate::protocols::mqtt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -125,7 +124,6 @@ impl Setting {
         let relay = tokio::spawn({
             let shared = Arc::clone(&shared);
             async move {
-                let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
                 let start = Instant::now();
                 let dial = || async {
                     sleep(self.dial_takes).await;
@@ -135,28 +133,9 @@ impl Setting {
                     }
                     let (broker, near_broker) = duplex(self.pipe);
                     brokers.send(broker).expect("the bench exists");
-                    Ok(BrokerConnection {
-                        broker: TestStream::new(near_broker),
-                        entry: None,
-                    })
+                    Ok(TestStream::new(near_broker))
                 };
-                let record = ConnectionRecord::new(&shared.metrics, 1, peer);
-                let opening = Opening {
-                    settings: &shared.settings,
-                    peer: peer.ip(),
-                    server_name: None,
-                    subject: None,
-                };
-                let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-                relay(
-                    &shared,
-                    TestStream::new(near_client),
-                    dial,
-                    record,
-                    &opening,
-                    handshake,
-                )
-                .await;
+                relay(&shared, TestStream::new(near_client), dial).await;
             }
         });
         Bench {

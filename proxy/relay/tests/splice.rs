@@ -1,5 +1,7 @@
 //! A relay between real sockets, where the kernel moves large payloads.
 
+use std::net::Ipv4Addr;
+
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::yield_now;
 
@@ -22,23 +24,9 @@ impl RelaySockets {
             let near_broker = std::sync::Mutex::new(Some(SocketStream::Plain(near_broker)));
             let dial = || {
                 let broker = near_broker.lock().unwrap().take();
-                let broker = broker.expect("one connection is needed");
-                std::future::ready(Ok(BrokerConnection {
-                    broker,
-                    entry: None,
-                }))
+                std::future::ready(Ok(broker.expect("one connection is needed")))
             };
-            let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-            let record = ConnectionRecord::new(&shared.metrics, 1, peer);
-            let opening = Opening {
-                settings: &shared.settings,
-                peer: peer.ip(),
-                server_name: None,
-                subject: None,
-            };
-            let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-            let client = SocketStream::Plain(near_client);
-            relay(&shared, client, dial, record, &opening, handshake).await;
+            relay(&shared, SocketStream::Plain(near_client), dial).await;
         });
         client.write_all(CONNECT_V311).await.unwrap();
         hears(&mut broker, CONNECT_V311).await;

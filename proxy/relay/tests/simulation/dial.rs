@@ -9,7 +9,6 @@ use tokio::time::Instant;
 
 use super::scene::Dial;
 use super::stream::TestStream;
-use crate::relay::BrokerConnection;
 use crate::upstream::ConnectError;
 
 pub(super) struct BrokerPort {
@@ -32,21 +31,13 @@ impl BrokerPort {
         }
     }
 
-    pub(super) async fn connect(&self) -> Result<BrokerConnection<TestStream>, ConnectError> {
+    pub(super) async fn connect(&self) -> Result<TestStream, ConnectError> {
         self.attempts.fetch_add(1, Relaxed);
         match self.dial {
             Dial::WorksAfter(outage) if self.start.elapsed() >= outage => {
                 self.is_connected.store(true, Relaxed);
-                let broker = self
-                    .stream
-                    .lock()
-                    .unwrap()
-                    .take()
-                    .expect("one connection is needed");
-                Ok(BrokerConnection {
-                    broker,
-                    entry: None,
-                })
+                let stream = self.stream.lock().unwrap().take();
+                Ok(stream.expect("one connection is needed"))
             }
             Dial::WorksAfter(_) | Dial::Refused => {
                 Err(ConnectError::Refused(ErrorKind::ConnectionRefused.into()))

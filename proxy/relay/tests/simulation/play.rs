@@ -9,16 +9,15 @@ use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use gate::policy::QuotaKind;
-use gate::protocols::Opening;
 use peers::Side::{Broker, Client};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::super::Setting;
 use super::super::rates::tenant;
 use super::super::relay::relay;
-use super::super::{HANDSHAKE, Setting};
 use super::actor::Actor;
 use super::dial::BrokerPort;
 use super::dice::Dice;
@@ -29,8 +28,6 @@ use super::reach::Cases;
 use super::scene::{MAX_HOLD, Scene};
 use super::transports::streams;
 use crate::memory::Memory;
-use crate::relay::handshake::Handshake;
-use crate::relay::record::ConnectionRecord;
 use crate::relay::{ClientCounts, RelayContext};
 
 /// A scene and its results. Arrays have the client's entry first.
@@ -85,20 +82,7 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         cases: Cases::default(),
     };
     let port = Arc::clone(&played.port);
-    let task = async move {
-        let dial = || port.connect();
-        let peer = ([127, 0, 0, 1], 1).into();
-        let record = ConnectionRecord::new(&shared.metrics, 2, peer);
-        let settings = shared.settings();
-        let opening = Opening {
-            settings: &settings,
-            peer: peer.ip(),
-            server_name: None,
-            subject: None,
-        };
-        let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-        relay(&shared, to_client, dial, record, &opening, handshake).await;
-    };
+    let task = async move { relay(&shared, to_client, || port.connect()).await };
     played.run(pin!(unconstrained(task))).await;
     rival.await.unwrap();
     played.figures = Figures::of(&played.shared.metrics);

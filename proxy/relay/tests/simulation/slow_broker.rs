@@ -31,23 +31,10 @@ async fn all_arrives(cause: Cause, pause: Duration) {
     let (mut client, near_client) = duplex(64 << 10);
     let [near_broker, mut broker] = SimSocket::pair([10_000, WINDOW]);
     let dial = || async {
-        let broker = TestStream::over(Box::new(near_broker.clone()), near_broker.clone(), None);
-        Ok(BrokerConnection {
-            broker,
-            entry: None,
-        })
+        let socket = Box::new(near_broker.clone());
+        Ok(TestStream::over(socket, near_broker.clone(), None))
     };
-    let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    let opening = Opening {
-        settings: &shared.settings,
-        peer: peer.ip(),
-        server_name: None,
-        subject: None,
-    };
-    let record = ConnectionRecord::new(&shared.metrics, 1, peer);
-    let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-    let near_client = TestStream::new(near_client);
-    let relaying = relay(&shared, near_client, dial, record, &opening, handshake);
+    let relaying = relay(&shared, TestStream::new(near_client), dial);
 
     let peers = async {
         client.write_all(CONNECT_V5).await.unwrap();

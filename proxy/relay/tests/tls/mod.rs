@@ -79,21 +79,10 @@ async fn serve(
     let dial = || async {
         let (broker, near_broker) = duplex(setting.pipe);
         brokers.send(broker).expect("the bench exists");
-        Ok(BrokerConnection {
-            entry: None,
-            broker: TestStream::new(TlsSocket::client(connect(near_broker).await)),
-        })
+        let broker = TlsSocket::client(connect(near_broker).await);
+        Ok(TestStream::new(broker))
     };
-    let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    let record = ConnectionRecord::new(&shared.metrics, 1, peer);
-    let opening = Opening {
-        settings: &shared.settings,
-        peer: peer.ip(),
-        server_name: None,
-        subject: None,
-    };
-    let handshake = Handshake::until(Instant::now() + HANDSHAKE, None);
-    relay(&shared, client, dial, record, &opening, handshake).await;
+    relay(&shared, client, dial).await;
 }
 
 async fn connect(stream: DuplexStream) -> ClientEnd {
