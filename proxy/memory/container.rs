@@ -15,8 +15,8 @@ pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// None if it cannot be read now. This must not allocate.
     fn usage(&self) -> Option<Usage>;
 
-    /// Whether that includes the kernel's records of the sockets.
-    fn counts_sockets(&self) -> bool {
+    /// Whether that includes what the kernel holds for the process, such as its sockets.
+    fn counts_kernel_memory(&self) -> bool {
         true
     }
 }
@@ -56,8 +56,8 @@ struct Version {
     heap: &'static str,
     cache: &'static str,
     shared: &'static str,
-    /// Whether `memory.stat` tells the kernel's caches from the rest of its memory.
-    lists_kernel_caches: bool,
+    /// Whether the kernel's memory can be counted. For that, `memory.stat` has to list its caches apart.
+    counts_kernel_memory: bool,
 }
 
 impl Container {
@@ -142,14 +142,14 @@ impl Gauge for Container {
         let others = number(self.version.heap).saturating_sub(own_heap) + shared;
         let mut own = total.saturating_sub(caches + others);
         // Another program's cached file names could otherwise fill the limit, and lock all clients out.
-        if !self.version.lists_kernel_caches {
+        if !self.version.counts_kernel_memory {
             own = own.min(own_heap);
         }
         Some(Usage { own, others })
     }
 
-    fn counts_sockets(&self) -> bool {
-        self.version.lists_kernel_caches
+    fn counts_kernel_memory(&self) -> bool {
+        self.version.counts_kernel_memory
     }
 }
 
@@ -168,7 +168,7 @@ static VERSIONS: [Version; 2] = [
         heap: "anon",
         cache: "file",
         shared: "shmem",
-        lists_kernel_caches: true,
+        counts_kernel_memory: true,
     },
     // Version 1 does not count socket buffers, neither in the use nor against the limit.
     Version {
@@ -179,7 +179,7 @@ static VERSIONS: [Version; 2] = [
         heap: "total_rss",
         cache: "total_cache",
         shared: "total_shmem",
-        lists_kernel_caches: false,
+        counts_kernel_memory: false,
     },
 ];
 
@@ -189,9 +189,15 @@ const NO_LIMIT: u64 = 1 << 62;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::memory::{ClientCost, Memory};
 
     /// The limit and the use that these files show.
     fn found(groups: &str, files: &[(&str, &str)]) -> Option<(usize, Usage)> {
+        let container = container(groups, files)?;
+        Some((container.limit(), container.usage().unwrap()))
+    }
+
+    fn container(groups: &str, files: &[(&str, &str)]) -> Option<Container> {
         let root = tempfile::tempdir().unwrap();
         let write = |path: &str, text: &str| {
             let path = root.path().join(path);
@@ -203,8 +209,7 @@ mod tests {
         for (file, text) in files {
             write(&format!("sys/fs/cgroup/{file}"), text);
         }
-        let container = Container::below(root.path())?;
-        Some((container.limit(), container.usage().unwrap()))
+        Container::below(root.path())
     }
 
     fn usage(own: usize, others: usize) -> Usage {
@@ -239,6 +244,24 @@ mod tests {
         ];
         let found = found("4:memory:/\n", &files);
         assert_eq!(found, Some((9_000_000, usage(own_heap, 600_000))));
+    }
+
+    #[test]
+    fn sockets_limit_the_clients_also_where_the_group_does_not_count_them() {
+        let is_full = |groups, files: [&str; 2]| {
+            let files = [(files[0], "10000000"), (files[1], "0")];
+            let container = container(groups, &files).unwrap();
+            let memory = Memory::limited(None, container.limit(), Box::new(container));
+            memory.room(1_000).unwrap().is_full(ClientCost::default())
+        };
+        assert!(!is_full("0::/\n", ["memory.max", "memory.current"]));
+        assert!(is_full(
+            "4:memory:/\n",
+            [
+                "memory/memory.limit_in_bytes",
+                "memory/memory.usage_in_bytes"
+            ]
+        ));
     }
 
     #[test]

@@ -112,7 +112,7 @@ impl Memory {
     pub(crate) fn room(&self, connected: usize) -> Option<Room> {
         let limited = self.limited.as_ref()?;
         let mut used = self.used_of(limited) + self.reserved.load(Relaxed);
-        if !limited.gauge.counts_sockets() {
+        if !limited.gauge.counts_kernel_memory() {
             used += connected * IDLE_SOCKETS;
         }
         Some(Room::new(limited.available(), used, connected))

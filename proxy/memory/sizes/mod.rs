@@ -11,7 +11,8 @@
 //! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
 //! receive buffer never does, because its window has been promised to the sender.
 //!
-//! Clients often stall, but a broker nearly always reads. So a large payload for the broker gets large batches at once.
+//! Clients often stall, but a broker nearly always reads. So a large payload from a client nearby gets large batches
+//! at once.
 //!
 //! Empty buffers take no memory, and idle clients must not slow down all later ones. So a quiet direction keeps the
 //! usual sizes without a loan, and a distant sender's window too.
@@ -127,9 +128,13 @@ impl BufferSizes {
     }
 
     /// Lets the next batches hold this rest of a payload, as far as the budget has memory to spare.
+    ///
+    /// A distant sender keeps its batches. Its window grows only between two of them, so a large batch would take
+    /// several round trips through a small window.
     pub(crate) fn prepare_for(&mut self, rest: usize, sink: &impl Socket, budget: &Budget) {
         if let Some(growth) = &mut self.growth
             && self.is_to_broker
+            && growth.flight.is_none()
             && rest > USUAL_BATCH
         {
             growth.enlarge_batches(2 * rest.min(MAX_BATCH), Priority::Spare, sink, budget);
@@ -336,3 +341,6 @@ const READING: usize = 512 << 10;
 /// during sizegate's reads instead of its own writes.
 const VERY_FAST: usize = 8 << 20;
 const HALF_LIFE: Duration = Duration::from_millis(100);
+
+#[cfg(test)]
+mod tests;

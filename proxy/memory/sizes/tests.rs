@@ -1,0 +1,81 @@
+//! How the sizes follow the bytes. The clock stands still, so all bytes are recent.
+
+use tokio::net::{TcpListener, TcpStream};
+
+use super::*;
+use crate::transport::SocketStream;
+
+#[tokio::test(start_paused = true)]
+async fn a_large_upload_from_nearby_gets_large_batches_at_once() {
+    let mut upload = Upload::begin(None).await;
+    upload.next_batch(4 << 20);
+    assert_eq!(upload.sizes.batch(), MAX_BATCH);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_window_of_a_distant_upload_grows_before_it_is_used_up() {
+    let mut upload = Upload::begin(Some(Duration::from_millis(200))).await;
+    let mut read = 0;
+    while read < 1 << 20 {
+        read += upload.next_batch(4 << 20);
+        let next = read + upload.sizes.batch();
+        assert!(2 * next <= upload.receive_size(), "after {read} bytes");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_very_fast_sender_gets_a_window_of_four_batches() {
+    let mut upload = Upload::begin(None).await;
+    let mut read = 0;
+    while read < VERY_FAST {
+        assert!(upload.receive_size() <= 2 * MAX_BATCH, "after {read} bytes");
+        read += upload.next_batch(0);
+    }
+    assert_eq!(upload.receive_size(), 4 * MAX_BATCH);
+}
+
+/// The direction from a client to its broker.
+struct Upload {
+    sizes: BufferSizes,
+    /// Stands for both sockets, which only get their options set.
+    socket: SocketStream,
+    budget: Budget,
+}
+
+impl Upload {
+    /// `distance` is the round trip to a distant client.
+    async fn begin(distance: Option<Duration>) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).await;
+        let socket = SocketStream::Plain(socket.unwrap());
+        let mut sizes = BufferSizes::to_broker();
+        sizes.limit(&socket, &socket);
+        // These two would depend on the kernel.
+        let growth = sizes.growth.as_mut().unwrap();
+        growth.receive = Some(LentSize::new(USUAL_RECEIVE_SIZE));
+        growth.flight = distance.map(|round_trip| Flight {
+            round_trip,
+            since: Instant::now(),
+            bytes: 0,
+        });
+        Self {
+            sizes,
+            socket,
+            budget: Budget::default(),
+        }
+    }
+
+    /// Reads a batch, and begins the next one before this rest of a payload. Returns the bytes read.
+    fn next_batch(&mut self, rest: usize) -> usize {
+        let (socket, budget, read) = (&self.socket, &self.budget, self.sizes.batch());
+        self.sizes.count(read);
+        self.sizes.next_batch(socket, Some(socket), budget);
+        self.sizes.prepare_for(rest, socket, budget);
+        read
+    }
+
+    fn receive_size(&self) -> usize {
+        let growth = self.sizes.growth.as_ref().unwrap();
+        growth.receive.as_ref().unwrap().size
+    }
+}
