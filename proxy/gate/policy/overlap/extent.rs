@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use super::addresses::Address;
 use super::ends::Ends;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
-use crate::policy::pattern::{Pattern, matches_user};
+use crate::policy::pattern::{MQTT_EXCHANGE, Pattern, matches_user};
 use crate::policy::precedence::{Fit, Precedence};
 use crate::policy::rule::{address_of, group_of};
 use crate::policy::rule_set::RuleId;
@@ -110,10 +110,13 @@ impl<'a> Extent<'a> {
         }
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
+        let is_for_keys = |address: &Address| {
+            let keys = self.keys_below_name();
+            address.is_only_for_exchanges()
+                || keys.is_some_and(|it| it.address().is_some_and(|it| it.covers(address)))
+        };
         match narrow.address() {
-            Some(address) if is_bare && address.is_only_for_exchanges() => {
-                best.reading = worst.reading
-            }
+            Some(address) if is_bare && is_for_keys(address) => best.reading = worst.reading,
             Some(address) if address.is_for_no_exchange() => worst.reading = None,
             _ => {}
         }
@@ -207,6 +210,21 @@ impl<'a> Extent<'a> {
             selectors.sort_by_key(|it| std::cmp::Reverse(it.rank()));
         }
         all
+    }
+
+    /// The further messages of a rule for a bare name. In AMQP, `address:shop` also matches `amq.topic/shop.*`.
+    ///
+    /// That pattern matches the MQTT topics `shop/*` too, which the name does not. So all other comparisons leave
+    /// these keys out. For them, the rule has its [worst](Extent::worst) precedence.
+    pub(super) fn keys_below_name(&self) -> Option<Extent<'static>> {
+        let name = address_of(&self.selectors)
+            .filter(|it| it.wildcard().is_none() && !it.text().contains('/'))?;
+        let keys = AddressPattern::new(format!("{MQTT_EXCHANGE}{}.*", name.text())).ok()?;
+        let selectors = self.selectors.iter().map(|selector| match selector {
+            Selector::Address(_) => Selector::Address(keys.clone()),
+            other => other.clone(),
+        });
+        Some(Extent::new(Vec::from_iter(selectors)))
     }
 
     /// What two different selectors of one kind share; `None` if no selectors can name that.

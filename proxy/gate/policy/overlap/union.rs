@@ -187,7 +187,7 @@ impl<'a, 'm> Union<'a, 'm> {
             if theirs == ceiling || is_moot || !rival.is_overtaken(own, stance) {
                 continue;
             }
-            for selectors in own.extent.shared(&rival.entry.extent, self.members) {
+            for selectors in rival.overtaken_parts(own, self.members) {
                 let part = Extent::new(selectors);
                 if theirs > ceiling {
                     if !self.permit_more(own, part, rival, ceiling, lists) {
@@ -366,6 +366,26 @@ impl Rival<'_> {
             && !own.extent.is_apart(&self.entry.extent)
             && (&own.extent.best, own.order) < (&self.entry.extent.worst, self.order)
             && may_precede(&self.entry, stance.cover)
+    }
+
+    /// Selectors for the messages that a candidate takes from it.
+    fn overtaken_parts(&self, own: &Candidate<'_>, members: &Members<'_>) -> Vec<Vec<Selector>> {
+        let (ours, theirs) = (&own.extent, &self.entry.extent);
+        let mut parts = ours.shared(theirs, members);
+        // Without another address, the parts keep the bare name, and so its keys.
+        let (address, other) = (address_of(ours.selectors()), address_of(theirs.selectors()));
+        if address.is_none() || other.is_none() || address == other {
+            return parts;
+        }
+        if let Some(keys) = theirs.keys_below_name() {
+            parts.extend(ours.shared(&keys, members));
+        }
+        if let Some(keys) = ours.keys_below_name()
+            && (&ours.worst, own.order) < (&theirs.worst, self.order)
+        {
+            parts.extend(keys.shared(theirs, members));
+        }
+        parts
     }
 }
 

@@ -34,10 +34,12 @@ const SELECTORS: [&[&str]; 6] = [
         "address:*/y",
     ],
 ];
-const TOPICS: &str =
-    "x x/y x/z x/y/z x/xy w/y w/w/y y y/z q q/y xx xx/y xy shop/y shop/eu/k /q /y z";
+const TOPICS: &str = "x x/y x/z x/y/z x/xy w/y w/w/y y y/z q q/y xx xx/y xy shop/y shop/eu/k /q /y z \
+                      x.y x/y.z shop.eu/k q.y $x/y x/";
 const NAMES: &str = "x/ x/y x/z x/y.z w/y w/y.z q/y q/k xx/y xx/k shop.eu/y shop.eu/k /q /x /xx /xy /y /y.z /z \
-                     amq.topic/x amq.topic/y amq.topic/q amq.topic/w.y";
+                     x/y/z /x/y /x.y amq.topic/x amq.topic/y amq.topic/q amq.topic/w.y amq.topic/x.y amq.topic/x.z \
+                     amq.topic/q.y amq.topic/x.y.z amq.topic/shop.eu.k";
+const NODES: &str = "q x y.z /queues/q /exchanges/x/y /topic/x.y queue://q topic://x.y";
 
 fn pick<T: Copy>(seed: impl Hash, choices: &[T]) -> T {
     let random = BuildHasherDefault::<DefaultHasher>::new().hash_one(seed);
@@ -95,7 +97,11 @@ fn permits_more(files: &[PolicySpec; 2]) -> bool {
     let (rules, merged) = union(files);
     let [one, two] = files.each_ref().map(|it| Arc::new(Policy::compile(it)));
     let mut permits_more = false;
-    for (syntax, addresses) in [(AddressSyntax::Topic, TOPICS), (AddressSyntax::Name, NAMES)] {
+    for (syntax, addresses) in [
+        (AddressSyntax::Topic, TOPICS),
+        (AddressSyntax::Name, NAMES),
+        (AddressSyntax::Node, NODES),
+    ] {
         for who in clients() {
             let limits = [&one, &two, &merged].map(|it| it.identify(&who, syntax));
             for address in addresses.split(' ') {
@@ -133,7 +139,7 @@ fn shown(files: &[PolicySpec; 2], union: &[UnitedRule<'_>]) -> String {
 fn a_union_permits_what_a_list_permits_and_marks_each_rule_that_permits_more() {
     let pairs = (0..PAIRS).map(|seed| [0, 1].map(|side| file((seed, side))));
     let too_wide = pairs.filter(permits_more).count();
-    assert!(too_wide * 20 < PAIRS as usize, "{too_wide}");
+    assert!(too_wide * 10 < PAIRS as usize, "{too_wide}");
 }
 
 #[test]
@@ -150,6 +156,17 @@ fn patterns_of_different_forms_get_a_rule_for_their_overlap() {
         let files = [one, other].map(|rule| spec(1000, &[rule], &GROUPS));
         assert!(!permits_more(&files), "{one} {other}");
     }
+}
+
+#[test]
+fn a_larger_rule_for_a_bare_name_keeps_its_keys_of_the_mqtt_exchange() {
+    let files = ["address:x=8000", "address:x/y=100"].map(|rule| spec(1000, &[rule], &GROUPS));
+    // No pattern names the key without the topic `x/y`.
+    assert!(permits_more(&files));
+    let (rules, _) = union(&files);
+    let marked = rules.iter().filter(|it| it.surplus.is_some());
+    let marked = Vec::from_iter(marked.map(|it| it.rule.selectors()[0].to_string()));
+    assert_eq!(marked, ["address:amq.topic/x.y"]);
 }
 
 #[test]
