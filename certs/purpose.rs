@@ -96,7 +96,7 @@ impl CaFault {
         })
     }
 
-    /// The fault of a certificate whose issuer has this one.
+    /// Converts the fault of an issuer to the fault of a certificate that it has signed.
     pub(crate) fn above(self) -> Self {
         match self {
             Self::Above(_) => self,

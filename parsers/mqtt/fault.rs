@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// Brokers disagree on where such a packet ends: mosquitto refuses the length, RabbitMQ 3 and
-    /// EMQX read more bytes of it.
+    /// EMQX read a longer length field.
     #[error("remaining length of more than 4 bytes")]
     OverlongLength,
     /// A field of a CONNECT, or of the head of a PUBLISH, is longer than the rest of the packet.

@@ -1,6 +1,6 @@
 //! From a stream of bytes to a server's frames.
 //!
-//! The caller may send any part of what it is offered, and reports how much that was. Control frames
+//! The caller may send only some of the offered bytes, and reports how many it sent. Control frames
 //! are offered only between two binary frames, and nothing follows a Close (RFC 6455 §5.5.1).
 
 use super::End;

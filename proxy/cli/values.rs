@@ -223,7 +223,7 @@ pub(super) fn upstream_tls_name(value: &str) -> Result<ServerName<'static>, Stri
         .ok_or_else(|| "expected a name or an address, such as broker.example".to_owned())
 }
 
-/// A user name. An empty one, as from an unset variable, would protect nobody.
+/// A user name. An empty name, as from an unset variable, is an error, because it would protect no user.
 pub(super) fn user(text: &str) -> Result<String, String> {
     match text {
         "" => Err("expected a user name, such as guest".to_owned()),

@@ -32,7 +32,7 @@ pub struct ListenerSettings {
     pub redirect: Option<Redirect>,
     /// The certificate for TLS; none is plain TCP.
     pub tls: Option<Arc<ListenerTls>>,
-    /// The origins whose pages may connect by WebSocket, or any if it is empty; none is no WebSocket.
+    /// The origins of the pages that may connect. An empty list allows all; `None` is a listener without WebSocket.
     pub websocket: Option<Vec<String>>,
 }
 

@@ -116,7 +116,7 @@ impl View {
             let lines = |fit| table.lines(self.row.min(last(table)), self.visible, fitted, fit);
             let shortened = lines(Fit::Shorten);
             let fewest = shortened.len();
-            // No name is cut while there are empty lines for it.
+            // A name is wrapped instead of cut if the terminal has spare lines.
             let mut longer = [Fit::Fold, Fit::Split].into_iter().map(lines);
             let chosen = longer.find(|lines| lines.len() <= fewest + spare);
             let chosen = chosen.unwrap_or(shortened);
@@ -145,7 +145,7 @@ impl View {
         let groups = |heading, groups| tables::groups(heading, groups, self.sort, self.span);
         match page {
             Page::Overview => {
-                // Where nobody logs in, clients say more than users.
+                // If no client has a user name, the table of clients is more useful than the table of users.
                 let has_users = full
                     .report
                     .clients

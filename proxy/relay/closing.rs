@@ -43,7 +43,7 @@ enum ClosingStage {
     HangingUp,
     /// The last output is sent, and the peers have `--linger` to close.
     Lingering,
-    /// Both sockets have been reset. The log line has to wait until there is memory for it.
+    /// Both sockets have been reset. Logging allocates, so the log line waits until the emergency is over.
     Evicted,
     /// The sockets are to be closed.
     Over,

@@ -73,7 +73,7 @@ impl<S: Socket> Directions<S> {
             let (forwarder, sockets) = self.split(from);
             let has_moved = forwarder.run(round, sockets);
             from = from.other();
-            // The other forwarder has not run yet, or it waits and may have been given a reason to go on.
+            // The other forwarder has not run yet, or this move may have unblocked it.
             if is_first_run || has_moved {
                 (is_first_run, idle_runs) = (false, 0);
                 continue;

@@ -1,7 +1,7 @@
 //! One connection, turn by turn, until it ends.
 //!
 //! A turn runs both directions until neither moves, tells [`Closing`] what has happened, and sets the timers. The
-//! pump never ends a connection by itself: it returns when [`Closing`] says so. Only here do sockets, gate and time
+//! pump never ends a connection by itself: it returns when [`Closing`] is over. Only here do sockets, gate and time
 //! meet, which is why the file is long.
 
 use std::future::poll_fn;
@@ -483,7 +483,7 @@ impl<S: Socket> Pump<S> {
         }
     }
 
-    /// The bytes in the broker's socket that a close would put at risk. The kernel would go on sending them, but the
+    /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
     /// broker's next write would reset the connection.
     fn unsent_to_broker(&self) -> u64 {
         match self.directions.socket(Side::Broker) {

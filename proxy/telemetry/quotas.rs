@@ -24,7 +24,7 @@ pub(crate) enum Restraint {
     /// The client waits for a place.
     Held,
     /// No place became free in time.
-    TurnedAway,
+    HoldExpired,
     /// The read-ahead is full. A dry run names a rate whose burst would hold the backlog.
     Overflow(Option<String>),
     /// The connection ended while messages waited. This many received bytes did not reach the broker; none if the
@@ -43,7 +43,7 @@ impl QuotaEvent {
             (Restraint::Held, Mode::DryRun) => ("would-hold", "client would be held"),
             (Restraint::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
             (Restraint::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
-            (Restraint::TurnedAway, _) => ("closed", "held client closed"),
+            (Restraint::HoldExpired, _) => ("closed", "held client closed"),
             (Restraint::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
         };
         let rule = &*self.rule;

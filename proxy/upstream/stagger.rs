@@ -38,7 +38,7 @@ pub(super) async fn first_connected<T, F: Future<Output = Result<T, ConnectError
         next = match timeout(DELAY, poll_fn(|cx| poll_any(&mut running, cx))).await {
             Ok((_, Ok(connected))) => return Ok(connected),
             Ok((address, Err(error))) => {
-                // The address whose ports are used up is the one on which the broker listens.
+                // Local ports run out only towards an address on which the broker listens, so that error is kept.
                 if !cause.lacks_ports() {
                     cause = error;
                 }

@@ -8,7 +8,7 @@ const ONE: &str = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJzZW5zb3IifQ.one";
 const TWO: &str = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJzZW5zb3IifQ.two";
 
 #[test]
-fn a_subject_has_one_allowance_which_a_token_that_may_be_forged_leaves_alone() {
+fn a_subject_has_one_allowance_and_an_unverified_token_does_not_use_it() {
     for (first, second, is_shared) in [
         ((Some("a"), ONE), (Some("b"), TWO), true),
         ((Some("a"), ONE), (None, TWO), true),

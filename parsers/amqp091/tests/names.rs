@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// One field of each type, whose name is the letter of its type. The last two are an array and a
+/// One field of each type, named by the letter of that type. The last two are an array and a
 /// nested table.
 const FIELDS: &[u8] = b"\x01VV\x01tt\x01\x01bb\xFF\x01BB\xFF\
     \x01UU\xFF\xFF\x01uu\xFF\xFF\x01ss\xFF\xFF\

@@ -60,7 +60,8 @@ impl<'a> Recorder<'a> {
     /// messages need.
     ///
     /// This does not count the message, because its sender may still give it up: see
-    /// [`Unfinished`](crate::walk::Unfinished).
+    /// [`Unfinished`](crate::walk::Unfinished). The observer sees it anyway, because a sender that tries again needs
+    /// a limit of that size.
     #[inline(always)]
     pub(crate) fn allowed<'m>(
         &mut self,

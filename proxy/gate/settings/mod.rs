@@ -23,9 +23,9 @@ pub struct Settings {
     pub advertise: Advertise,
     /// AMQP 0-9-1 messages that a publisher sends again after each refusal.
     pub amqp091: Arc<repeats::Repeats>,
-    /// The settings for AMQP 1.0 alone.
+    /// The settings that only AMQP 1.0 uses.
     pub amqp10: amqp10::Settings,
-    /// The settings for MQTT alone.
+    /// The settings that only MQTT uses.
     pub mqtt: mqtt::Settings,
     /// Whether other settings may replace these while connections are open. Gates then keep track of what
     /// only a later limit needs.

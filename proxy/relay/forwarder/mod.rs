@@ -93,7 +93,7 @@ impl<S: Socket> Forwarder<S> {
         let (from, to) = (self.core.from(), self.core.from().other());
         let mut has_moved = false;
         loop {
-            // The steps go on without a receiver, because the gate may still need the sender's answers.
+            // The steps continue without a receiver, because the gate may still need the sender's answers.
             if round.closing.is_unreachable(to) {
                 self.sink.close();
             }
@@ -139,7 +139,7 @@ impl<S: Socket> Forwarder<S> {
         self.poll_receive(need, round, sockets)
     }
 
-    /// Asks the gate for the next step, and begins it. If the gate lacks bytes, this returns what they are for.
+    /// Asks the gate for the next step, and begins it. If the gate needs more bytes first, this returns that need.
     #[inline(always)]
     fn poll_step(
         &mut self,
@@ -215,7 +215,7 @@ impl<S: Socket> Forwarder<S> {
         sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
         if let Some(pacer) = self.core.pacer() {
-            pacer.drained();
+            pacer.input_used_up();
         }
         let (Some(sender), receiver) = sockets.both() else {
             // The broker has not been dialled yet.
@@ -327,7 +327,7 @@ impl<S: Socket> Forwarder<S> {
         if discarded > 0 {
             round.report(ClosingEvent::Discarded(from, discarded));
         }
-        // Reading goes on while the sink is blocked, because some peers read only when they have written all.
+        // Reading continues while the sink is blocked, because some peers read only after they have written everything.
         if round.closing.stream(from) == StreamState::Flushing
             && self
                 .sink

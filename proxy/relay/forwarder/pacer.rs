@@ -241,7 +241,7 @@ impl Pacer {
 
     /// Records that the next bytes have to come from the socket.
     #[inline]
-    pub(super) fn drained(&mut self) {
+    pub(super) fn input_used_up(&mut self) {
         self.tenant.throttle().slow_down();
     }
 

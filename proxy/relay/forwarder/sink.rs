@@ -98,7 +98,7 @@ impl<S: Socket> Sink<S> {
         } else if has_company && self.gathered.len() + bytes.len() <= MAX_GATHERED {
             self.gathered.append(bytes);
         } else {
-            ready!(self.poll_drain(cx, socket.as_deref_mut()));
+            ready!(self.poll_write_held(cx, socket.as_deref_mut()));
             return self.poll_call(socket, |socket, _| Pin::new(socket).poll_write(cx, bytes));
         }
         Poll::Ready(bytes.len())
@@ -132,7 +132,7 @@ impl<S: Socket> Sink<S> {
         cx: &mut Context<'_>,
         mut socket: Option<&mut S>,
     ) -> Poll<()> {
-        ready!(self.poll_drain(cx, socket.as_deref_mut()));
+        ready!(self.poll_write_held(cx, socket.as_deref_mut()));
         if socket.as_ref().is_some_and(|it| !it.is_plain()) {
             ready!(self.poll_call(socket, |socket, _| {
                 Pin::new(socket).poll_flush(cx).map_ok(|()| 1)
@@ -175,7 +175,7 @@ impl<S: Socket> Sink<S> {
 
     /// Writes the bytes in the pipe and the gathered ones.
     #[inline]
-    fn poll_drain(&mut self, cx: &mut Context<'_>, mut socket: Option<&mut S>) -> Poll<()> {
+    fn poll_write_held(&mut self, cx: &mut Context<'_>, mut socket: Option<&mut S>) -> Poll<()> {
         self.is_blocked = false;
         while self.held() > 0 && self.is_open {
             ready!(

@@ -39,7 +39,7 @@ pub(in crate::relay) struct Source {
     habit: Habit,
     /// All bytes that were taken from the socket.
     received: u64,
-    /// The first of them.
+    /// The first bytes that were received.
     first: [u8; FIRST_BYTES],
     /// Why the socket has no further bytes.
     end: Option<Reason>,

@@ -138,7 +138,7 @@ impl Admission {
         let max_hold = self.max_hold;
         let hold = self.hold.take_if(|hold| hold.since.elapsed() >= max_hold)?;
         if hold.is_reported {
-            events.report(Restraint::TurnedAway, Arc::clone(&hold.rule));
+            events.report(Restraint::HoldExpired, Arc::clone(&hold.rule));
         }
         // No request is due from the last standing, so the client does not ask again.
         self.standing = Standing::Accepted;

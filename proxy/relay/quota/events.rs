@@ -42,7 +42,7 @@ impl Events {
             Restraint::Delayed => self.delays.restart_if_over(),
             Restraint::Overflow(_) => self.overflows.restart_if_over(),
             // A connection has each of these once.
-            Restraint::Held | Restraint::TurnedAway | Restraint::Ended(_) => true,
+            Restraint::Held | Restraint::HoldExpired | Restraint::Ended(_) => true,
         };
         self.waiting.push(QuotaEvent {
             restraint,

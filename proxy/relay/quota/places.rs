@@ -23,7 +23,7 @@ pub(super) struct OwnerPlaces {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PlaceRequest {
     pub(super) owner: u64,
-    /// The same for connections that take over from each other.
+    /// Identifies the client. A connection that takes over the session of another has the same holder.
     pub(super) holder: u64,
     pub(super) standing: Standing,
     /// The limit; at least 1.

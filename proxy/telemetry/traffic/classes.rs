@@ -111,7 +111,7 @@ enum Detail {
 }
 
 impl Detail {
-    /// A message gets the first detail that has room for it.
+    /// From the finest to the coarsest. A message is classed at the first level of detail that still has room.
     const ALL: [Self; 5] = [
         Self::Exact,
         Self::Shape,

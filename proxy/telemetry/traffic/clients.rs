@@ -115,8 +115,8 @@ struct ListedClient {
     index: usize,
     /// The address of its latest connection.
     peer: IpAddr,
-    /// The difference between its weight and its bytes: what it is assumed to have sent before it was
-    /// listed, less what it sent long ago.
+    /// Its weight minus its counted bytes. The weight adds an estimate of the bytes from before the client was
+    /// listed, and leaves out the bytes that it sent long ago.
     handicap: i64,
     history: Box<[History; 2]>,
 }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::{ConnectionFields, bounded};
 
-/// A message that was noted. Further ones of the same user and address are counted with it.
+/// A message that was noted. Later messages of the same user and address are counted in the same entry.
 #[derive(Clone, Debug)]
 pub struct NotedMessage {
     /// The client that sent or receives it.

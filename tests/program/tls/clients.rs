@@ -82,7 +82,7 @@ fn a_client_without_a_trusted_certificate_is_rejected_with_an_alert() {
 }
 
 #[test]
-fn an_optional_certificate_must_be_valid_and_alone_gives_its_name() {
+fn an_optional_certificate_must_be_valid_and_its_name_cannot_be_claimed_without_it() {
     let certificates = Certificates::new();
     let flags = [
         &SERVER[..],

@@ -24,8 +24,8 @@ pub(super) struct Dialect {
     pub(super) frame_len: fn(Side, &[u8]) -> Option<usize>,
     /// Whether a peer reuses an identifier without waiting for the answer.
     pub(super) hurries: fn(&[Vec<u8>; 2]) -> bool,
-    /// Returns the received bytes whose position does not depend on cuts. The gate inserts its own
-    /// frames at the next frame boundary.
+    /// Returns the received bytes without the kinds of frame that the gate inserts. It inserts them at the next
+    /// frame boundary, so their position depends on how the input was cut.
     pub(super) steady: fn(&[u8]) -> Vec<u8>,
     /// The gate's heartbeat, if cuts can decide whether it is due. A detach that is sent before the last
     /// bytes of a refused frame are dropped does not replace the heartbeat for these bytes.

@@ -17,7 +17,8 @@ use crate::walk::{Leftover, arrived};
 #[derive(Debug, Default)]
 pub(super) struct RefusedContents {
     channels: BTreeSet<Channel>,
-    /// Whether the next frame is the method of one of them. A refusal that closes the connection leaves it unread.
+    /// Whether the next frame is the method of a refused content. A refusal that closes the connection leaves
+    /// that method unread.
     is_method_next: bool,
 }
 

@@ -147,8 +147,8 @@ impl Connection {
         self.guard.settings().may_change || self.guard.heeds_addresses(Side::Broker)
     }
 
-    /// Whether sizegate knows which deliveries are acknowledged. It must know that to answer the broker. The jobs
-    /// of workers need it too, but for them alone no connection is taken to its ceiling.
+    /// Whether sizegate knows which deliveries are acknowledged. It must know that to answer the broker.
+    /// Watching the jobs of workers needs it too, but that watch stops before the connection reaches its ceiling.
     #[inline]
     pub(super) fn follows_consumers(&self) -> bool {
         self.answers_broker || self.watches_jobs
@@ -162,7 +162,7 @@ impl Connection {
         if !self.follows_consumers() {
             return Ok(());
         }
-        // The names of queues and the prefetches alone never take a connection to its ceiling.
+        // Queue names and prefetches are kept only below half the ceiling, so that they never end a connection.
         let has_room = self.kept < Self::MOST_KEPT / 2;
         let keeps_queue = self.needs_queues() && has_room;
         let Some(state) = self.channels.get_mut(&channel) else {

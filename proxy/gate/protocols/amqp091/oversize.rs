@@ -205,7 +205,7 @@ impl Connection {
             is_forwarded_in_part: false,
             blocks_its_consumer: false,
         };
-        // Closing the channel is this protocol's way to do each of them.
+        // In this protocol, every kind of escalation closes the channel.
         self.guard.escalation(publish).is_some()
     }
 

@@ -2,7 +2,7 @@
 //!
 //! In a transaction, sizegate's reject takes effect with the client's next commit. Until then the refused delivery
 //! counts against the prefetch. A client commits after it has received something, so a consumer whose prefetch is full
-//! of refused deliveries would wait for ever. sizegate must not commit for it, so it closes the channel.
+//! of refused deliveries would wait for ever. sizegate must not commit on its behalf, so it closes the channel.
 //!
 //! That is the last resort, because the broker then keeps the message, and it blocks the next consumer too. With a
 //! prefetch of 2 and one refused delivery, the next message still arrives, and its commit removes both.

@@ -6,9 +6,8 @@
 //! | `liveness`, `logins` | The broker keeps what it knew: signs of life, and which clients are local. |
 //! | `answers`, `refused_ahead` | A refusal makes no peer hang and harms no other message. |
 //! | `judging` | Nothing passes that could be part of an uncounted message. |
-//! | `observing` | What only observes harms nobody. |
-//! | `traces`, `losses` | No message vanishes without a trace. |
-//! | `traces`, `observed` | No message vanishes without a trace. |
+//! | `observing` | A dry run, or a gate without limits, harms no client. |
+//! | `traces`, `losses`, `observed` | No message vanishes without a trace. |
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
@@ -150,7 +149,7 @@ mod observing {
     use super::*;
 
     #[test]
-    fn observing_cuts_nobody() {
+    fn observing_ends_no_connection() {
         for terms in OBSERVING {
             for protocol in ALL {
                 let mut gate = accepted(terms, protocol, "alice");

@@ -5,7 +5,7 @@ use crate::contract::{Meter, Step, VerdictKind};
 use crate::internal::{JudgedMessage, Observer, Recorder, RuleId, SetBy};
 use crate::protocols::mqtt::MessageSize;
 
-/// Keeps what it is shown, and then asks for messages from this size.
+/// An observer that records each message, and then asks only for messages of at least the second field's size.
 struct Shown(Vec<(SetBy, VerdictKind, u64)>, u64);
 
 impl Observer for Shown {

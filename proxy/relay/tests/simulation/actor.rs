@@ -23,7 +23,7 @@ pub(super) struct Actor {
     /// The received part of a WebSocket frame; none without WebSocket.
     frame: Option<Vec<u8>>,
     output: VecDeque<u8>,
-    /// All bytes of its speaker, and all bytes for it, without TLS and WebSocket.
+    /// All bytes that its speaker has sent and received, without the framing of TLS and WebSocket.
     pub(super) said: Vec<u8>,
     pub(super) heard: Vec<u8>,
     /// Whether it is still to pause within its flood.

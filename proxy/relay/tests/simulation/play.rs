@@ -159,7 +159,7 @@ impl Played<'_> {
             // A held client is not woken for its login, but asks again after 50 ms.
             let since_hold = self.start.elapsed().checked_sub(self.scene.hold());
             let may_ask = !self.scene.hold().is_zero() && since_hold.is_some_and(|it| it <= RETRY);
-            // The end of a shortage wakes nobody either: a rest ends with its timer.
+            // Nor does the end of a shortage wake a task: a rest ends with its timer.
             if self.over.is_none() && !may_ask && self.scene.shortage.is_none() {
                 let calls = self.calls();
                 assert!(!poll() && self.calls() == calls, "a wake-up was lost");
