@@ -151,27 +151,3 @@ async fn a_drain_lets_a_client_complete_its_frame() {
     assert_eq!(rest(&mut bench.client).await, NOTHING);
     expect(&mut broker, second).await;
 }
-
-#[tokio::test(start_paused = true)]
-async fn only_a_message_behind_the_refused_one_counts_as_lost() {
-    let setting = Setting {
-        on_oversize: OnOversize::Close,
-        pipe: 300,
-        ..Setting::default()
-    };
-    for protocol in TestProtocol::with_refusals() {
-        for later_messages in [0, 1] {
-            let (mut bench, broker) = protocol.greeted(setting).await;
-            let sent = protocol.refused.repeat(1 + later_messages);
-            bench.client.write_all(&sent).await.unwrap();
-            // Both peers read their close, so that none of the gate's own bytes is lost.
-            let [mut client, mut broker] = [bench.client, broker];
-            tokio::join!(rest(&mut client), rest(&mut broker));
-            bench.relay.await.unwrap();
-            let lost = later_messages * protocol.refused.len();
-            let series = format!("sizegate_lost_bytes_total{{direction=\"send\"}} {lost}\n");
-            let metrics = bench.shared.metrics.render();
-            assert!(metrics.contains(&series), "{} {lost}", protocol.protocol);
-        }
-    }
-}

@@ -1,7 +1,9 @@
 //! A relay between in-memory pipes, with a paused clock.
 
+mod closing;
 mod ends;
 mod greetings;
+mod losses;
 mod outage;
 mod protocols;
 mod rates;

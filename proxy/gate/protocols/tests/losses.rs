@@ -2,6 +2,7 @@
 
 use super::refused_ahead::first_frames;
 use super::*;
+use crate::contract::{Meter, Step};
 use crate::protocols::testing::TestGate;
 
 const RESET: Ending = Ending {
@@ -39,6 +40,15 @@ fn a_message_that_its_sender_gives_up_is_not_allowed() {
         gate.run_steps();
         assert_is_uncounted(&gate);
     }
+    // The gate closes the connection for the client, so it is asked for further steps.
+    let whole = message("amqp10", Side::Client, 0, 50);
+    let mut gate = ready(LARGE, "amqp10", Side::Client);
+    gate.feed(Side::Client, &whole[..whole.len() - 1]);
+    assert!(gate.gate.client_left());
+    let mut meter = Meter::default();
+    (gate.gate).step(Side::Client, &[], &mut meter, &mut Vec::new());
+    assert_eq!(meter.messages, [[0; 3]; 2]);
+
     let abort = frame(b"\0\x53\x14\xC0\x0B\x0A\x43\x40\x40\x40\x40\x42\x40\x40\x40\x41");
     for (protocol, end) in [
         ("amqp091", close("amqp091")),
@@ -105,6 +115,98 @@ fn the_rest_of_an_allowed_message_and_unreadable_bytes_are_lost() {
         let lost = whole.len() - 500 + unreadable.len();
         assert_eq!(gate.lost(from), lost as u64);
         assert_eq!(gate.meter.messages[from as usize], [0; 3]);
+    }
+}
+
+#[test]
+fn a_refusal_that_closes_loses_nothing_however_its_message_is_cut() {
+    for (protocol, from) in cases() {
+        let terms = Terms::DEFAULT.on_oversize(OnOversize::Close);
+        let mut gate = ready(terms, protocol, from);
+        let refused = refused(protocol, from);
+        refused.chunks(1).for_each(|byte| gate.feed(from, byte));
+        assert_eq!((gate.refused().len(), gate.lost(from)), (1, 0));
+    }
+}
+
+#[test]
+fn a_refusal_that_closes_loses_nothing_if_a_frame_comes_between_method_and_header() {
+    let terms = Terms::DEFAULT.on_oversize(OnOversize::Close);
+    let mut gate = ready(terms, "amqp091", Side::Client);
+    let refused = refused("amqp091", Side::Client);
+    // A frame has 8 bytes besides its payload, whose length ends at byte 6.
+    let (method, content) = refused.split_at(8 + usize::from(refused[6]));
+    for frames in [method, heartbeat("amqp091"), content] {
+        gate.feed(Side::Client, frames);
+    }
+    assert_eq!((gate.refused().len(), gate.lost(Side::Client)), (1, 0));
+}
+
+#[test]
+fn a_message_that_was_judged_with_a_refused_one_is_lost_if_their_steps_are_given_up() {
+    let mut gate = ready(Terms::DEFAULT, "mqtt", Side::Client);
+    let [refused, next] =
+        [200, 50].map(|len| packet(0x30, &[b"\0\x01t", &[0; 200][..len]].concat()));
+    let input = [&refused[..], &next].concat();
+    let step = (gate.gate).step(Side::Client, &input, &mut Meter::default(), &mut Vec::new());
+    assert_eq!(step, Step::Withhold(refused.len() as u64));
+    let lost = gate.gate.discard(Side::Client, Some(step), &input);
+    assert_eq!(lost, next.len() as u64);
+}
+
+#[test]
+fn a_message_behind_a_refused_one_is_allowed_with_its_last_byte() {
+    for (protocol, from) in cases() {
+        let mut gate = ready(Terms::DEFAULT, protocol, from);
+        let [second, third] = [1, 2].map(|number| message(protocol, from, number, 50));
+        let (first, last) = second.split_at(second.len() - 10);
+        gate.feed(from, &[&refused(protocol, from), first].concat());
+        assert_eq!(gate.meter.messages[from as usize], [0, 1, 0]);
+        gate.feed(from, &[last, &third].concat());
+        assert_eq!(gate.meter.messages[from as usize], [2, 1, 0]);
+    }
+}
+
+#[test]
+fn a_close_is_no_loss() {
+    for (protocol, from) in cases() {
+        let mut gate = ready(Terms::DEFAULT, protocol, from);
+        gate.cut(from, RESET);
+        gate.feed(from, &close(protocol));
+        assert_eq!(gate.lost(from), 0);
+    }
+}
+
+#[test]
+fn every_method_with_a_content_is_a_loss() {
+    // basic.publish, basic.return, basic.deliver and basic.get-ok.
+    for id in [40, 50, 60, 71] {
+        let mut gate = ready(Terms::DEFAULT, "amqp091", Side::Broker);
+        let method = on_channel(&[0, 60, 0, id]);
+        gate.cut(Side::Broker, RESET);
+        gate.feed(Side::Broker, &method);
+        assert_eq!(gate.lost(Side::Broker), method.len() as u64, "{id}");
+    }
+}
+
+#[test]
+fn all_bytes_of_a_stream_that_is_no_longer_read_are_lost() {
+    for (protocol, from) in cases() {
+        let mut gate = ready(Terms::DEFAULT.mode(Mode::DryRun), protocol, from);
+        gate.forwards(from, malformed(protocol));
+        gate.cut(from, RESET);
+        gate.feed(from, heartbeat(protocol));
+        assert_eq!(gate.lost(from), heartbeat(protocol).len() as u64);
+    }
+}
+
+#[test]
+fn bytes_that_are_dropped_unseen_between_two_frames_are_lost() {
+    for (protocol, from) in cases() {
+        let mut gate = ready(Terms::DEFAULT, protocol, from);
+        gate.cut(from, RESET);
+        gate.feed(from, &[]);
+        assert_eq!(gate.gate.lost_of(from, &[], 100), 100);
     }
 }
 

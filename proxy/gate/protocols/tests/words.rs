@@ -271,7 +271,7 @@ pub(super) fn close(protocol: &str) -> Vec<u8> {
 }
 
 /// An AMQP 0-9-1 method on channel 1.
-fn on_channel(payload: &[u8]) -> Vec<u8> {
+pub(super) fn on_channel(payload: &[u8]) -> Vec<u8> {
     let mut frame = method(payload);
     frame[2] = 1;
     frame

@@ -23,6 +23,7 @@ mod slow_broker;
 mod speakers;
 mod stream;
 mod transports;
+mod unseen_loss;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;

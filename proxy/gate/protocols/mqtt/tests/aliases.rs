@@ -130,6 +130,32 @@ fn an_alias_among_properties_that_are_too_long_to_keep_is_read_as_they_arrive() 
 }
 
 #[test]
+fn a_message_with_properties_is_allowed_with_its_last_byte() {
+    for message in [aliased("t", 1, b"xy"), with_long_properties("t", b"xy")] {
+        let mut gate = accepting_aliases(Terms::DEFAULT.limits([3_000; 2]));
+        let (first, last) = message.split_at(message.len() - 1);
+        gate.forwards(Client, first);
+        assert_eq!(gate.meter.messages[Client as usize], [0; 3]);
+        gate.forwards(Client, last);
+        assert_eq!(gate.meter.messages[Client as usize], [1, 0, 0]);
+    }
+}
+
+#[test]
+fn the_rest_of_long_properties_is_lost_unless_their_message_is_refused() {
+    let long = with_long_properties("t", b"xy");
+    for (limit, is_allowed) in [(3_000, true), (2_000, false)] {
+        let mut gate = accepting_aliases(Terms::DEFAULT.limits([limit; 2]));
+        gate.feed(Client, &long[..1_500]);
+        gate.cut(Client, Ending::ours(Reason::Reset));
+        gate.feed(Client, &long[1_500..]);
+        let missing = long.len() - gate.sent_to(Broker).len();
+        let lost = if is_allowed { missing } else { 0 };
+        assert_eq!(gate.lost(Client), lost as u64);
+    }
+}
+
+#[test]
 fn an_answer_is_not_sent_within_long_properties() {
     let terms = Terms::DEFAULT.limits([100, 3_000]);
     let mut gate = accepting_aliases(terms);

@@ -5,6 +5,7 @@ mod closing;
 mod credit;
 mod detaching;
 mod limits;
+mod losses;
 mod presettled;
 mod refusals;
 mod transactions;
