@@ -113,6 +113,13 @@ async fn a_drained_client_that_stays_is_cut_after_linger() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_idle_connection_does_not_wait_for_the_end_of_the_drain() {
+    let (bench, _broker) = Setting::default().connected(CONNECT_V5, CONNACK_V5).await;
+    bench.shared.lifecycle.begin_drain(LINGER * 4);
+    assert_eq!(bench.ended().await, LINGER);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_drain_closes_unidentified_clients_at_once() {
     for said in [&b""[..], &CONNECT_V311[..1], &CONNECT_V311[..13]] {
         let mut bench = Setting::default().start();

@@ -2,6 +2,7 @@
 
 use gate::policy::{Quota, QuotaKind, Quotas};
 
+use super::losses::lost_bytes;
 use super::*;
 use crate::memory::Memory;
 
@@ -134,6 +135,19 @@ async fn only_the_bytes_of_messages_that_have_passed_are_charged() {
     drop(bench.client);
     assert_eq!(rest(&mut broker).await, input);
     assert_eq!(waits(&shared).await, [0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_is_lost_when_its_broker_has_closed() {
+    let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);
+    let (mut bench, mut broker) = tenant(&shared).await;
+    bench.client.write_all(&SMALL.repeat(10)).await.unwrap();
+    sleep(SECOND / 10).await;
+    broker.shutdown().await.unwrap();
+    let arrived = rest(&mut broker).await.len();
+    bench.relay.await.unwrap();
+    assert!(arrived <= 2 * SMALL.len(), "{arrived} bytes");
+    assert_eq!(lost_bytes(&shared, "send"), 10 * SMALL.len() - arrived);
 }
 
 #[tokio::test(start_paused = true)]
