@@ -120,8 +120,11 @@ impl Actor {
         if is_over {
             self.close();
         }
-        self.socket
-            .with(|it| it.calls > calls || self.reads && !it.unread.is_empty())
+        self.socket.with(|it| {
+            // The dice may have skipped the read. An unread end must not wait for a long pause either.
+            let has_input = !it.unread.is_empty() || it.fin.or(it.reset).is_some();
+            it.calls > calls || self.reads && has_input
+        })
     }
 
     /// Returns whether the stream has ended.

@@ -39,79 +39,90 @@ impl Reach {
         let unlisted = self
             .0
             .keys()
-            .filter(|case| MIN_REACH.iter().all(|(listed, _)| listed != case));
-        assert_eq!(Vec::from_iter(unlisted), [""; 0], "cases without a floor");
+            .filter(|case| USUAL_REACH.iter().all(|(listed, _)| listed != case));
+        assert_eq!(
+            Vec::from_iter(unlisted),
+            [""; 0],
+            "cases without a usual number"
+        );
         let reached = |case: &str| self.0.get(case).copied().unwrap_or(0);
-        let rare = MIN_REACH
+        let rare = USUAL_REACH
             .iter()
-            .filter(|(case, least)| reached(case) < least * (seeds / 1_000));
+            .filter(|(case, usual)| reached(case) < least(usual * (seeds / 1_000)));
         let rare = Vec::from_iter(rare.map(|(case, _)| (case, reached(case))));
         assert!(rare.is_empty(), "too rare in {seeds} seeds: {rare:?}");
     }
 }
 
-/// How many of 1,000 seeds have to reach each case: about half as many as do on average.
-const MIN_REACH: &[(&str, u64)] = &[
-    ("a client leaves a debt", 40),
-    ("a close follows permitted messages", 16),
-    ("a detach drops messages in flight", 23),
-    ("a detach: amqp091", 21),
-    ("a detach: amqp10", 9),
-    ("a dial fails: loop", 2),
-    ("a dial fails: refused", 3),
-    ("a dial fails: timeout", 6),
-    ("a dial succeeds at a later attempt", 12),
-    ("a dry run would delay or hold", 27),
-    ("a dry run would refuse: amqp091", 21),
-    ("a dry run would refuse: amqp10", 18),
-    ("a dry run would refuse: mqtt", 35),
-    ("a login is held", 32),
-    ("a login is held too long", 27),
-    ("a message arrives after a detach", 17),
-    ("a rate is kept beyond its burst: Bytes", 4),
-    ("a rate is kept beyond its burst: Messages", 10),
-    ("a rule is not reached", 22),
-    ("a silent client is given up", 23),
-    ("all arrives after a batched discard: amqp091", 4),
-    ("all arrives after a batched discard: amqp10", 2),
-    ("all arrives after a batched discard: mqtt", 6),
-    ("all arrives after a discard", 19),
-    ("all arrives after a splice: amqp091", 6),
-    ("all arrives after a splice: amqp10", 8),
-    ("all arrives after a splice: mqtt", 25),
-    ("all arrives around a refusal: amqp091", 26),
-    ("all arrives around a refusal: amqp10", 12),
-    ("all arrives around a refusal: mqtt", 5),
-    ("all arrives around a refusal: mqtt 3.1.1", 6),
-    ("all arrives over Tcp", 94),
-    ("all arrives over Tls", 25),
-    ("all arrives over WebSocket", 17),
-    ("all arrives where splicing fails", 9),
-    ("an end begins during a dial", 12),
-    ("an end is passed on: Alarm", 38),
-    ("an end is passed on: BrokerDrops", 18),
-    ("an end is passed on: BrokerExits", 22),
-    ("an end is passed on: BrokerReboots", 9),
-    ("an end is passed on: BrokerVanishes", 20),
-    ("an end is passed on: Calm", 166),
-    ("an end is passed on: ClientCloses", 16),
-    ("an end is passed on: ClientExits", 25),
-    ("an end is passed on: ClientHangs", 24),
-    ("an end is passed on: ClientResets", 20),
-    ("an end is passed on: ClientTimesOut", 23),
-    ("an end is passed on: ClientVanishes", 29),
-    ("an end is passed on: Shutdown", 36),
-    ("an idle connection is shut down", 7),
-    ("lost bytes account for several missing messages", 3),
-    ("lost bytes account for several uncounted messages", 14),
-    ("the last messages arrive: BrokerExits", 10),
-    ("the last messages arrive: BrokerReboots", 3),
-    ("the last messages arrive: BrokerVanishes", 13),
-    ("the last messages arrive: ClientCloses", 11),
-    ("the last messages arrive: ClientExits", 14),
-    ("the last messages arrive: ClientHangs", 18),
-    ("the last messages arrive: ClientResets", 13),
-    ("the last messages arrive: ClientTimesOut", 10),
-    ("the last messages arrive: ClientVanishes", 18),
-    ("the last messages arrive: Shutdown", 6),
+/// The fewest scenes that have to reach a case: half the expected number. A small number varies more by chance, so
+/// it may fall short by three standard deviations, but not to zero. So 100 expected scenes need 50, and 16 need 4.
+fn least(expected: u64) -> u64 {
+    let by_chance = expected.saturating_sub(3 * expected.isqrt());
+    by_chance.min(expected / 2).max(expected.min(1))
+}
+
+/// How many of 1,000 seeds reach each case on average. `--nocapture` prints the numbers of a run.
+const USUAL_REACH: &[(&str, u64)] = &[
+    ("a client leaves a debt", 88),
+    ("a close follows permitted messages", 35),
+    ("a detach drops messages in flight", 38),
+    ("a detach: amqp091", 25),
+    ("a detach: amqp10", 24),
+    ("a dial fails: loop", 11),
+    ("a dial fails: refused", 7),
+    ("a dial fails: timeout", 8),
+    ("a dial succeeds at a later attempt", 29),
+    ("a dry run would delay or hold", 60),
+    ("a dry run would refuse: amqp091", 37),
+    ("a dry run would refuse: amqp10", 40),
+    ("a dry run would refuse: mqtt", 74),
+    ("a login is held", 76),
+    ("a login is held too long", 51),
+    ("a message arrives after a detach", 18),
+    ("a rate is kept beyond its burst: Bytes", 20),
+    ("a rate is kept beyond its burst: Messages", 25),
+    ("a rule is not reached", 37),
+    ("a silent client is given up", 46),
+    ("all arrives after a batched discard: amqp091", 6),
+    ("all arrives after a batched discard: amqp10", 6),
+    ("all arrives after a batched discard: mqtt", 13),
+    ("all arrives after a discard", 36),
+    ("all arrives after a splice: amqp091", 11),
+    ("all arrives after a splice: amqp10", 18),
+    ("all arrives after a splice: mqtt", 44),
+    ("all arrives around a refusal: amqp091", 33),
+    ("all arrives around a refusal: amqp10", 32),
+    ("all arrives around a refusal: mqtt", 13),
+    ("all arrives around a refusal: mqtt 3.1.1", 8),
+    ("all arrives over Tcp", 177),
+    ("all arrives over Tls", 41),
+    ("all arrives over WebSocket", 36),
+    ("all arrives where splicing fails", 22),
+    ("an end begins during a dial", 21),
+    ("an end is passed on: Alarm", 72),
+    ("an end is passed on: BrokerDrops", 44),
+    ("an end is passed on: BrokerExits", 45),
+    ("an end is passed on: BrokerReboots", 18),
+    ("an end is passed on: BrokerVanishes", 39),
+    ("an end is passed on: Calm", 317),
+    ("an end is passed on: ClientCloses", 46),
+    ("an end is passed on: ClientExits", 47),
+    ("an end is passed on: ClientHangs", 51),
+    ("an end is passed on: ClientResets", 44),
+    ("an end is passed on: ClientTimesOut", 46),
+    ("an end is passed on: ClientVanishes", 48),
+    ("an end is passed on: Shutdown", 87),
+    ("an idle connection is shut down", 19),
+    ("lost bytes account for several missing messages", 5),
+    ("lost bytes account for several uncounted messages", 33),
+    ("the last messages arrive: BrokerExits", 25),
+    ("the last messages arrive: BrokerReboots", 12),
+    ("the last messages arrive: BrokerVanishes", 22),
+    ("the last messages arrive: ClientCloses", 35),
+    ("the last messages arrive: ClientExits", 28),
+    ("the last messages arrive: ClientHangs", 31),
+    ("the last messages arrive: ClientResets", 25),
+    ("the last messages arrive: ClientTimesOut", 25),
+    ("the last messages arrive: ClientVanishes", 27),
+    ("the last messages arrive: Shutdown", 20),
 ];

@@ -27,6 +27,7 @@ pub(super) fn scene(seed: u64) -> Scene {
         56..59 => close(&mut scene, &mut dice),
         59..64 => backlog(&mut scene, &mut dice),
         64..66 => idle_shutdown(&mut scene),
+        66..68 => byte_rate(&mut scene),
         _ => {}
     }
     scene.advertise = dice.pick(&[Advertise::Largest, Advertise::Largest, Advertise::Nothing]);
@@ -236,6 +237,14 @@ fn backlog(scene: &mut Scene, dice: &mut Dice) {
     } else {
         scene.rules = vec![(QuotaKind::Messages, 2)];
     }
+}
+
+/// A client that sends three times the burst of its byte rate, and stays until all has passed.
+fn byte_rate(scene: &mut Scene) {
+    (scene.rules, scene.mode) = (vec![(QuotaKind::Bytes, 20_000)], Mode::Enforce);
+    (scene.messages, scene.limit) = ([vec![3_000; 20], vec![100; 3]], 60_000);
+    (scene.end, scene.reserves, scene.rival) = (SceneEnd::Calm, false, Duration::ZERO);
+    scene.reloads.clear();
 }
 
 fn idle_shutdown(scene: &mut Scene) {
