@@ -10,7 +10,7 @@ use crate::settings::repeats::{Attempt, MAX_PAUSE, PublisherKey};
 pub(super) struct Streak {
     /// The nacks since the last forwarded publish or pause.
     count: u32,
-    /// Whether the client was removed from [`Repeats`] since the last nack, so that no lock is needed.
+    /// Whether the client was removed from `Repeats` since the last nack, so that no lock is needed.
     is_cleared: bool,
     /// When the count ends; none before the end of the turn of the last nack.
     expires: Option<Instant>,
