@@ -10,6 +10,7 @@
 //! ```
 
 use super::ends::{Ends, WILDCARDS};
+use super::keys::keys_without_topics;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_levels};
 use crate::policy::pattern::MQTT_EXCHANGE;
 use crate::policy::{AddressPattern, AddressSyntax};
@@ -53,7 +54,8 @@ enum Reach {
 impl Address {
     pub(super) fn new(pattern: &AddressPattern) -> Self {
         let (mut spellings, mut keys) = (Vec::new(), Vec::new());
-        for (reading, _) in pattern.readings(AddressSyntax::Name) {
+        let readings = pattern.readings(AddressSyntax::Name).map(|(it, _)| it);
+        for reading in readings.chain(keys_without_topics(pattern)) {
             for text in [reading.with_hash().into_owned(), reading.canonical()] {
                 let text = text.rsplit("://").next().unwrap_or_default();
                 let whole = with_slashes(text) + "/";

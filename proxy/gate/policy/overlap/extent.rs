@@ -10,8 +10,9 @@ use std::ops::RangeInclusive;
 
 use super::addresses::Address;
 use super::ends::Ends;
+use super::keys::keys_without_topics;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
-use crate::policy::pattern::{MQTT_EXCHANGE, Pattern, matches_user};
+use crate::policy::pattern::{Pattern, matches_user};
 use crate::policy::precedence::{Fit, Precedence};
 use crate::policy::rule::{address_of, group_of};
 use crate::policy::rule_set::RuleId;
@@ -111,7 +112,7 @@ impl<'a> Extent<'a> {
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
         let is_for_keys = |address: &Address| {
-            let keys = self.keys_below_name();
+            let keys = self.for_keys_without_topics();
             address.is_only_for_exchanges()
                 || keys.is_some_and(|it| it.address().is_some_and(|it| it.covers(address)))
         };
@@ -212,14 +213,10 @@ impl<'a> Extent<'a> {
         all
     }
 
-    /// The further messages of a rule for a bare name. In AMQP, `address:shop` also matches `amq.topic/shop.*`.
-    ///
-    /// That pattern matches the MQTT topics `shop/*` too, which the name does not. So all other comparisons leave
-    /// these keys out. For them, the rule has its [worst](Extent::worst) precedence.
-    pub(super) fn keys_below_name(&self) -> Option<Extent<'static>> {
-        let name = address_of(&self.selectors)
-            .filter(|it| it.wildcard().is_none() && !it.text().contains('/'))?;
-        let keys = AddressPattern::new(format!("{MQTT_EXCHANGE}{}.*", name.text())).ok()?;
+    /// The same selectors, but for the address's [keys without topics](keys_without_topics), if it has some. For
+    /// these keys, the rule has its [worst](Extent::worst) precedence.
+    pub(super) fn for_keys_without_topics(&self) -> Option<Extent<'static>> {
+        let keys = keys_without_topics(address_of(&self.selectors)?)?;
         let selectors = self.selectors.iter().map(|selector| match selector {
             Selector::Address(_) => Selector::Address(keys.clone()),
             other => other.clone(),

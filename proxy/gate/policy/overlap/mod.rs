@@ -14,6 +14,7 @@ mod addresses;
 mod ends;
 mod extent;
 mod guards;
+mod keys;
 mod lifted;
 mod list;
 mod patterns;

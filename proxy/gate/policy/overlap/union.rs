@@ -372,18 +372,23 @@ impl Rival<'_> {
     fn overtaken_parts(&self, own: &Candidate<'_>, members: &Members<'_>) -> Vec<Vec<Selector>> {
         let (ours, theirs) = (&own.extent, &self.entry.extent);
         let mut parts = ours.shared(theirs, members);
-        // Without another address, the parts keep the bare name, and so its keys.
+        // Without another address, the parts keep the one address, and so all its keys.
         let (address, other) = (address_of(ours.selectors()), address_of(theirs.selectors()));
         if address.is_none() || other.is_none() || address == other {
             return parts;
         }
-        if let Some(keys) = theirs.keys_below_name() {
-            parts.extend(ours.shared(&keys, members));
+        let their_keys = theirs.for_keys_without_topics();
+        // The candidate has its worst precedence for its own keys, and may then come after the rival.
+        let our_keys = ours
+            .for_keys_without_topics()
+            .filter(|_| (&ours.worst, own.order) < (&theirs.worst, self.order));
+        if let Some(keys) = &their_keys {
+            parts.extend(ours.shared(keys, members));
         }
-        if let Some(keys) = ours.keys_below_name()
-            && (&ours.worst, own.order) < (&theirs.worst, self.order)
-        {
-            parts.extend(keys.shared(theirs, members));
+        if let Some(keys) = &our_keys {
+            for theirs in [theirs].into_iter().chain(&their_keys) {
+                parts.extend(keys.shared(theirs, members));
+            }
         }
         parts
     }

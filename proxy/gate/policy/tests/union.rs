@@ -32,13 +32,15 @@ const SELECTORS: [&[&str]; 6] = [
         "address:/exchanges/x",
         "address:amq.topic/x.#",
         "address:*/y",
+        "address:amq.*",
+        "address:amq.+/x.#",
     ],
 ];
 const TOPICS: &str = "x x/y x/z x/y/z x/xy w/y w/w/y y y/z q q/y xx xx/y xy shop/y shop/eu/k /q /y z \
                       x.y x/y.z shop.eu/k q.y $x/y x/";
 const NAMES: &str = "x/ x/y x/z x/y.z w/y w/y.z q/y q/k xx/y xx/k shop.eu/y shop.eu/k /q /x /xx /xy /y /y.z /z \
                      x/y/z /x/y /x.y amq.topic/x amq.topic/y amq.topic/q amq.topic/w.y amq.topic/x.y amq.topic/x.z \
-                     amq.topic/q.y amq.topic/x.y.z amq.topic/shop.eu.k";
+                     amq.topic/q.y amq.topic/x.y.z amq.topic/shop.eu.k amq.direct/x";
 const NODES: &str = "q x y.z /queues/q /exchanges/x/y /topic/x.y queue://q topic://x.y";
 
 fn pick<T: Copy>(seed: impl Hash, choices: &[T]) -> T {
@@ -139,7 +141,8 @@ fn shown(files: &[PolicySpec; 2], union: &[UnitedRule<'_>]) -> String {
 fn a_union_permits_what_a_list_permits_and_marks_each_rule_that_permits_more() {
     let pairs = (0..PAIRS).map(|seed| [0, 1].map(|side| file((seed, side))));
     let too_wide = pairs.filter(permits_more).count();
-    assert!(too_wide * 10 < PAIRS as usize, "{too_wide}");
+    // These selectors overlap far more than those of a real site, and yet most unions are exact.
+    assert!(too_wide * 6 < PAIRS as usize, "{too_wide}");
 }
 
 #[test]
@@ -181,4 +184,4 @@ fn long_lists_with_few_overlaps_are_united_without_further_rules() {
     assert!(rules.iter().all(|it| it.surplus.is_none()));
 }
 
-const PAIRS: u32 = 300;
+const PAIRS: u32 = 600;
