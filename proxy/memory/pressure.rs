@@ -37,7 +37,8 @@ impl Pressure {
         Self::ALL.into_iter().rfind(has_begun).unwrap_or(Self::None)
     }
 
-    /// The use at which the level begins. The gaps hold what peers send between two measurements.
+    /// The use at which the level begins. The gap to the next level is room for the bytes that arrive between two
+    /// measurements.
     pub(super) fn begins_at(self, limit: usize) -> usize {
         let percent = match self {
             Self::None => 0,

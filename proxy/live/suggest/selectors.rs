@@ -144,7 +144,7 @@ pub(super) const SYNTAXES: [AddressSyntax; 3] = [
 ];
 /// Fewer users or clients are few enough for a rule each.
 const MIN_FLEET: usize = 5;
-/// Users whose names are part of their addresses are devices, so fewer of them show a fleet.
+/// A user name within an address is a sign of a device. So fewer such users are enough to count as a fleet.
 const MIN_FLEET_IN_ADDRESS: usize = 3;
 /// The most that the largest message of a fleet may exceed the median, as a factor.
 const MAX_SPREAD: u64 = 4;

@@ -11,8 +11,8 @@
 //! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
 //! receive buffer never does, because its window has been promised to the sender.
 //!
-//! Clients often stall, but a broker nearly always reads. So a large payload from a client nearby gets large batches
-//! at once.
+//! Clients often stall, but a broker nearly always reads. So most of a large payload from a client nearby is read as
+//! one *advance*, instead of many growing batches.
 //!
 //! Empty buffers take no memory, and idle clients must not slow down all later ones. So a quiet direction keeps the
 //! usual sizes without a loan, and a distant sender's window too.
@@ -40,6 +40,8 @@ pub(crate) struct BufferSizes {
 struct Growth {
     /// Two batches.
     batches: LentSize,
+    /// The length of the current batch, if that is an advance.
+    advance: Loan,
     /// None if the kernel sizes the buffer.
     receive: Option<LentSize>,
     /// None for a sender nearby.
@@ -81,10 +83,17 @@ impl BufferSizes {
         self.growth.as_ref().map_or(MIN_BATCH, |it| it.batch())
     }
 
+    /// The length of the current batch, which may be an advance.
+    #[inline]
+    fn length(&self) -> usize {
+        let advance = self.growth.as_ref().map_or(0, |it| it.advance.bytes());
+        self.batch().max(advance)
+    }
+
     /// The bytes that may be read now; 0 if the next batch has to begin first.
     #[inline]
     pub(crate) fn left(&self) -> usize {
-        match self.batch().saturating_sub(self.read as usize) {
+        match self.length().saturating_sub(self.read as usize) {
             0 => 0,
             // Small messages are not cut at the end of a batch.
             left => left.max(MIN_BATCH / 2),
@@ -106,6 +115,7 @@ impl BufferSizes {
             let now = Instant::now();
             Box::new(Growth {
                 batches: LentSize::new(2 * MIN_BATCH),
+                advance: Loan::default(),
                 receive: source.fix_receive_size().map(LentSize::new),
                 flight: source.distance().map(|round_trip| Flight {
                     round_trip,
@@ -122,22 +132,31 @@ impl BufferSizes {
     /// Begins the next batch, because the sink has taken the last one. Before there is a sink, nothing grows.
     pub(crate) fn next_batch<S: Socket>(&mut self, source: &S, sink: Option<&S>, budget: &Budget) {
         let read = std::mem::take(&mut self.read) as usize;
-        if let (Some(growth), Some(sink)) = (&mut self.growth, sink) {
+        let Some(growth) = &mut self.growth else {
+            return;
+        };
+        growth.advance.lower(0);
+        if let Some(sink) = sink {
             growth.grow(read, source, sink, budget);
         }
     }
 
-    /// Lets the next batches hold this rest of a payload, as far as the budget has memory to spare.
+    /// Makes the batch that has just begun an advance on this rest of a payload, if the budget has memory to spare.
     ///
-    /// A distant sender keeps its batches. Its window grows only between two of them, so a large batch would take
-    /// several round trips through a small window.
-    pub(crate) fn prepare_for(&mut self, rest: usize, sink: &impl Socket, budget: &Budget) {
+    /// The advance leaves out the end of the payload, and the sink's socket accepts no more than before. So the gate
+    /// finishes the message only when the broker has taken nearly all of it. Otherwise a refusal or a shutdown could
+    /// end the connection while a slow broker is still far behind.
+    ///
+    /// A distant sender gets no advance. Its window grows only between two batches, so a long one would take several
+    /// round trips through a small window.
+    pub(crate) fn prepare_for(&mut self, rest: usize, budget: &Budget) {
         if let Some(growth) = &mut self.growth
             && self.is_to_broker
             && growth.flight.is_none()
-            && rest > USUAL_BATCH
+            && rest > USUAL_BATCH.max(2 * growth.batch())
         {
-            growth.enlarge_batches(2 * rest.min(MAX_BATCH), Priority::Spare, sink, budget);
+            let wanted = (rest - MIN_BATCH).min(MAX_BATCH);
+            growth.advance.raise(budget, wanted, Priority::Spare);
         }
     }
 
@@ -160,7 +179,7 @@ impl BufferSizes {
     /// The most that the direction holds while its receiver does not read.
     pub(crate) fn held(&self) -> usize {
         let receive = self.growth.as_ref().and_then(|it| it.receive.as_ref());
-        2 * self.batch() + receive.map_or(USUAL_RECEIVE_SIZE, |it| it.size)
+        self.batch() + self.length() + receive.map_or(USUAL_RECEIVE_SIZE, |it| it.size)
     }
 
     /// Whether [`BufferSizes::repay`] may have something to return.
@@ -168,7 +187,7 @@ impl BufferSizes {
     pub(crate) fn has_loan(&self) -> bool {
         self.growth.as_ref().is_some_and(|growth| {
             let lent = growth.receive.as_ref().map_or(0, |it| it.loan.bytes());
-            growth.batches.loan.bytes() > 0 || lent > growth.lasting()
+            growth.batches.loan.bytes() + growth.advance.bytes() > 0 || lent > growth.lasting()
         })
     }
 
@@ -177,6 +196,7 @@ impl BufferSizes {
         let Some(growth) = &mut self.growth else {
             return;
         };
+        growth.advance.lower(0);
         let now = growth.decay();
         let is_slower =
             growth.recent < USUAL_BATCH || growth.wanted_batch().max(USUAL_BATCH) < growth.batch();
@@ -228,15 +248,20 @@ impl Growth {
     }
 
     fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S, budget: &Budget) {
+        // An advance may have taken long, so its bytes count as if they had been read at its beginning.
+        let early = if read > 2 * self.batch() { read } else { 0 };
+        self.recent = self.recent.saturating_add(early);
         let now = self.decay();
-        self.recent = self.recent.saturating_add(read);
+        self.recent = self.recent.saturating_add(read - early);
         // The buffers of a receiver that never reads take the first bytes just as fast.
         let priority = match self.recent {
             READING.. => Priority::High,
             _ => Priority::Low,
         };
         let wanted = 2 * self.wanted_batch();
-        self.enlarge_batches(wanted, priority, sink, budget);
+        if self.batches.enlarge(budget, wanted, priority) {
+            sink.set(SocketOption::MaxUnsent(self.batches.size));
+        }
         let Some(receive) = &mut self.receive else {
             return;
         };
@@ -253,18 +278,6 @@ impl Growth {
         };
         if has_grown {
             source.set(SocketOption::ReceiveSize(receive.size));
-        }
-    }
-
-    fn enlarge_batches(
-        &mut self,
-        wanted: usize,
-        priority: Priority,
-        sink: &impl Socket,
-        budget: &Budget,
-    ) {
-        if self.batches.enlarge(budget, wanted, priority) {
-            sink.set(SocketOption::MaxUnsent(self.batches.size));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! How the sizes follow the bytes. The clock stands still, so all bytes are recent.
+//! How the sizes follow the bytes. The clock stands still unless a test advances it.
 
 use tokio::net::{TcpListener, TcpStream};
 
@@ -6,10 +6,31 @@ use super::*;
 use crate::transport::SocketStream;
 
 #[tokio::test(start_paused = true)]
-async fn a_large_upload_from_nearby_gets_large_batches_at_once() {
+async fn an_advance_takes_a_large_payload_without_its_end() {
+    let mut upload = Upload::begin(None).await;
+    upload.next_batch(500_000);
+    assert_eq!(upload.sizes.left(), 500_000 - MIN_BATCH);
+    assert_eq!(upload.sizes.batch(), MIN_BATCH);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_fast_advance_earns_larger_batches() {
+    for (took, batch) in [(Duration::ZERO, MAX_BATCH / 4), (10 * HALF_LIFE, MIN_BATCH)] {
+        let mut upload = Upload::begin(None).await;
+        upload.next_batch(4 << 20);
+        tokio::time::advance(took).await;
+        upload.next_batch(0);
+        assert_eq!(upload.sizes.left(), batch);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sender_that_stops_within_a_payload_returns_its_advance() {
     let mut upload = Upload::begin(None).await;
     upload.next_batch(4 << 20);
-    assert_eq!(upload.sizes.batch(), MAX_BATCH);
+    assert!(upload.sizes.has_loan());
+    upload.sizes.repay(&upload.socket);
+    assert_eq!(upload.budget.used(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -18,7 +39,7 @@ async fn the_window_of_a_distant_upload_grows_before_it_is_used_up() {
     let mut read = 0;
     while read < 1 << 20 {
         read += upload.next_batch(4 << 20);
-        let next = read + upload.sizes.batch();
+        let next = read + upload.sizes.left();
         assert!(2 * next <= upload.receive_size(), "after {read} bytes");
     }
 }
@@ -67,10 +88,10 @@ impl Upload {
 
     /// Reads a batch, and begins the next one before this rest of a payload. Returns the bytes read.
     fn next_batch(&mut self, rest: usize) -> usize {
-        let (socket, budget, read) = (&self.socket, &self.budget, self.sizes.batch());
+        let (socket, budget, read) = (&self.socket, &self.budget, self.sizes.left());
         self.sizes.count(read);
         self.sizes.next_batch(socket, Some(socket), budget);
-        self.sizes.prepare_for(rest, socket, budget);
+        self.sizes.prepare_for(rest, budget);
         read
     }
 

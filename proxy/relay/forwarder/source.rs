@@ -221,9 +221,8 @@ impl Source {
             }
             self.sizes
                 .next_batch(socket, receiver.as_deref(), memory.budget());
-            if let (Need::Forward(rest), Some(receiver)) = (need, receiver.as_deref()) {
-                self.sizes
-                    .prepare_for(at_most(rest), receiver, memory.budget());
+            if let (Need::Forward(rest), Some(_)) = (need, &receiver) {
+                self.sizes.prepare_for(at_most(rest), memory.budget());
             }
         }
         // This comes after the wait for the sink, so that a stalled direction is still seen as one.

@@ -61,6 +61,7 @@ struct Bench {
 /// The settings of a bench.
 #[derive(Clone, Copy)]
 struct Setting {
+    max_message_size: u64,
     on_oversize: OnOversize,
     on_unknown: OnUnknown,
     /// Whether limits are enforced.
@@ -77,6 +78,7 @@ struct Setting {
 impl Default for Setting {
     fn default() -> Self {
         Self {
+            max_message_size: 500,
             on_oversize: OnOversize::Reject,
             on_unknown: OnUnknown::Close,
             mode: Mode::Enforce,
@@ -92,7 +94,7 @@ impl Setting {
     /// The context for relays with these settings.
     fn shared(self) -> Arc<RelayContext> {
         let policy = Policy::new(
-            Limit::new(ByteSize(500), "--max-message-size"),
+            Limit::new(ByteSize(self.max_message_size), "--max-message-size"),
             Limit::new(ByteSize(0), "--max-receive-size"),
             self.on_oversize,
             self.mode,

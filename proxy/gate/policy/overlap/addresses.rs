@@ -243,7 +243,7 @@ impl Path {
 
     /// A quick test for a filter that cannot cover another one. It allocates nothing, which keeps long lists fast.
     fn names_another_level_than(&self, narrow: &Self) -> bool {
-        // Among topics alone, a dot would begin a level too.
+        // If only topics are compared, a dot begins a level too.
         if !self.is_filter || !narrow.is_filter || narrow.reach == Reach::Topics {
             return false;
         }
@@ -298,7 +298,7 @@ impl Path {
         }
     }
 
-    /// The same path for comparisons within a reach. Among topics alone, dots and slashes are the same.
+    /// The same path for comparisons within a reach. In topics, dots and slashes are the same.
     fn spelt_for(&self, reach: Reach) -> Self {
         let text = match reach {
             Reach::Topics => with_slashes(&self.text),

@@ -25,7 +25,7 @@ pub struct RulesInForce<'a> {
 
 /// The search for the guards of one new rule.
 struct Search<'a> {
-    /// The rules in force that share messages with it.
+    /// The rules in force that share messages with the new rule.
     entries: Vec<Entry<'a>>,
     members: &'a Members<'a>,
 }

@@ -39,7 +39,7 @@ pub(super) fn cover<'l, 'a>(
     })
 }
 
-/// The largest size of the rules that match all messages of an extent, and may each be the first for some of them.
+/// The largest size among the rules that cover an extent. A rule that another one always outranks does not count.
 pub(super) fn most_permitted(
     list: &[Entry<'_>],
     extent: &Extent<'_>,

@@ -133,7 +133,7 @@ struct Stance<'l, 'a> {
     is_undisturbed: bool,
     /// The first rule that matches all these messages.
     cover: Option<&'l Entry<'a>>,
-    /// The size that the list permits to all of them, apart from its rivals.
+    /// The size that the list permits to all these messages, apart from its rivals.
     permits: u64,
     /// A rival with a smaller size, from which the candidate still takes messages.
     smaller: Option<&'a Rule>,

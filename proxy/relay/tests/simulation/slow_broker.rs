@@ -7,12 +7,35 @@ use super::network::SimSocket;
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_lingers_for_as_long_as_its_broker_reads() {
-    all_arrives(Cause::Refusal, Duration::ZERO).await;
+    all_arrives(&small_messages(), Cause::Refusal, Duration::ZERO).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_waits_for_a_broker_that_pauses() {
-    all_arrives(Cause::Shutdown, 2 * LINGER).await;
+    all_arrives(&small_messages(), Cause::Shutdown, 2 * LINGER).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_waits_until_a_pausing_broker_has_read_the_large_message_before_it() {
+    all_arrives(&message(LIMIT - 100), Cause::Refusal, 2 * LINGER).await;
+}
+
+/// Few enough to fit into the broker's socket at once.
+fn small_messages() -> Vec<u8> {
+    message(1).repeat(100)
+}
+
+/// A PUBLISH of MQTT 5 with a payload of this length.
+fn message(payload: usize) -> Vec<u8> {
+    let (mut packet, mut remaining) = (vec![0x30], 4 + payload);
+    while remaining >= 0x80 {
+        packet.push(remaining as u8 | 0x80);
+        remaining >>= 7;
+    }
+    packet.push(remaining as u8);
+    packet.extend(b"\0\x01t\0");
+    packet.resize(packet.len() + payload, b'x');
+    packet
 }
 
 /// What ends the connection.
@@ -22,14 +45,15 @@ enum Cause {
 }
 
 /// The broker reads nothing for `pause`, and then needs several times `--linger` for the client's messages.
-async fn all_arrives(cause: Cause, pause: Duration) {
+async fn all_arrives(messages: &[u8], cause: Cause, pause: Duration) {
     let shared = Setting {
+        max_message_size: LIMIT as u64,
         on_oversize: OnOversize::Close,
         ..Setting::default()
     }
     .shared();
-    let (mut client, near_client) = duplex(64 << 10);
-    let [near_broker, mut broker] = SimSocket::pair([10_000, WINDOW]);
+    let (mut client, near_client) = duplex(4 * LIMIT);
+    let [near_broker, mut broker] = SimSocket::pair([10_000, messages.len() / READS]);
     let dial = || async {
         let socket = Box::new(near_broker.clone());
         Ok(TestStream::over(socket, near_broker.clone(), None))
@@ -41,11 +65,10 @@ async fn all_arrives(cause: Cause, pause: Duration) {
         broker.write_all(CONNACK_V5).await.unwrap();
         broker.carry(usize::MAX);
         expect(&mut client, CONNACK_V5).await;
-        let messages = b"\x30\x05\0\x01t\0x".repeat(WINDOW);
-        client.write_all(&messages).await.unwrap();
+        client.write_all(messages).await.unwrap();
         sleep(Duration::from_millis(1)).await;
         match cause {
-            Cause::Refusal => client.write_all(&large()).await.unwrap(),
+            Cause::Refusal => client.write_all(&message(LIMIT)).await.unwrap(),
             Cause::Shutdown => shared.lifecycle.begin_drain(8 * LINGER),
         }
         sleep(pause).await;
@@ -60,11 +83,13 @@ async fn all_arrives(cause: Cause, pause: Duration) {
             broker.carry(usize::MAX);
             received.extend(broker.with(|end| std::mem::take(&mut end.unread)));
         }
-        assert_eq!(received, [CONNECT_V5, &messages].concat());
+        assert_eq!(received, [CONNECT_V5, messages].concat());
     };
-    let both = timeout(10 * LINGER, async { tokio::join!(relaying, peers) });
+    let both = timeout(20 * LINGER, async { tokio::join!(relaying, peers) });
     both.await.expect("the connection ends after its last byte");
 }
 
-/// The bytes that the broker reads at a time.
-const WINDOW: usize = 100;
+/// The broker takes the messages in this many parts.
+const READS: usize = 7;
+/// A simulated socket can accept a whole message of this size.
+const LIMIT: usize = 80_000;
