@@ -60,7 +60,7 @@ ACCEPTED = [
     Difference(
         {CUT},
         lambda case, _way, _faults: case.scenario is scenarios.slow_commit_timer,
-        "A consumer in a transaction whose prefetch is full of refused messages loses its channel unless it commits"
-        " within 3 seconds.",
+        "If refused messages fill the prefetch of a consumer in a transaction, the consumer loses its channel unless it"
+        " commits within 3 seconds.",
     ),
 ]

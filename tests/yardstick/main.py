@@ -20,7 +20,7 @@ from pathlib import Path
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
 from libraries import LIBRARIES, MQTT
 from play import HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, storm
+from scenarios import SCENARIOS, broker_pauses, storm
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -50,12 +50,15 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
     """Cases share their brokers, and also their sizegates if they need the same flags."""
-    broker, sizegate = functools.cache(site.broker), functools.cache(site.sizegate)
-    return {
-        case: {DIRECT: broker(case.broker, LIMIT)}
-        | {way: sizegate(program, broker(case.broker, None), case.flags) for way, program in programs.items()}
-        for case in chosen
-    }
+    shared_broker, sizegate = functools.cache(site.broker), functools.cache(site.sizegate)
+    ways = {}
+    for case in chosen:
+        # A pause would hold up all other clients of the broker.
+        broker = site.broker if case.scenario is broker_pauses else shared_broker
+        ways[case] = {DIRECT: broker(case.broker, LIMIT)}
+        for way, program in programs.items():
+            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags)
+    return ways
 
 
 def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Case]) -> dict[Case, Results]:

@@ -14,6 +14,7 @@ LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "n
 Faults = dict[str, int]
 
 OVERSIZED = LIMIT + 50_000
+CLOSE = "--on-oversize close"
 QUIET = 5
 """The seconds after which a message that has not arrived counts as lost."""
 numbers = itertools.count()
@@ -66,7 +67,8 @@ class Play:
             for client in self.clients:
                 client.end()
             self.observer.close()
-        self.add(CUT, any(client.is_cut for client in self.clients))
+        is_cut_wanted = self.has_sent_oversized and self.case.flags == CLOSE
+        self.add(CUT, any(client.is_cut for client in self.clients) and not is_cut_wanted)
         errors = " ".join(error for client in self.clients for error in client.errors)
         with (self.site.folder / "clients.txt").open("a") as log:
             log.write(f"{self.case} | port {self.entrance.plain} | {self.faults} | {errors}\n")

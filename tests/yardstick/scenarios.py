@@ -1,14 +1,16 @@
 """What ordinary applications do. Each scenario is played within the limit, and with one oversized message."""
 
 import dataclasses
+import os
+import signal
 import threading
 import time
 from collections.abc import Callable
 
 from libraries import AMQP_091, MQTT, Client
 from observers import AmqpObserver, label
-from play import CUT, HUNG, LEAKED, LOST, Play
-from sites import HEARTBEAT
+from play import CLOSE, CUT, HUNG, LEAKED, LOST, Play
+from sites import HEARTBEAT, LIMIT
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
@@ -234,6 +236,18 @@ def idle(play: Play) -> None:
     end_with_a_large_message(play, client)
 
 
+def broker_pauses(play: Play) -> None:
+    """A message just within the limit still waits for the broker when the next one is refused."""
+    client = play.connect(acknowledged=True)
+    os.kill(play.entrance.broker_process, signal.SIGSTOP)
+    threading.Timer(8, os.kill, [play.entrance.broker_process, signal.SIGCONT]).start()
+    # The broker's answer to this one would reset a connection that sizegate has closed too early.
+    client.call("send_ahead", play.outbox, "<first>", 100)
+    client.call("send_ahead", play.outbox, "<second>", LIMIT - 50_000)
+    large = play.send_large(client)
+    play.expect(["first", "second", *large])
+
+
 def fleet(play: Play) -> None:
     client = play.connect(acknowledged=True)
     client.call("fleet", 100, play.outbox)
@@ -282,6 +296,7 @@ SCENARIOS = [
     Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
+    Scenario(broker_pauses, ["paho"], flags=CLOSE),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),
     Scenario(publish_with_acknowledgements, SENDERS),
     Scenario(publish_and_exit, SENDERS),

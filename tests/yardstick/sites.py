@@ -30,11 +30,12 @@ ports = itertools.count(10_000)
 
 @dataclasses.dataclass(frozen=True)
 class Entrance:
-    """Where a scenario's client connects, and the port of the broker behind that."""
+    """Where a scenario's client connects, and the port and the process id of the broker behind that."""
 
     plain: int
     tls: int
     broker: int
+    broker_process: int
 
 
 class Site:
@@ -95,21 +96,21 @@ class Site:
         """Starts a broker, with a size limit of its own or with its default."""
         plain, tls = next(ports), next(ports)
         if program := BROKERS[name]:
-            self.start_rabbitmq(program, plain, tls, limit)
+            process = self.start_rabbitmq(program, plain, tls, limit)
         else:
-            self.start_mosquitto(plain, tls, limit)
-        return Entrance(plain, tls, plain)
+            process = self.start_mosquitto(plain, tls, limit)
+        return Entrance(plain, tls, plain, process)
 
-    def start_mosquitto(self, plain: int, tls: int, limit: int | None) -> None:
+    def start_mosquitto(self, plain: int, tls: int, limit: int | None) -> int:
         # Unlike max_packet_size, message_size_limit keeps the sender connected, so it is the harder comparison.
         configuration = self.folder / f"{plain}.conf"
         configuration.write_text(
             f"user root\nallow_anonymous true\nmessage_size_limit {limit or 0}\nlistener {plain} 0.0.0.0\n"
             f"listener {tls} 0.0.0.0\ncertfile {self.certificate}\nkeyfile {self.key}\n"
         )
-        self.start("mosquitto", tls, ["mosquitto", "-c", str(configuration)])
+        return self.start("mosquitto", tls, ["mosquitto", "-c", str(configuration)])
 
-    def start_rabbitmq(self, program: Path, plain: int, tls: int, limit: int | None) -> None:
+    def start_rabbitmq(self, program: Path, plain: int, tls: int, limit: int | None) -> int:
         home = self.folder / f"rabbitmq-{plain}"
         home.mkdir()
         # A write that blocks for 30 s ends a connection. Like the heartbeat, that time is shortened.
@@ -139,7 +140,7 @@ class Site:
             "RABBITMQ_LOG_BASE": str(home),
             "RABBITMQ_LOGS": "-",
         }
-        self.start("rabbitmq", tls, [str(program)], environment)
+        return self.start("rabbitmq", tls, [str(program)], environment)
 
     def sizegate(self, program: Path, broker: Entrance, further_flags: str) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""
@@ -149,7 +150,7 @@ class Site:
             f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT} {further_flags}"
         )
         self.start("sizegate", tls, [str(program), *flags.split()])
-        return Entrance(plain, tls, broker.plain)
+        return Entrance(plain, tls, broker.plain, broker.broker_process)
 
 
 def accepts(port: int) -> bool:

@@ -6,6 +6,7 @@ or link has been closed (`cut`). Between two commands the program does not read 
 
     connect HOST PORT CA ACKNOWLEDGED   CA is a file for TLS, or null. ACKNOWLEDGED selects confirms, QoS 1 or outcomes.
     send ADDRESS TEXT SIZE              sends the text, padded to this size
+    send_ahead ADDRESS TEXT SIZE        the same without waiting for the acknowledgement
     sync                                waits until the broker has answered a request, so that errors have arrived
     subscribe ADDRESS PREFETCH          with a prefetch of 0, messages are not acknowledged
     receive COUNT SECONDS               the starts of up to COUNT messages, until none has arrived for this long

@@ -40,6 +40,9 @@ class Library(Driver):
         mid = self.client.publish(address, body, self.qos).mid
         self.until(lambda: mid in self.answered)
 
+    def send_ahead(self, address, text, size):
+        self.client.publish(address, text.encode().ljust(size, b"x"), self.qos)
+
     def sync(self):
         _, mid = self.client.unsubscribe("sync")
         self.until(lambda: mid in self.answered)

@@ -66,7 +66,11 @@ async fn all_arrives(messages: &[u8], cause: Cause, pause: Duration) {
         broker.carry(usize::MAX);
         expect(&mut client, CONNACK_V5).await;
         client.write_all(messages).await.unwrap();
-        sleep(Duration::from_millis(1)).await;
+        // The broker's kernel takes one window, even if the broker pauses. That is more than the first batch.
+        for _ in 0..2 {
+            sleep(Duration::from_millis(1)).await;
+            broker.carry(usize::MAX);
+        }
         match cause {
             Cause::Refusal => client.write_all(&message(LIMIT)).await.unwrap(),
             Cause::Shutdown => shared.lifecycle.begin_drain(8 * LINGER),
@@ -92,4 +96,4 @@ async fn all_arrives(messages: &[u8], cause: Cause, pause: Duration) {
 /// The broker takes the messages in this many parts.
 const READS: usize = 7;
 /// A simulated socket can accept a whole message of this size.
-const LIMIT: usize = 80_000;
+const LIMIT: usize = 45_000;
