@@ -76,6 +76,11 @@ impl DescriptorReserve {
         next.map_or(true, |next| self.includes(&next, of))
     }
 
+    /// The most pipes that a thread may have in use, so that they take at most a 64th of all descriptors.
+    pub(super) fn most_pipes(self) -> usize {
+        usize::try_from(self.limit / 128).map_or(usize::MAX, |pipes| pipes.max(1))
+    }
+
     /// The number of the first descriptor that is not available for this purpose.
     fn first_reserved(self, of: DescriptorUse) -> u64 {
         let kept = (self.limit / 4).min(MOST);
@@ -111,6 +116,12 @@ mod tests {
                 .map(|of| reserve.first_reserved(of));
             assert_eq!(begins, [client, broker], "of {limit}");
         }
+    }
+
+    #[test]
+    fn a_low_limit_allows_few_pipes() {
+        let most = [40, 256, 1_024].map(|limit| DescriptorReserve { limit }.most_pipes());
+        assert_eq!(most, [1, 2, 8]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use self::system::{open, splice};
+use super::descriptors::DescriptorReserve;
 
 /// A borrowed pipe.
 #[derive(Debug)]
@@ -225,7 +226,13 @@ impl PipePool {
             self.pause -= 1;
             return None;
         }
-        open().inspect_err(|_| self.pause = u8::MAX).ok()
+        // A stalled connection keeps its pipe, and a low limit of open files is needed for the clients.
+        let is_allowed = self.lent < DescriptorReserve::read().most_pipes();
+        let opened = is_allowed.then(open).and_then(Result::ok);
+        if opened.is_none() {
+            self.pause = u8::MAX;
+        }
+        opened
     }
 }
 
