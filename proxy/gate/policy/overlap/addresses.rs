@@ -10,7 +10,7 @@
 //! ```
 
 use super::ends::{Ends, WILDCARDS};
-use super::keys::keys_without_topics;
+use super::keys::further_keys;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_levels};
 use crate::policy::pattern::MQTT_EXCHANGE;
 use crate::policy::{AddressPattern, AddressSyntax};
@@ -55,7 +55,7 @@ impl Address {
     pub(super) fn new(pattern: &AddressPattern) -> Self {
         let (mut spellings, mut keys) = (Vec::new(), Vec::new());
         let readings = pattern.readings(AddressSyntax::Name).map(|(it, _)| it);
-        for reading in readings.chain(keys_without_topics(pattern)) {
+        for reading in readings.chain(further_keys(pattern)) {
             for text in [reading.with_hash().into_owned(), reading.canonical()] {
                 let text = text.rsplit("://").next().unwrap_or_default();
                 let whole = with_slashes(text) + "/";

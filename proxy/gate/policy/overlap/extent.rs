@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 
 use super::addresses::Address;
 use super::ends::Ends;
-use super::keys::keys_without_topics;
+use super::keys::further_keys;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
 use crate::policy::pattern::{Pattern, matches_user};
 use crate::policy::precedence::{Fit, Precedence};
@@ -112,7 +112,7 @@ impl<'a> Extent<'a> {
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
         let is_for_keys = |address: &Address| {
-            let keys = self.for_keys_without_topics();
+            let keys = self.for_further_keys();
             address.is_only_for_exchanges()
                 || keys.is_some_and(|it| it.address().is_some_and(|it| it.covers(address)))
         };
@@ -213,10 +213,10 @@ impl<'a> Extent<'a> {
         all
     }
 
-    /// The same selectors, but for the address's [keys without topics](keys_without_topics), if it has some. For
+    /// The same selectors, but for the address's [further keys](further_keys), if it has some. For
     /// these keys, the rule has its [worst](Extent::worst) precedence.
-    pub(super) fn for_keys_without_topics(&self) -> Option<Extent<'static>> {
-        let keys = keys_without_topics(address_of(&self.selectors)?)?;
+    pub(super) fn for_further_keys(&self) -> Option<Extent<'static>> {
+        let keys = further_keys(address_of(&self.selectors)?)?;
         let selectors = self.selectors.iter().map(|selector| match selector {
             Selector::Address(_) => Selector::Address(keys.clone()),
             other => other.clone(),

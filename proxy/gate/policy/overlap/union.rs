@@ -377,10 +377,10 @@ impl Rival<'_> {
         if address.is_none() || other.is_none() || address == other {
             return parts;
         }
-        let their_keys = theirs.for_keys_without_topics();
+        let their_keys = theirs.for_further_keys();
         // The candidate has its worst precedence for its own keys, and may then come after the rival.
         let our_keys = ours
-            .for_keys_without_topics()
+            .for_further_keys()
             .filter(|_| (&ours.worst, own.order) < (&theirs.worst, self.order));
         if let Some(keys) = &their_keys {
             parts.extend(ours.shared(keys, members));

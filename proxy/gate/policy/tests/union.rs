@@ -15,6 +15,9 @@ const SELECTORS: [&[&str]; 6] = [
         "address:x/y",
         "address:+/y",
         "address:x/*",
+        "address:x/+",
+        "address:x/y/#",
+        "address:+/y/z",
         "address:shop.*/#",
         "address:shop.eu/#",
     ],
@@ -37,7 +40,7 @@ const SELECTORS: [&[&str]; 6] = [
     ],
 ];
 const TOPICS: &str = "x x/y x/z x/y/z x/xy w/y w/w/y y y/z q q/y xx xx/y xy shop/y shop/eu/k /q /y z \
-                      x.y x/y.z shop.eu/k q.y $x/y x/";
+                      x.y shop.eu/k q.y $x/y x/";
 const NAMES: &str = "x/ x/y x/z x/y.z w/y w/y.z q/y q/k xx/y xx/k shop.eu/y shop.eu/k /q /x /xx /xy /y /y.z /z \
                      x/y/z /x/y /x.y amq.topic/x amq.topic/y amq.topic/q amq.topic/w.y amq.topic/x.y amq.topic/x.z \
                      amq.topic/q.y amq.topic/x.y.z amq.topic/shop.eu.k amq.direct/x";
@@ -170,6 +173,20 @@ fn a_larger_rule_for_a_bare_name_keeps_its_keys_of_the_mqtt_exchange() {
     let marked = rules.iter().filter(|it| it.surplus.is_some());
     let marked = Vec::from_iter(marked.map(|it| it.rule.selectors()[0].to_string()));
     assert_eq!(marked, ["address:amq.topic/x.y"]);
+}
+
+#[test]
+fn a_wildcard_for_one_word_keeps_its_routing_keys_with_slashes() {
+    let files = ["address:x/+=8000", "address:x/y/#=2000"].map(|rule| spec(1000, &[rule], &GROUPS));
+    let merged = union(&files).1;
+    let size = |syntax| {
+        let limits = merged.identify(&Identity::default(), syntax);
+        limits.limit(Direction::ToBroker, b"x/y/z").size.0
+    };
+    assert_eq!(
+        [AddressSyntax::Name, AddressSyntax::Topic].map(size),
+        [8000, 2000]
+    );
 }
 
 #[test]
