@@ -1,7 +1,7 @@
 //! argh's traits for [`Args`], as other programs call them.
 //!
 //! They know all flags and spellings that [`parse`](super::parse) does, and no error repeats a password. The derived
-//! parser cannot do that alone, so it is private: see `private_argh.rs`.
+//! parser does neither, so it is private: see `private_argh.rs`.
 
 use std::sync::LazyLock;
 

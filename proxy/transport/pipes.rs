@@ -226,7 +226,7 @@ impl PipePool {
             self.pause -= 1;
             return None;
         }
-        // A stalled connection keeps its pipe, and a low limit of open files is needed for the clients.
+        // A stalled connection keeps its pipe, and under a low limit the clients need those descriptors.
         let is_allowed = self.lent < DescriptorReserve::read().most_pipes();
         let opened = is_allowed.then(open).and_then(Result::ok);
         if opened.is_none() {

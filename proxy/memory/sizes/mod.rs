@@ -144,7 +144,7 @@ impl BufferSizes {
     /// Makes the batch that has just begun an advance on this rest of a payload, if the budget has memory to spare.
     ///
     /// The advance leaves out the end of the payload, and the sink's socket accepts no more than before. So the gate
-    /// finishes the message only when the broker has taken nearly all of it. Otherwise a refusal or a shutdown could
+    /// finishes the message only when the broker has taken all but that end. Otherwise a refusal or a shutdown could
     /// end the connection while a slow broker is still far behind.
     ///
     /// A distant sender gets no advance. Its window grows only between two batches, so a long one would take several

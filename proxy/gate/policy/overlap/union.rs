@@ -372,7 +372,7 @@ impl Rival<'_> {
     fn overtaken_parts(&self, own: &Candidate<'_>, members: &Members<'_>) -> Vec<Vec<Selector>> {
         let (ours, theirs) = (&own.extent, &self.entry.extent);
         let mut parts = ours.shared(theirs, members);
-        // Without another address, the parts keep the one address, and so all its keys.
+        // Unless there are two different addresses, each part keeps the address unchanged, with its further keys.
         let (address, other) = (address_of(ours.selectors()), address_of(theirs.selectors()));
         if address.is_none() || other.is_none() || address == other {
             return parts;

@@ -27,15 +27,8 @@ fn small_messages() -> Vec<u8> {
 
 /// A PUBLISH of MQTT 5 with a payload of this length.
 fn message(payload: usize) -> Vec<u8> {
-    let (mut packet, mut remaining) = (vec![0x30], 4 + payload);
-    while remaining >= 0x80 {
-        packet.push(remaining as u8 | 0x80);
-        remaining >>= 7;
-    }
-    packet.push(remaining as u8);
-    packet.extend(b"\0\x01t\0");
-    packet.resize(packet.len() + payload, b'x');
-    packet
+    use support::mqtt::{Version, publish};
+    publish(Version::V5, 0, 0, "t", &vec![b'x'; payload])
 }
 
 /// What ends the connection.
