@@ -35,21 +35,7 @@ fn a_transfer_in_an_unknown_session_is_lost() {
 
 #[test]
 fn the_second_half_of_a_frame_is_lost_while_it_waits_for_the_window() {
-    let mut raw = Raw::start(Start {
-        client_window: 1,
-        ..Terms {
-            receive_limit: 490,
-            ..Terms::USUAL
-        }
-        .into()
-    });
-    // After this refusal, the next id is 4 bytes longer, so a full frame has to be divided.
-    let refused = data(491);
-    let (front, back) = refused.split_at(480);
-    let frames = [brings(more(first(u32::MAX)), front), brings(next(), back)];
-    raw.is_kept(Side::Broker, &frames.concat());
-    let full = vec![b'p'; 512 - message(0, 0).len()];
-    raw.sends(Side::Broker, &brings(first(0), &full));
+    let (mut raw, full) = Raw::with_divided_frame();
     let received = raw.received(Side::Client);
     let arrived = received.len() - frame(&received).transfer().expect("a half").payload_at;
     assert!(arrived < full.len());

@@ -82,6 +82,26 @@ impl From<OnOversize> for Start {
 }
 
 impl Raw {
+    /// Has sent the first half of a frame to a client whose window is now closed. Also returns the frame's payload.
+    fn with_divided_frame() -> (Self, Vec<u8>) {
+        let mut raw = Self::start(Start {
+            client_window: 1,
+            ..Terms {
+                receive_limit: 490,
+                ..Terms::USUAL
+            }
+            .into()
+        });
+        // After this refusal, the next id is 4 bytes longer, so a full frame has to be divided.
+        let refused = data(491);
+        let (front, back) = refused.split_at(480);
+        let frames = [brings(more(first(u32::MAX)), front), brings(next(), back)];
+        raw.is_kept(Side::Broker, &frames.concat());
+        let full = vec![b'p'; 512 - message(0, 0).len()];
+        raw.sends(Side::Broker, &brings(first(0), &full));
+        (raw, full)
+    }
+
     /// Neither side has sent anything.
     fn new(terms: Terms) -> Self {
         Self { gate: terms.open() }

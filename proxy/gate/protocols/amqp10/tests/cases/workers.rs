@@ -201,23 +201,7 @@ fn a_worker_cannot_accept_its_job_while_a_close_waits_for_earlier_outcomes() {
 
 #[test]
 fn the_second_half_of_a_frame_does_not_follow_the_end_of_its_session() {
-    let mut raw = Raw::start(Start {
-        client_window: 1,
-        ..Terms {
-            receive_limit: 490,
-            ..Terms::USUAL
-        }
-        .into()
-    });
-    // After this refusal, the next id is 4 bytes longer.
-    let refused = data(491);
-    let (front, back) = refused.split_at(480);
-    raw.is_kept(
-        Side::Broker,
-        &[brings(more(first(u32::MAX)), front), brings(next(), back)].concat(),
-    );
-    let full = vec![b'p'; 512 - message(0, 0).len()];
-    raw.sends(Side::Broker, &brings(first(0), &full));
+    let (mut raw, _) = Raw::with_divided_frame();
     assert_eq!(units(&raw.received(Side::Client)).len(), 1);
     raw.sends(Side::Client, &result(0));
     raw.sends(Side::Broker, &[end(BROKER), close()].concat());
