@@ -2,10 +2,12 @@
 //!
 //! The policy unites the limits for sending. All other flags are kept, and must not contradict each other.
 
+mod review;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-use gate::internal::{AnyRule, Origin, Surplus, UnitedRule, united};
+use gate::internal::{AnyRule, Origin, RuleId, differences, united};
 use gate::policy::Selector;
 
 use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
@@ -80,43 +82,31 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
     let lists = files
         .iter()
         .map(|it| (&it.send.rules[..], it.default().map(|it| it.size)));
+    let lists = Vec::from_iter(lists);
     let groups = Vec::from_iter(files.iter().flat_map(|it| it.send.groups.clone()));
-    let line = |UnitedRule {
-                    rule,
-                    origin,
-                    surplus,
-                }: UnitedRule<'_>| {
-        let size = rule.limit().size.0;
-        let mut line = match written.remove(rule.selectors()) {
+    let union = united(&lists, &groups);
+    let differences = differences(&lists, &union, &groups);
+    let (differences, mut lines) = (differences.as_deref(), Vec::new());
+    for (index, united) in union.iter().enumerate() {
+        let (selectors, size) = (united.rule.selectors(), united.rule.limit().size.0);
+        let mut line = match written.remove(selectors) {
             Some(known) => known.finish(size),
-            None => Line::new(rule.selectors(), size),
+            None => Line::new(selectors, size),
         };
-        if origin == Origin::Overlap {
+        if united.origin == Origin::Overlap {
             line.comment(String::new());
             line.comment("# Where two merged rules overlap.".to_owned());
         }
-        if let Some(comment) = surplus.map(surplus_comment)
-            && !line.above.contains(&comment)
-        {
-            line.comment(comment);
+        let mut comments = review::for_rule(RuleId::at(index), united.surplus, differences);
+        if index == 0 {
+            comments.splice(..0, review::for_file(differences));
         }
-        line
-    };
-    united(&Vec::from_iter(lists), &groups)
-        .into_iter()
-        .map(line)
-        .collect()
-}
-
-/// Marks a rule for the operator's review.
-fn surplus_comment(surplus: Surplus<'_>) -> String {
-    let (change, other) = match surplus {
-        Surplus::RaisedFor(other) => ("Raised", other.text()),
-        Surplus::NotLoweredFor(other) => ("Not lowered", other.text()),
-    };
-    format!(
-        "# May permit what all files refuse. {change} for {other}, because no rule names just what both match."
-    )
+        // A file that was merged before may have a comment already.
+        comments.retain(|it| !line.above.contains(it));
+        line.above.extend(comments);
+        lines.push(line);
+    }
+    lines
 }
 
 /// The line of a limit, merged with the lines of the same limit in other files.

@@ -7,7 +7,10 @@ pub use super::client_rules::ClientRule;
 pub use super::explain::{Choice, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
-pub use super::overlap::{Guard, Origin, RulesInForce, Surplus, UnitedRule, lifted_quotas, united};
+pub use super::overlap::{
+    Difference, Effect, Guard, Origin, RulesInForce, Surplus, UnitedRule, differences,
+    lifted_quotas, united,
+};
 pub use super::quota::Share;
 pub use super::rule::AnyRule;
 pub use super::rule_set::RuleId;

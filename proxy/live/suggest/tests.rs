@@ -345,3 +345,61 @@ fn a_merged_rule_names_the_largest_message_of_all_files() {
     );
     assert_eq!(rules(&merged), ["user:a=2Mi"]);
 }
+
+/// The merged text of files with one rule each.
+fn merged(rules: [&str; 2]) -> String {
+    let text = |rule| format!("--max-message-size 1Ki\n--limit '{rule}'\n");
+    let files = rules.map(|rule| Site::new(&text(rule), Topic));
+    merge(&files.each_ref().map(Site::path)).unwrap().unwrap()
+}
+
+#[test]
+fn a_merged_rule_names_an_address_with_two_readings_that_it_now_refuses() {
+    let file = merged(["address:site/+/image=8Mi", "address:site/lab/#=1Ki"]);
+    let marked = "# May refuse what one file permits. It also applies to address:site/lab.x/image in MQTT.\n\
+                  --limit 'address:site/lab/#=1Ki'\n";
+    assert!(file.contains(marked), "{file}");
+    assert_eq!(file.matches("# May").count(), 1, "{file}");
+}
+
+#[test]
+fn a_merge_marks_no_rule_for_the_spelling_of_its_own_address() {
+    let file = merged(["address:orders.#=1Ki", "address:shop/*=8Mi"]);
+    assert!(
+        file.contains("address:/exchanges/shop/orders.#=8Mi"),
+        "{file}"
+    );
+    assert!(!file.contains("# May"), "{file}");
+}
+
+#[test]
+fn a_merge_names_an_address_that_is_left_to_the_default() {
+    let file = merged(["address:b=8Mi", "address:amq.topic/b=2Mi"]);
+    let comment =
+        "# May refuse what one file permits. The default applies to address:amq.topic/b in MQTT";
+    assert!(file.contains(comment), "{file}");
+}
+
+#[test]
+fn a_line_break_in_an_example_does_not_end_its_comment() {
+    let file = merged([
+        "address:/queues/a%0A--dry-run%0A/+=8Mi",
+        "address:+/+/b/#=1Ki",
+    ]);
+    assert!(file.contains("a\u{FFFD}--dry-run\u{FFFD}"), "{file}");
+    assert!(file.lines().all(|it| it != "--dry-run"), "{file}");
+}
+
+#[test]
+fn a_merge_says_when_it_has_not_tried_its_rules() {
+    let stars =
+        String::from_iter(('a'..='z').map(|it| format!("--limit 'client:*{it}*,address:t=1Mi'\n")));
+    let files = [&*stars, "--limit address:u=1Ki"].map(|it| Site::new(it, Topic));
+    let file = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+    assert_eq!(
+        file.matches("# suggest: These rules are too many to try.")
+            .count(),
+        1,
+        "{file}"
+    );
+}

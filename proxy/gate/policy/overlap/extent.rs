@@ -112,9 +112,8 @@ impl<'a> Extent<'a> {
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
         let is_for_keys = |address: &Address| {
-            let keys = self.for_further_keys();
-            address.is_only_for_exchanges()
-                || keys.is_some_and(|it| it.address().is_some_and(|it| it.covers(address)))
+            let covers = |keys: Extent<'_>| keys.address().is_some_and(|it| it.covers(address));
+            address.is_only_for_exchanges() || self.for_further_keys().is_some_and(covers)
         };
         match narrow.address() {
             Some(address) if is_bare && is_for_keys(address) => best.reading = worst.reading,

@@ -9,6 +9,8 @@
 //! | `union` | Which rules permit what any of several files permits? |
 //! | `guards` | Which rules keep a new rule from outranking those in force? |
 //! | `lifted` | Which rates and connection limits take clients out of a shared allowance? |
+//!
+//! `trial` checks a union without any of this. It asks the real matcher about the examples from `messages`.
 
 mod addresses;
 mod ends;
@@ -17,9 +19,12 @@ mod guards;
 mod keys;
 mod lifted;
 mod list;
+mod messages;
 mod patterns;
+mod trial;
 mod union;
 
 pub use guards::{Guard, RulesInForce};
 pub use lifted::lifted_quotas;
+pub use trial::{Difference, Effect, differences};
 pub use union::{Origin, Surplus, UnitedRule, unite, united};

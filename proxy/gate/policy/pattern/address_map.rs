@@ -36,7 +36,7 @@ struct PatternEntry<S, V> {
 
 /// How a translated pattern is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum PatternSyntax {
+pub(super) enum PatternSyntax {
     Glob,
     TopicFilter,
     /// An exchange, a slash and a binding key.
@@ -177,7 +177,10 @@ fn without_slash(exchange: &[u8]) -> &[u8] {
 }
 
 /// What a pattern means for addresses of a syntax.
-fn translations(pattern: &AddressPattern, syntax: AddressSyntax) -> Vec<(PatternSyntax, String)> {
+pub(super) fn translations(
+    pattern: &AddressPattern,
+    syntax: AddressSyntax,
+) -> Vec<(PatternSyntax, String)> {
     let (written, has_words) = (pattern.with_hash(), pattern.has_word_wildcards());
     let is_topic = syntax == AddressSyntax::Topic;
     let other = match is_topic {

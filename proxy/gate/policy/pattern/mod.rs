@@ -7,6 +7,8 @@
 
 mod address;
 mod address_map;
+mod automaton;
+mod examples;
 mod glob;
 mod map;
 mod spelling;
@@ -15,6 +17,7 @@ mod vhost;
 
 pub use address::AddressPattern;
 pub(crate) use address_map::{AddressMap, with_key};
+pub(crate) use examples::{example_addresses, example_names, example_vhosts};
 pub use glob::Glob;
 #[cfg(test)]
 pub(crate) use map::probes;

@@ -4,6 +4,7 @@ mod labels;
 mod many;
 mod precedence;
 mod spellings;
+mod trial;
 mod union;
 mod usage;
 mod work;

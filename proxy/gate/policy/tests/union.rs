@@ -5,8 +5,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use super::*;
 use crate::policy::internal::{UnitedRule, united};
 
-const GROUPS: [&str; 2] = ["*/g=a,b*", "t/h=b,z"];
-const SELECTORS: [&[&str]; 6] = [
+pub(super) const GROUPS: [&str; 2] = ["*/g=a,b*", "t/h=b,z"];
+pub(super) const SELECTORS: [&[&str]; 6] = [
     &["user:a", "user:b", "user:*", "user:a*", "user:*b"],
     &["vhost:/", "vhost:t", "group:*/g", "group:t/h"],
     &["client:c", "client:c*", "peer:10.0.0.0/8"],
@@ -46,7 +46,7 @@ const NAMES: &str = "x/ x/y x/z x/y.z w/y w/y.z q/y q/k xx/y xx/k shop.eu/y shop
                      amq.topic/q.y amq.topic/x.y.z amq.topic/shop.eu.k amq.direct/x";
 const NODES: &str = "q x y.z /queues/q /exchanges/x/y /topic/x.y queue://q topic://x.y";
 
-fn pick<T: Copy>(seed: impl Hash, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(seed: impl Hash, choices: &[T]) -> T {
     let random = BuildHasherDefault::<DefaultHasher>::new().hash_one(seed);
     choices[random as usize % choices.len()]
 }
@@ -69,13 +69,16 @@ fn file(seed: (u32, u8)) -> PolicySpec {
     spec(pick((seed, "default"), &[1000, 4000]), &rules, &GROUPS)
 }
 
+pub(super) fn lists(files: &[PolicySpec]) -> Vec<(&[Rule], Option<u64>)> {
+    let lists = files.iter();
+    Vec::from_iter(lists.map(|it| (&it.send_rules[..], Some(it.send.size.0))))
+}
+
 /// The rules of the union and its policy. The text of each rule is its index.
-fn union(files: &[PolicySpec; 2]) -> (Vec<UnitedRule<'_>>, Arc<Policy>) {
-    let lists = files
-        .each_ref()
-        .map(|it| (&it.send_rules[..], Some(it.send.size.0)));
-    let rules = united(&lists, &files[0].groups);
-    let mut merged = spec(files[0].send.size.0.max(files[1].send.size.0), &[], &GROUPS);
+pub(super) fn union(files: &[PolicySpec]) -> (Vec<UnitedRule<'_>>, Arc<Policy>) {
+    let rules = united(&lists(files), &files[0].groups);
+    let default = files.iter().map(|it| it.send.size.0).max().unwrap();
+    let mut merged = spec(default, &[], &GROUPS);
     for (index, UnitedRule { rule, .. }) in rules.iter().enumerate() {
         let (size, text) = (rule.limit().size.0, index.to_string());
         let rule = Rule::with_selectors(size, text, rule.selectors());
@@ -84,7 +87,7 @@ fn union(files: &[PolicySpec; 2]) -> (Vec<UnitedRule<'_>>, Arc<Policy>) {
     (rules, Arc::new(Policy::compile(&merged)))
 }
 
-fn clients() -> impl Iterator<Item = Identity<'static>> {
+pub(super) fn clients() -> impl Iterator<Item = Identity<'static>> {
     let names = ["a", "ab", "b", "z"].into_iter();
     let names = names.flat_map(|user| ["/", "t"].map(|vhost| (user, vhost)));
     names.flat_map(|(user, vhost)| {
@@ -128,14 +131,14 @@ fn permits_more(files: &[PolicySpec; 2]) -> bool {
     permits_more
 }
 
-fn shown(files: &[PolicySpec; 2], union: &[UnitedRule<'_>]) -> String {
+pub(super) fn shown(files: &[PolicySpec], union: &[UnitedRule<'_>]) -> String {
     let line = |rule: &Rule| {
         let selectors = Vec::from_iter(rule.selectors().iter().map(ToString::to_string));
         format!("{}={} ", selectors.join(","), rule.limit().size)
     };
-    let files = files.each_ref().map(|file| {
+    let files = Vec::from_iter(files.iter().map(|file| {
         String::from_iter(file.send_rules.iter().map(line)) + &file.send.size.to_string()
-    });
+    }));
     let union = String::from_iter(union.iter().map(|it| line(&it.rule)));
     format!("{}\n{union}", files.join("\n"))
 }

@@ -1,0 +1,265 @@
+//! Invents one name for each combination of patterns that can match together.
+//!
+//! ```text
+//! a*  and  *b    have the examples  x  a  b  ab
+//! ```
+//!
+//! Every name is matched by the same patterns as one of the examples. So what holds for the examples holds for all
+//! names. The search tries ever longer names, and gives a name up if a shorter one has led to the same positions
+//! in all patterns. Each function returns `None` if the patterns have too many combinations.
+
+use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+use super::address_map::translations;
+use super::automaton::{Automaton, Positions};
+use super::{AddressPattern, Glob, Pattern, VhostPattern};
+use crate::policy::AddressSyntax;
+
+/// Examples for the patterns of users or client ids.
+pub(crate) fn example_names(patterns: &[&Glob]) -> Option<Vec<String>> {
+    let mut all = Automaton::default();
+    patterns.iter().for_each(|it| all.add_glob(it.text()));
+    search(&[Reader::new(&all, "")])
+}
+
+/// Examples for the patterns of vhosts.
+pub(crate) fn example_vhosts(patterns: &[&VhostPattern]) -> Option<Vec<String>> {
+    let mut all = Automaton::default();
+    patterns.iter().for_each(|it| all.add_vhost(it.text()));
+    search(&[Reader::new(&all, "")])
+}
+
+/// Examples for addresses of one syntax.
+///
+/// Artemis's `ADDRESS::QUEUE` is left out: it is two addresses, so any two patterns could match it together.
+pub(crate) fn example_addresses(
+    patterns: &[&AddressPattern],
+    syntax: AddressSyntax,
+) -> Option<Vec<String>> {
+    let mut all = Automaton::default();
+    for (reading, _) in patterns.iter().flat_map(|it| it.readings(syntax)) {
+        for (grammar, text) in translations(&reading, syntax) {
+            all.add_address(grammar, &text);
+        }
+    }
+    let mut special = Automaton::default();
+    SPECIAL_ADDRESSES.iter().for_each(|it| special.add_glob(it));
+    let (written, special) = (Reader::new(&all, ""), Reader::new(&special, ""));
+    if syntax == AddressSyntax::Topic {
+        return search(&[written, written.as_delivered(), special]);
+    }
+    let mut found = search(&[written, special])?;
+    // There is always a slash between the exchange and the routing key.
+    found.retain(|it| it.contains('/'));
+    if syntax == AddressSyntax::Node {
+        for prefix in node_prefixes(patterns)? {
+            // The rest is an address of its own, or the name of a queue.
+            let [whole, queue] = [&prefix, "/"].map(|it| Reader::new(&all, it));
+            let rests = search(&[whole, written, queue, special])?;
+            found.extend(rests.iter().map(|rest| format!("{prefix}{rest}")));
+        }
+    }
+    Some(found)
+}
+
+/// The prefixes after which an AMQP 1.0 address has a second name, also with each host that a pattern names.
+fn node_prefixes(patterns: &[&AddressPattern]) -> Option<Vec<String>> {
+    let hosts = patterns.iter().filter_map(|pattern| {
+        let (scheme, rest) = pattern.text().split_once("//")?;
+        let host = rest.split('/').next()?.replace(['*', '+', '#'], "x");
+        let has_host = !matches!(scheme, "queue:" | "topic:");
+        has_host.then(|| format!("{scheme}//{host}/"))
+    });
+    let hosts = BTreeSet::from_iter(hosts);
+    let common = NODE_PREFIXES.map(str::to_owned);
+    (hosts.len() <= MAX_HOSTS).then(|| common.into_iter().chain(hosts).collect())
+}
+
+/// One of the ways in which the matcher reads a name.
+#[derive(Clone, Copy)]
+struct Reader<'a> {
+    patterns: &'a Automaton,
+    /// The text that it reads before the name.
+    prefix: &'a str,
+    /// What it takes a dot for.
+    dot: char,
+}
+
+impl<'a> Reader<'a> {
+    fn new(patterns: &'a Automaton, prefix: &'a str) -> Self {
+        Self {
+            patterns,
+            prefix,
+            dot: '.',
+        }
+    }
+
+    /// Reads a topic as RabbitMQ delivers it.
+    fn as_delivered(self) -> Self {
+        Self { dot: '/', ..self }
+    }
+
+    fn step(&self, positions: &Positions, next: char) -> Positions {
+        let next = if next == '.' { self.dot } else { next };
+        self.patterns.step(positions, next)
+    }
+}
+
+/// The examples for some readers. Names without empty words come first, because they are the more likely ones.
+fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
+    let start = Vec::from_iter(readers.iter().map(|it| it.patterns.read(it.prefix)));
+    let mut open = VecDeque::from([(String::new(), start)]);
+    let (mut visited, mut combinations) = (HashSet::new(), HashSet::new());
+    let (mut examples, mut steps_left) = (Vec::new(), MAX_STEPS);
+    while let Some((name, state)) = open.pop_front() {
+        // If the first reader matches nothing, only one reading is left, for which other names are examples.
+        if state.first().is_some_and(Vec::is_empty) {
+            continue;
+        }
+        let readings = || readers.iter().zip(&state);
+        let expected = readings().flat_map(|(reader, at)| reader.patterns.expected(at));
+        for next in next_characters(expected.collect()) {
+            steps_left = steps_left.checked_sub(state.iter().map(Vec::len).sum())?;
+            let state = Vec::from_iter(readings().map(|(reader, at)| reader.step(at, next)));
+            if !visited.insert(fingerprint(&state)) {
+                continue;
+            }
+            let name = format!("{name}{next}");
+            let ends = readers.iter().zip(&state);
+            let ends = ends.map(|(reader, at)| reader.patterns.matching(at));
+            if combinations.insert(fingerprint(&Vec::from_iter(ends))) {
+                examples.push(name.clone());
+            }
+            open.push_back((name, state));
+        }
+    }
+    let filled = Vec::from_iter(examples.iter().map(|it| without_empty_words(it)));
+    let (all, mut known) = (filled.into_iter().chain(examples), HashSet::new());
+    Some(all.filter(|it| known.insert(it.clone())).collect())
+}
+
+/// Stands for positions that are only compared, which saves most of the memory. It is the same in each run.
+fn fingerprint(positions: &[Positions]) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(positions)
+}
+
+/// One character that no pattern expects, the expected ones, and the separators.
+fn next_characters(mut expected: BTreeSet<char>) -> impl Iterator<Item = char> {
+    expected.retain(|it| !SEPARATORS.contains(it));
+    let other = ('x'..).find(|it| it.is_alphabetic() && !expected.contains(it));
+    other.into_iter().chain(expected).chain(SEPARATORS)
+}
+
+/// `a.x/x` for `a./`. A slash at the beginning stays there, because it marks a queue.
+fn without_empty_words(name: &str) -> String {
+    let mut filled = String::new();
+    for word in name.split_inclusive(SEPARATORS) {
+        let is_queue = filled.is_empty() && word == "/";
+        if word.starts_with(SEPARATORS) && !is_queue {
+            filled.push('x');
+        }
+        filled.push_str(word);
+    }
+    if filled.ends_with(SEPARATORS) {
+        filled.push('x');
+    }
+    filled
+}
+
+const SEPARATORS: [char; 2] = ['.', '/'];
+
+/// Globs for what the matcher distinguishes by itself: system topics, addresses with an exchange, and empty keys.
+const SPECIAL_ADDRESSES: [&str; 3] = ["$*", "*/*", "*/"];
+
+/// See `spelling::each_name`. A name without a prefix is matched like one with `queue://`.
+const NODE_PREFIXES: [&str; 8] = [
+    "queue://",
+    "topic://",
+    "amqp://x/",
+    "amqps://x/",
+    "sb://x/",
+    "amqp:/",
+    "amqps:/",
+    "//x/",
+];
+
+/// Each host needs a search of its own, and a broker has only a few names.
+const MAX_HOSTS: usize = 8;
+
+/// The most positions that one search moves, which bounds its time and its memory.
+const MAX_STEPS: usize = 4_000_000;
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+    use crate::policy::pattern::AddressMap;
+
+    /// Whether the real matcher finds the same readings for an example as for an address.
+    fn has_example(texts: &[String], address: &str, syntax: AddressSyntax) -> bool {
+        let patterns = Vec::from_iter(texts.iter().map(|it| AddressPattern::new(&**it).unwrap()));
+        let readings = patterns.iter().flat_map(|it| it.readings(syntax)).zip(0..);
+        let map = AddressMap::new(readings.map(|((it, _), at)| ((), it, at)), syntax);
+        let matching = |address: &str| {
+            let mut found = BTreeSet::new();
+            map.find((), address.as_bytes(), syntax, |at| _ = found.insert(at));
+            found
+        };
+        let examples = example_addresses(&Vec::from_iter(&patterns), syntax).unwrap();
+        let wanted = matching(address);
+        wanted.is_empty() || examples.iter().any(|it| matching(it) == wanted)
+    }
+
+    const PATTERN: &str = "(amq\\.topic/|/exchanges/|/queues/|queue://|amqp://h/|/|\\$)?\
+                           ([a+#*]|a\\*|\\*b)([/.]([ab+#*]|b\\*)){0,2}";
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(200) })]
+
+        #[test]
+        fn each_topic_has_an_example(texts in vec(PATTERN, 1..5), topic in "\\$?[abc/.]{1,6}") {
+            prop_assert!(has_example(&texts, &topic, AddressSyntax::Topic));
+        }
+
+        #[test]
+        fn each_routing_key_has_an_example(
+            texts in vec(PATTERN, 1..5),
+            address in "(amq\\.topic|[abc.]{0,3})/[abc/.]{0,4}",
+        ) {
+            prop_assert!(has_example(&texts, &address, AddressSyntax::Name));
+        }
+
+        #[test]
+        fn each_node_has_an_example(
+            texts in vec(PATTERN, 1..5),
+            address in "(queue://|topic://|amqp://h/|amqps:/|/queues/|/topic/)?[abc][abc/.]{0,4}",
+        ) {
+            prop_assert!(has_example(&texts, &address, AddressSyntax::Node));
+        }
+
+        #[test]
+        fn each_vhost_has_an_example(texts in vec("[ab*#](\\.[ab*#]){0,3}", 1..5), vhost in "[abc.]{1,6}") {
+            let patterns = Vec::from_iter(texts.iter().map(|it| VhostPattern::new(&**it).unwrap()));
+            let matching = |name: &str| Vec::from_iter(patterns.iter().map(|it| it.matches(name.as_bytes())));
+            let examples = example_vhosts(&Vec::from_iter(&patterns)).unwrap();
+            prop_assert!(examples.iter().any(|it| matching(it) == matching(&vhost)));
+        }
+    }
+
+    #[test]
+    fn two_globs_have_an_example_for_neither_for_each_and_for_both() {
+        let [one, other] = ["a*", "*b"].map(|it| Glob::new(it).unwrap());
+        let examples = example_names(&[&one, &other]).unwrap();
+        assert_eq!(examples, ["x", "a", "b", "ab"]);
+    }
+
+    #[test]
+    fn patterns_with_too_many_combinations_have_no_examples() {
+        let globs = Vec::from_iter(('a'..='z').map(|it| Glob::new(format!("*{it}*")).unwrap()));
+        assert_eq!(example_names(&Vec::from_iter(&globs)), None);
+    }
+}
