@@ -7,8 +7,8 @@ mod review;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
-use gate::internal::{AnyRule, Origin, RuleId, differences, united};
-use gate::policy::Selector;
+use gate::internal::{AnyRule, Origin, RuleId, RuleList, differences, united};
+use gate::policy::{Rule, Selector};
 
 use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
 use super::limits::Rules;
@@ -79,14 +79,15 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
         };
         written.insert(selectors, larger);
     }
-    let lists = files
-        .iter()
-        .map(|it| (&it.send.rules[..], it.default().map(|it| it.size)));
-    let lists = Vec::from_iter(lists);
+    let lists = Vec::from_iter(files.iter().map(File::list));
     let groups = Vec::from_iter(files.iter().flat_map(|it| it.send.groups.clone()));
-    let union = united(&lists, &groups);
-    let differences = differences(&lists, &union, &groups);
+    let union = united(
+        &Vec::from_iter(lists.iter().map(|it| (it.rules, it.default))),
+        &groups,
+    );
+    let differences = differences(&lists, &union);
     let (differences, mut lines) = (differences.as_deref(), Vec::new());
+    let mut previous = Origin::List;
     for (index, united) in union.iter().enumerate() {
         let (selectors, size) = (united.rule.selectors(), united.rule.limit().size.0);
         let mut line = match written.remove(selectors) {
@@ -94,9 +95,14 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
             None => Line::new(selectors, size),
         };
         if united.origin == Origin::Overlap {
-            line.comment(String::new());
             line.comment("# Where two merged rules overlap.".to_owned());
         }
+        // An added rule stands apart with its comments, so that an operator can delete them together.
+        let stands_apart = [previous, united.origin].contains(&Origin::Overlap);
+        if stands_apart && line.above.first().is_none_or(|it| !it.is_empty()) {
+            line.above.insert(0, String::new());
+        }
+        previous = united.origin;
         let mut comments = review::for_rule(RuleId::at(index), united.surplus, differences);
         if index == 0 {
             comments.splice(..0, review::for_file(differences));
@@ -172,6 +178,7 @@ struct File<'a> {
     path: &'a Path,
     draft: Draft,
     send: SendRules,
+    receive_rules: Vec<Rule>,
     /// The size of `--max-message-size`.
     default_size: u64,
     /// What its other rules and its groups set, by their flag and value.
@@ -207,6 +214,7 @@ impl<'a> File<'a> {
             send,
             default_size: rules.spec.send.size.0,
             settings: settings_of(&rules, &line.args.group),
+            receive_rules: rules.spec.receive_rules,
         }
     }
 
@@ -215,6 +223,15 @@ impl<'a> File<'a> {
         let mut lines = self.draft.lines.iter();
         let line = lines.find(|it| it.sets == Some(SendLimit::Default))?;
         Some(LimitLine::new(line, self.default_size))
+    }
+
+    fn list(&self) -> RuleList<'_> {
+        RuleList {
+            rules: &self.send.rules,
+            default: self.default().map(|it| it.size),
+            groups: &self.send.groups,
+            receive_rules: &self.receive_rules,
+        }
     }
 
     /// Its rules for sending. Of two with the same selectors, only the first applies.

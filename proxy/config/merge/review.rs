@@ -3,7 +3,7 @@
 use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
 
-use crate::config::draft::REMARK;
+use crate::config::draft::{REMARK, limit_text};
 
 /// The comments above the rule with this id. `surplus` is what the union itself knows about that rule.
 pub(super) fn for_rule(
@@ -11,12 +11,14 @@ pub(super) fn for_rule(
     surplus: Option<Surplus<'_>>,
     differences: Option<&[Difference]>,
 ) -> Vec<String> {
-    let applies = |effect| {
-        let examples = examples(differences?, Some(id), effect)?;
-        Some(format!("It also applies to {examples}."))
-    };
-    let permits = surplus.map(reason).or_else(|| applies(Effect::Permits));
-    comments(applies(Effect::Refuses), permits)
+    let example = |effect| with_examples(differences?, Some(id), effect);
+    let permits = surplus
+        .map(with_reason)
+        .or_else(|| example(Effect::Permits));
+    example(Effect::Refuses)
+        .into_iter()
+        .chain(permits)
+        .collect()
 }
 
 /// The comments that are about no single rule. `differences` is `None` if the union could not be tried.
@@ -24,34 +26,31 @@ pub(super) fn for_file(differences: Option<&[Difference]>) -> Vec<String> {
     let Some(differences) = differences else {
         return vec![format!("{REMARK} {UNTRIED}")];
     };
-    let applies = |effect| {
-        let examples = examples(differences, None, effect)?;
-        Some(format!("The default applies to {examples}."))
-    };
-    comments(applies(Effect::Refuses), applies(Effect::Permits))
+    let effects = [Effect::Refuses, Effect::Permits].into_iter();
+    let comments = effects.filter_map(|effect| with_examples(differences, None, effect));
+    Vec::from_iter(comments.map(|it| format!("{it} The default now applies there.")))
 }
 
-fn comments(refuses: Option<String>, permits: Option<String>) -> Vec<String> {
-    let refuses = refuses.map(|why| format!("# May refuse what one file permits. {why}"));
-    let permits = permits.map(|why| format!("# May permit what all files refuse. {why}"));
-    refuses.into_iter().chain(permits).collect()
-}
-
-fn reason(surplus: Surplus<'_>) -> String {
-    let (change, other) = match surplus {
-        Surplus::RaisedFor(other) => ("Raised", other.text()),
-        Surplus::NotLoweredFor(other) => ("Not lowered", other.text()),
+fn with_reason(surplus: Surplus<'_>) -> String {
+    let what = match surplus {
+        Surplus::RaisedFor(other) => format!("It has the size of {}", other.text()),
+        Surplus::NotLoweredFor(other) => format!("It also applies where {} did", other.text()),
     };
-    format!("{change} for {other}, because no rule names just what both match.")
+    format!("{MAY_PERMIT} {what}, because no rule can name just their overlap.")
 }
 
 /// Names an example for each protocol, so that an operator can ignore the protocols that nobody uses.
-fn examples(differences: &[Difference], rule: Option<RuleId>, effect: Effect) -> Option<String> {
+fn with_examples(
+    differences: &[Difference],
+    rule: Option<RuleId>,
+    effect: Effect,
+) -> Option<String> {
     let example = |syntax| {
         let mut all = differences.iter();
         let found = all.find(|it| (it.rule, it.effect, it.syntax) == (rule, effect, syntax))?;
         // A rule can spell a line break as `%0A`, which must not end the comment.
-        Some(found.message.replace(char::is_control, "\u{FFFD}"))
+        let message = found.message.replace(char::is_control, "\u{FFFD}");
+        Some(format!("{} for {message}", limit_text(found.size)))
     };
     let mut all = vec![(example(AddressSyntax::Topic), "MQTT")];
     match [AddressSyntax::Name, AddressSyntax::Node].map(example) {
@@ -60,9 +59,14 @@ fn examples(differences: &[Difference], rule: Option<RuleId>, effect: Effect) ->
     }
     let named =
         |(example, protocol): (Option<String>, _)| Some(format!("{} in {protocol}", example?));
-    let examples = Vec::from_iter(all.into_iter().filter_map(named));
-    (!examples.is_empty()).then(|| examples.join(", and to "))
+    let examples = Vec::from_iter(all.into_iter().filter_map(named)).join(", and ");
+    (!examples.is_empty()).then(|| match effect {
+        Effect::Refuses => format!("{MAY_REFUSE} For example, one file sets {examples}."),
+        Effect::Permits => format!("{MAY_PERMIT} For example, they set at most {examples}."),
+    })
 }
 
+const MAY_REFUSE: &str = "# May refuse what one file permits.";
+const MAY_PERMIT: &str = "# May permit what all files refuse.";
 const UNTRIED: &str = "These rules are too many to try. If your addresses have dots, or go to amq.topic, \
                        check their limits with `sizegate explain`.";

@@ -8,7 +8,7 @@ pub use super::explain::{Choice, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
 pub use super::overlap::{
-    Difference, Effect, Guard, Origin, RulesInForce, Surplus, UnitedRule, differences,
+    Difference, Effect, Guard, Origin, RuleList, RulesInForce, Surplus, UnitedRule, differences,
     lifted_quotas, united,
 };
 pub use super::quota::Share;

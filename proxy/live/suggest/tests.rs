@@ -356,7 +356,7 @@ fn merged(rules: [&str; 2]) -> String {
 #[test]
 fn a_merged_rule_names_an_address_with_two_readings_that_it_now_refuses() {
     let file = merged(["address:site/+/image=8Mi", "address:site/lab/#=1Ki"]);
-    let marked = "# May refuse what one file permits. It also applies to address:site/lab.x/image in MQTT.\n\
+    let marked = "# May refuse what one file permits. For example, one file sets 8Mi for address:site/lab.x/image in MQTT.\n\
                   --limit 'address:site/lab/#=1Ki'\n";
     assert!(file.contains(marked), "{file}");
     assert_eq!(file.matches("# May").count(), 1, "{file}");
@@ -374,10 +374,31 @@ fn a_merge_marks_no_rule_for_the_spelling_of_its_own_address() {
 
 #[test]
 fn a_merge_names_an_address_that_is_left_to_the_default() {
-    let file = merged(["address:b=8Mi", "address:amq.topic/b=2Mi"]);
-    let comment =
-        "# May refuse what one file permits. The default applies to address:amq.topic/b in MQTT";
-    assert!(file.contains(comment), "{file}");
+    let file = merged(["address:a=8Mi", "address:amq.topic/a=2Mi"]);
+    let is_named = |line: &str| {
+        line.contains("2Mi for address:amq.topic/a in MQTT")
+            && line.ends_with("The default now applies there.")
+    };
+    assert!(file.lines().any(is_named), "{file}");
+}
+
+#[test]
+fn a_merge_names_the_mqtt_clients_that_another_file_takes_out_of_the_default_vhost() {
+    for other in [
+        "--limit vhost:t=1Ki",
+        "--receive-limit vhost:t=1Ki",
+        "--group t/g=a",
+    ] {
+        let texts =
+            ["--limit vhost:/=8Mi", other].map(|it| format!("--max-message-size 1Ki\n{it}"));
+        let files = texts.map(|it| Site::new(&it, Topic));
+        let file = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+        let is_marked = |line: &str| {
+            line.starts_with("# May refuse")
+                && line.contains("8Mi for vhost:t,address:x/x in MQTT.")
+        };
+        assert!(file.lines().any(is_marked), "{file}");
+    }
 }
 
 #[test]

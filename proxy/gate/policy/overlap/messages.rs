@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::{IpAdd, IpNet};
 
 use crate::policy::pattern::{example_addresses, example_names, example_vhosts};
-use crate::policy::{AddressSyntax, Group, Identity, Rule, Selector};
+use crate::policy::{AddressSyntax, Group, Identity, Selector};
 
 /// The examples for each kind of selector. A client may also lack each of its names.
 pub(super) struct Messages {
@@ -19,9 +19,11 @@ pub(super) struct Messages {
 
 impl Messages {
     /// `None` if the rules tell too many messages apart.
-    pub(super) fn new<'a>(rules: impl Iterator<Item = &'a Rule>, groups: &[Group]) -> Option<Self> {
+    pub(super) fn new<'a>(
+        selectors: impl Iterator<Item = &'a Selector>,
+        groups: &[Group],
+    ) -> Option<Self> {
         let mut known = HashSet::new();
-        let selectors = rules.flat_map(Rule::selectors);
         let (mut peers, mut vhosts, mut users) = (Vec::new(), Vec::new(), Vec::new());
         let (mut client_ids, mut patterns) = (Vec::new(), Vec::new());
         for selector in selectors.filter(|&it| known.insert(it)) {
@@ -34,10 +36,11 @@ impl Messages {
                 Selector::Group(name) => {
                     let declared = groups.iter().filter(|it| it.name == *name);
                     users.extend(declared.flat_map(|it| &it.users));
-                    vhosts.extend(name.vhost());
                 }
             }
         }
+        // Even a group without a rule takes the MQTT clients of its vhost out of the vhost `/`.
+        vhosts.extend(groups.iter().filter_map(|it| it.name.vhost()));
         let addresses = SYNTAXES.map(|syntax| {
             let mut examples = example_addresses(&patterns, syntax)?;
             // Without patterns, all addresses are alike, but a message still needs one.

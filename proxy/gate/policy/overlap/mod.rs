@@ -26,5 +26,5 @@ mod union;
 
 pub use guards::{Guard, RulesInForce};
 pub use lifted::lifted_quotas;
-pub use trial::{Difference, Effect, differences};
+pub use trial::{Difference, Effect, RuleList, differences};
 pub use union::{Origin, Surplus, UnitedRule, unite, united};

@@ -3,7 +3,7 @@
 //! `union` compares patterns word by word, but the matcher can read one address in several ways. The topic
 //! `cam/a.jpg` matches `cam/+` with two words, and `cam/a/#` with three. No pattern names just such topics, and a
 //! wider one would change the limit of ordinary topics. So the union leaves such differences, and this module finds
-//! them for the operator.
+//! them for the operator. Some names of MQTT clients have two readings too.
 
 use std::cmp::Ordering;
 use std::collections::HashSet;
@@ -18,6 +18,19 @@ use crate::policy::{
     Selector,
 };
 
+/// A list of rules for sending, with all else in its file that decides which of them applies.
+#[derive(Clone, Copy, Debug)]
+pub struct RuleList<'a> {
+    /// In their configured order.
+    pub rules: &'a [Rule],
+    /// `None` if it leaves messages without a rule to the other lists.
+    pub default: Option<u64>,
+    /// The groups of its file.
+    pub groups: &'a [Group],
+    /// If one of these names a vhost, MQTT clients with that server name are no longer in the vhost `/`.
+    pub receive_rules: &'a [Rule],
+}
+
 /// A message for which a union has another limit than the most generous of its lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
@@ -29,6 +42,8 @@ pub struct Difference {
     pub syntax: AddressSyntax,
     /// The client and the address, as `sizegate explain` reads them.
     pub message: String,
+    /// Its limit in the most generous list; 0 is no limit.
+    pub size: u64,
 }
 
 /// How a union differs from its lists.
@@ -41,43 +56,51 @@ pub enum Effect {
 }
 
 /// One difference for each rule, effect and syntax that has any; `None` if there are too many messages to try.
-pub fn differences(
-    lists: &[(&[Rule], Option<u64>)],
-    union: &[UnitedRule<'_>],
-    groups: &[Group],
-) -> Option<Vec<Difference>> {
-    try_all(lists, union, groups).or_else(|| is_exact_by_its_form(lists, union).then(Vec::new))
+pub fn differences(lists: &[RuleList<'_>], union: &[UnitedRule<'_>]) -> Option<Vec<Difference>> {
+    try_union(lists, union).or_else(|| is_exact_by_its_form(lists, union).then(Vec::new))
 }
 
-fn try_all(
-    lists: &[(&[Rule], Option<u64>)],
-    union: &[UnitedRule<'_>],
-    groups: &[Group],
-) -> Option<Vec<Difference>> {
+fn try_union(lists: &[RuleList<'_>], union: &[UnitedRule<'_>]) -> Option<Vec<Difference>> {
     if union.len() > MAX_RULES {
         return None;
     }
-    let rules = Vec::from_iter(union.iter().map(|it| it.rule.clone()));
-    let all_rules = lists.iter().flat_map(|(rules, _)| *rules).chain(&rules);
-    let messages = Messages::new(all_rules, groups)?;
+    let defaults = lists.iter().filter_map(|it| it.default);
+    let merged = RuleList {
+        rules: &Vec::from_iter(union.iter().map(|it| it.rule.clone())),
+        default: defaults.max_by_key(|&size| limit(size).ceiling()),
+        groups: &Vec::from_iter(lists.iter().flat_map(|it| it.groups).cloned()),
+        receive_rules: &Vec::from_iter(lists.iter().flat_map(|it| it.receive_rules).cloned()),
+    };
+    let rules = lists.iter().chain([&merged]).flat_map(|it| it.rules);
+    let received = merged.receive_rules.iter().flat_map(Rule::selectors);
+    let vhosts = received.filter(|it| matches!(it, Selector::Vhost(_)));
+    let messages = Messages::new(rules.flat_map(Rule::selectors).chain(vhosts), merged.groups)?;
     if messages.count().saturating_mul(lists.len() + 1) > MAX_LOOKUPS {
         return None;
     }
-    let lists = lists
-        .iter()
-        .map(|&(rules, default)| List::new(rules, default, groups));
-    let lists = Vec::from_iter(lists);
-    let defaults = lists.iter().filter_map(|it| it.default.as_ref());
-    let default = defaults.max_by_key(|it| it.ceiling()).map(|it| it.size.0);
-    let merged = List::new(&rules, default, groups);
+    Some(compare(&messages, lists, merged, union))
+}
 
+fn compare(
+    messages: &Messages,
+    lists: &[RuleList<'_>],
+    merged: RuleList<'_>,
+    union: &[UnitedRule<'_>],
+) -> Vec<Difference> {
+    let lists = Vec::from_iter(lists.iter().copied().map(Compiled::new));
+    let merged = Compiled::new(merged);
     let (mut found, mut known) = (Vec::new(), HashSet::new());
     for (syntax, who, addresses) in messages.by_client() {
         let lists = Vec::from_iter(lists.iter().map(|it| it.for_client(&who, syntax)));
         let merged = merged.for_client(&who, syntax);
         for address in addresses {
-            let wanted = lists.iter().map(|it| it.ceiling(address)).max();
-            let effect = match merged.ceiling(address).cmp(&wanted.unwrap_or(0)) {
+            let limits = lists.iter().filter_map(|it| it.limit(address));
+            let wanted = limits.max_by_key(|it| it.ceiling());
+            // Without a rule and without a default, the command line decides.
+            let Some((wanted, permitted)) = wanted.zip(merged.limit(address)) else {
+                continue;
+            };
+            let effect = match permitted.ceiling().cmp(&wanted.ceiling()) {
                 Ordering::Less => Effect::Refuses,
                 Ordering::Equal => continue,
                 Ordering::Greater => Effect::Permits,
@@ -93,11 +116,12 @@ fn try_all(
                     effect,
                     syntax,
                     message: as_selectors(&who, address),
+                    size: wanted.size.0,
                 });
             }
         }
     }
-    Some(found)
+    found
 }
 
 /// Whether an added rule matches an address only because of its own spelling, as `/exchanges/shop/a` matches the MQTT
@@ -108,54 +132,51 @@ fn is_own_name(rule: &UnitedRule<'_>, lists: &[ClientList<'_>], address: &str) -
 }
 
 /// Recognizes the most common long lists, which need no trial.
-fn is_exact_by_its_form(lists: &[(&[Rule], Option<u64>)], union: &[UnitedRule<'_>]) -> bool {
+fn is_exact_by_its_form(lists: &[RuleList<'_>], union: &[UnitedRule<'_>]) -> bool {
     // If only the sizes differ, the same rule applies in all lists.
     let has_same_selectors = |rules: &[Rule]| {
         let united = union.iter().map(|it| it.rule.selectors());
         rules.iter().map(Rule::selectors).eq(united)
     };
     let has_two_readings = |selector: &Selector| match selector {
-        Selector::Address(_) => true,
+        Selector::Address(_) | Selector::Group(_) => true,
+        Selector::Vhost(vhost) => vhost.text() == "/",
         Selector::User(user) => user.text().contains(':'),
-        _ => false,
+        Selector::Peer(_) | Selector::Client(_) => false,
     };
     let mut selectors = union.iter().flat_map(|it| it.rule.selectors());
-    lists.iter().all(|(rules, _)| has_same_selectors(rules)) || !selectors.any(has_two_readings)
+    lists.iter().all(|it| has_same_selectors(it.rules)) || !selectors.any(has_two_readings)
 }
 
-/// A compiled list of rules.
-struct List<'a> {
-    rules: &'a [Rule],
-    /// `None` if it leaves messages without a rule to the other lists.
-    default: Option<Limit>,
+/// A list with its policy.
+struct Compiled<'a> {
+    list: RuleList<'a>,
     policy: Arc<Policy>,
 }
 
-/// The same for one client.
+/// A list with the limits of one client.
 struct ClientList<'a> {
-    list: &'a List<'a>,
+    rules: &'a [Rule],
+    default: Option<Limit>,
     limits: Limits,
 }
 
-impl<'a> List<'a> {
-    fn new(rules: &'a [Rule], default: Option<u64>, groups: &[Group]) -> Self {
-        let default = default.map(|size| Limit::new(ByteSize(size), ""));
-        let unlimited = || Limit::new(ByteSize(0), "");
+impl<'a> Compiled<'a> {
+    fn new(list: RuleList<'a>) -> Self {
         let spec = PolicySpec {
-            send_rules: rules.to_vec(),
-            groups: groups.to_vec(),
-            ..PolicySpec::new(default.clone().unwrap_or_else(unlimited), unlimited())
+            send_rules: list.rules.to_vec(),
+            receive_rules: list.receive_rules.to_vec(),
+            groups: list.groups.to_vec(),
+            ..PolicySpec::new(limit(list.default.unwrap_or(0)), limit(0))
         };
-        Self {
-            rules,
-            default,
-            policy: Arc::new(Policy::compile(&spec)),
-        }
+        // The files do not tell `--mqtt-vhost`, so this is its default.
+        let policy = Arc::new(Policy::compile(&spec).with_server_names());
+        Self { list, policy }
     }
 
-    fn for_client(&self, who: &Identity<'_>, syntax: AddressSyntax) -> ClientList<'_> {
+    fn for_client(&self, who: &Identity<'_>, syntax: AddressSyntax) -> ClientList<'a> {
         let mut limits = self.policy.identify(who, syntax);
-        // By default, the MQTT user `shop:backup` must also keep the limits of `backup` in the vhost `shop`.
+        // The MQTT user `shop:backup` must also keep the limits of `backup` in the vhost `shop`.
         if syntax == AddressSyntax::Topic
             && let Some((vhost, user)) = who.user.and_then(|it| it.rsplit_once(':'))
         {
@@ -165,7 +186,11 @@ impl<'a> List<'a> {
                 ..*who
             });
         }
-        ClientList { list: self, limits }
+        ClientList {
+            rules: self.list.rules,
+            default: self.list.default.map(limit),
+            limits,
+        }
     }
 }
 
@@ -175,16 +200,18 @@ impl ClientList<'_> {
     }
 
     fn rule(&self, address: &str) -> Option<&Rule> {
-        self.list.rules.get(self.rule_id(address)?.index())
+        self.rules.get(self.rule_id(address)?.index())
     }
 
-    /// The largest size that is permitted.
-    fn ceiling(&self, address: &str) -> u64 {
-        let limit = self.rule(address).map(Rule::limit);
-        limit
-            .or(self.list.default.as_ref())
-            .map_or(0, Limit::ceiling)
+    fn limit(&self, address: &str) -> Option<&Limit> {
+        self.rule(address)
+            .map(Rule::limit)
+            .or(self.default.as_ref())
     }
+}
+
+fn limit(size: u64) -> Limit {
+    Limit::new(ByteSize(size), "")
 }
 
 fn as_selectors(who: &Identity<'_>, address: &str) -> String {

@@ -2,10 +2,10 @@
 
 use std::cmp::Ordering;
 
-use super::union::{GROUPS, SELECTORS, clients, lists, pick, shown, union};
+use super::union::{GROUPS, SELECTORS, clients, pick, shown, union};
 use super::*;
 use crate::policy::AddressSyntax::{Name, Node, Topic};
-use crate::policy::internal::{Difference, Effect, Origin, differences};
+use crate::policy::internal::{Difference, Effect, Origin, RuleList, differences};
 
 /// Prefixes with commas between them. The empty ones make plain names more common.
 const PATTERN_PREFIXES: &str =
@@ -55,9 +55,19 @@ fn is_spelt_for_amqp(topic: &str) -> bool {
     prefixes.iter().any(|it| topic.starts_with(it))
 }
 
+fn lists(files: &[PolicySpec]) -> Vec<RuleList<'_>> {
+    let lists = files.iter().map(|file| RuleList {
+        rules: &file.send_rules,
+        default: Some(file.send.size.0),
+        groups: &file.groups,
+        receive_rules: &file.receive_rules,
+    });
+    lists.collect()
+}
+
 fn trial(rules: [&[&str]; 2]) -> Option<Vec<Difference>> {
     let files = rules.map(|it| spec(1000, it, &[]));
-    differences(&lists(&files), &union(&files).0, &[])
+    differences(&lists(&files), &union(&files).0)
 }
 
 /// Checks one merge. Returns the number of messages whose difference only the trial has found, or `None`
@@ -65,9 +75,14 @@ fn trial(rules: [&[&str]; 2]) -> Option<Vec<Difference>> {
 fn check(merge: u32) -> Option<usize> {
     let files = Vec::from_iter((0..pick(merge, &[2, 2, 3])).map(|side| file(merge, side)));
     let (rules, merged) = union(&files);
-    let found = differences(&lists(&files), &rules, &files[0].groups)?;
+    let merged = Arc::new(merged.with_server_names());
+    let found = differences(&lists(&files), &rules)?;
     let found = Vec::from_iter(found.iter().map(|it| (it.rule, it.effect, it.syntax)));
-    let policies = Vec::from_iter(files.iter().map(|it| Arc::new(Policy::compile(it))));
+    let policies = Vec::from_iter(
+        files
+            .iter()
+            .map(|it| Arc::new(Policy::compile(it).with_server_names())),
+    );
     let (clients, mut count) = (Vec::from_iter(clients()), 0);
     for (syntax, prefixes) in [
         (Topic, TOPIC_PREFIXES),

@@ -69,14 +69,12 @@ fn file(seed: (u32, u8)) -> PolicySpec {
     spec(pick((seed, "default"), &[1000, 4000]), &rules, &GROUPS)
 }
 
-pub(super) fn lists(files: &[PolicySpec]) -> Vec<(&[Rule], Option<u64>)> {
-    let lists = files.iter();
-    Vec::from_iter(lists.map(|it| (&it.send_rules[..], Some(it.send.size.0))))
-}
-
 /// The rules of the union and its policy. The text of each rule is its index.
-pub(super) fn union(files: &[PolicySpec]) -> (Vec<UnitedRule<'_>>, Arc<Policy>) {
-    let rules = united(&lists(files), &files[0].groups);
+pub(super) fn union(files: &[PolicySpec]) -> (Vec<UnitedRule<'_>>, Policy) {
+    let lists = files
+        .iter()
+        .map(|it| (&it.send_rules[..], Some(it.send.size.0)));
+    let rules = united(&Vec::from_iter(lists), &files[0].groups);
     let default = files.iter().map(|it| it.send.size.0).max().unwrap();
     let mut merged = spec(default, &[], &GROUPS);
     for (index, UnitedRule { rule, .. }) in rules.iter().enumerate() {
@@ -84,7 +82,7 @@ pub(super) fn union(files: &[PolicySpec]) -> (Vec<UnitedRule<'_>>, Arc<Policy>) 
         let rule = Rule::with_selectors(size, text, rule.selectors());
         merged.send_rules.push(rule);
     }
-    (rules, Arc::new(Policy::compile(&merged)))
+    (rules, Policy::compile(&merged))
 }
 
 pub(super) fn clients() -> impl Iterator<Item = Identity<'static>> {
@@ -103,6 +101,7 @@ pub(super) fn clients() -> impl Iterator<Item = Identity<'static>> {
 /// Checks the union of two files. Returns whether it permits more than both for any message.
 fn permits_more(files: &[PolicySpec; 2]) -> bool {
     let (rules, merged) = union(files);
+    let merged = Arc::new(merged);
     let [one, two] = files.each_ref().map(|it| Arc::new(Policy::compile(it)));
     let mut permits_more = false;
     for (syntax, addresses) in [
@@ -181,7 +180,7 @@ fn a_larger_rule_for_a_bare_name_keeps_its_keys_of_the_mqtt_exchange() {
 #[test]
 fn a_wildcard_for_one_word_keeps_its_routing_keys_with_slashes() {
     let files = ["address:x/+=8000", "address:x/y/#=2000"].map(|rule| spec(1000, &[rule], &GROUPS));
-    let merged = union(&files).1;
+    let merged = Arc::new(union(&files).1);
     let size = |syntax| {
         let limits = merged.identify(&Identity::default(), syntax);
         limits.limit(Direction::ToBroker, b"x/y/z").size.0
