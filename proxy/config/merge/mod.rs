@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use gate::internal::{AnyRule, Origin, RuleId, RuleList, differences, united};
 use gate::policy::{Rule, Selector};
 
+use self::review::MAY_REFUSE;
 use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
 use super::limits::Rules;
 use super::{Problem, check_values, limits_file};
@@ -40,7 +41,13 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
         line.set_largest(largest.largest);
         line.resize(first.size, largest.size);
     }
-    draft.lines.splice(position..position, rule_lines(&files));
+    let (rules, comments) = rule_lines(&files);
+    draft.lines.splice(position..position, rules);
+    for comment in comments {
+        // An earlier merge may have written it already.
+        draft.remove_comments(&comment);
+        draft.tail.push(comment);
+    }
     draft.remove_comments(IDLE);
     Ok(Some(draft.to_string()))
 }
@@ -69,8 +76,8 @@ fn other_lines(files: &[File<'_>]) -> (Draft, usize) {
     (draft, position.unwrap_or(0))
 }
 
-/// The lines of the united rules for sending.
-fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
+/// The lines of the united rules for sending, and the comments about all of them.
+fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
     let mut written = HashMap::<&[Selector], LimitLine>::new();
     for (selectors, line) in files.iter().flat_map(File::rules) {
         let larger = match written.remove(selectors) {
@@ -103,16 +110,10 @@ fn rule_lines(files: &[File<'_>]) -> Vec<Line> {
             line.above.insert(0, String::new());
         }
         previous = united.origin;
-        let mut comments = review::for_rule(RuleId::at(index), united.surplus, differences);
-        if index == 0 {
-            comments.splice(..0, review::for_file(differences));
-        }
-        // A file that was merged before may have a comment already.
-        comments.retain(|it| !line.above.contains(it));
-        line.above.extend(comments);
+        review::mark_rule(&mut line, RuleId::at(index), united.surplus, differences);
         lines.push(line);
     }
-    lines
+    (lines, review::for_file(differences))
 }
 
 /// The line of a limit, merged with the lines of the same limit in other files.
@@ -125,6 +126,8 @@ struct LimitLine {
     largest: Option<u64>,
     /// The rules in comments above the other lines of that size.
     proposals: Vec<String>,
+    /// An earlier merge's warning that one of the lines is too small for some address. A larger size may be so too.
+    too_small: Option<String>,
 }
 
 impl LimitLine {
@@ -134,6 +137,11 @@ impl LimitLine {
             size,
             largest: line.largest(),
             proposals: Vec::new(),
+            too_small: line
+                .above
+                .iter()
+                .find(|it| it.starts_with(MAY_REFUSE))
+                .cloned(),
         }
     }
 
@@ -145,6 +153,7 @@ impl LimitLine {
             (self, other)
         };
         kept.largest = kept.largest.into_iter().chain(dropped.largest).max();
+        kept.too_small = kept.too_small.or(dropped.too_small);
         if dropped.size == kept.size {
             let above = dropped.line.above.into_iter();
             kept.proposals
@@ -159,9 +168,9 @@ impl LimitLine {
         if self.largest != self.line.largest() {
             self.line.set_largest(self.largest);
         }
-        for proposal in self.proposals {
-            if !self.line.above.contains(&proposal) {
-                self.line.comment(proposal);
+        for comment in self.proposals.into_iter().chain(self.too_small) {
+            if !self.line.above.contains(&comment) {
+                self.line.comment(comment);
             }
         }
         if size != self.size {

@@ -3,28 +3,35 @@
 use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
 
-use crate::config::draft::{REMARK, limit_text};
+use crate::config::draft::{Line, limit_text};
 
-/// The comments above the rule with this id. `surplus` is what the union itself knows about that rule.
-pub(super) fn for_rule(
+/// Marks the line of the rule with this id. `surplus` is what the union itself knows about that rule.
+pub(super) fn mark_rule(
+    line: &mut Line,
     id: RuleId,
     surplus: Option<Surplus<'_>>,
     differences: Option<&[Difference]>,
-) -> Vec<String> {
+) {
     let example = |effect| with_examples(differences?, Some(id), effect);
     let permits = surplus
         .map(with_reason)
         .or_else(|| example(Effect::Permits));
-    example(Effect::Refuses)
-        .into_iter()
-        .chain(permits)
-        .collect()
+    for (start, comment) in [
+        (MAY_REFUSE, example(Effect::Refuses)),
+        (MAY_PERMIT, permits),
+    ] {
+        // The mark of an earlier merge may still hold, so only a new one replaces it.
+        if let Some(comment) = comment {
+            line.above.retain(|it| !it.starts_with(start));
+            line.comment(comment);
+        }
+    }
 }
 
 /// The comments that are about no single rule. `differences` is `None` if the union could not be tried.
 pub(super) fn for_file(differences: Option<&[Difference]>) -> Vec<String> {
     let Some(differences) = differences else {
-        return vec![format!("{REMARK} {UNTRIED}")];
+        return vec![UNTRIED.to_owned()];
     };
     let effects = [Effect::Refuses, Effect::Permits].into_iter();
     let comments = effects.filter_map(|effect| with_examples(differences, None, effect));
@@ -66,7 +73,7 @@ fn with_examples(
     })
 }
 
-const MAY_REFUSE: &str = "# May refuse what one file permits.";
+pub(super) const MAY_REFUSE: &str = "# May refuse what one file permits.";
 const MAY_PERMIT: &str = "# May permit what all files refuse.";
-const UNTRIED: &str = "These rules are too many to try. If your addresses have dots, or go to amq.topic, \
-                       check their limits with `sizegate explain`.";
+const UNTRIED: &str = "# May differ from the merged files for addresses with two readings, such as topics with dots. \
+                       The rules were too many to try, so check your addresses with `sizegate explain`.";

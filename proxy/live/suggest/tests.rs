@@ -417,10 +417,20 @@ fn a_merge_says_when_it_has_not_tried_its_rules() {
         String::from_iter(('a'..='z').map(|it| format!("--limit 'client:*{it}*,address:t=1Mi'\n")));
     let files = [&*stars, "--limit address:u=1Ki"].map(|it| Site::new(it, Topic));
     let file = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
-    assert_eq!(
-        file.matches("# suggest: These rules are too many to try.")
-            .count(),
-        1,
-        "{file}"
-    );
+    let again = [&*file, &*file].map(|it| Site::new(it, Topic));
+    let again = merge(&again.each_ref().map(Site::path)).unwrap().unwrap();
+    for file in [file, again] {
+        assert_eq!(file.matches("# May differ").count(), 1, "{file}");
+    }
+}
+
+#[test]
+fn a_rule_keeps_one_mark_through_further_merges() {
+    let first = merged(["address:cam/+=8Mi", "address:cam/a/#=1Ki"]);
+    for other in ["address:cam/a/#=2Ki", "address:cam/+=9Mi"] {
+        let other = format!("--max-message-size 1Ki\n--limit '{other}'");
+        let files = [&first, &other].map(|it| Site::new(it, Topic));
+        let file = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+        assert_eq!(file.matches("# May refuse").count(), 1, "{file}");
+    }
 }

@@ -24,6 +24,8 @@ pub(super) struct Address {
     routed: Option<Path>,
     /// Whether it applies to the routing keys of any exchange.
     is_key: bool,
+    /// Whether it is `+`. That matches only routing keys without dots, although its path `+/+` matches others too.
+    is_one_word: bool,
     /// The ends of all its spellings, with a slash after each word.
     spellings: Vec<Ends>,
     /// The same for the routing keys that it may match.
@@ -84,6 +86,7 @@ impl Address {
             paths,
             routed,
             is_key: pattern.is_bare_pattern() && pattern.has_word_wildcards(),
+            is_one_word: pattern.text() == "+",
             spellings: ends(spellings),
             keys: ends(keys),
         }
@@ -105,6 +108,9 @@ impl Address {
         let is_covered = |path: &Path| self.paths.iter().any(|wide| wide.covers(path));
         if narrow.paths.is_empty() {
             return self.paths.iter().any(|it| it.text == "*" || it.text == "#");
+        }
+        if self.is_one_word && !narrow.is_one_word && narrow.paths.iter().any(Path::may_have_dots) {
+            return false;
         }
         narrow.paths.iter().all(is_covered)
     }
@@ -328,6 +334,12 @@ impl Path {
             Reach::Amqp if text.starts_with(MQTT_EXCHANGE) => Some(text.clone()),
             Reach::Amqp => Some(format!("/exchanges/{text}")),
         }
+    }
+
+    /// Whether it may match a routing key with a dot.
+    fn may_have_dots(&self) -> bool {
+        let key = key_of(&self.text).filter(|_| self.reach != Reach::Topics);
+        key.is_some_and(|it| it.contains('.') || it.contains(WILDCARDS))
     }
 
     /// Whether it is a binding key with words after a `#`.

@@ -49,10 +49,11 @@ impl Messages {
             }
             Some((syntax, examples))
         });
+        let vhosts = example_vhosts(&vhosts)?;
         Some(Self {
             peers,
-            vhosts: example_vhosts(&vhosts)?,
-            users: with_tenants(example_names(&users)?),
+            users: with_tenants(&example_names(&users)?, &vhosts)?,
+            vhosts,
             client_ids: example_names(&client_ids)?,
             addresses: addresses.into_iter().collect::<Option<_>>()?,
         })
@@ -95,16 +96,18 @@ fn or_none<T>(all: &[T]) -> impl Iterator<Item = Option<&T>> {
     [None].into_iter().chain(all.iter().map(Some))
 }
 
-/// If a rule names a user such as `shop:backup`, each other user may log in as `shop:USER` too.
-fn with_tenants(mut users: Vec<String>) -> Vec<String> {
-    let tenants = users.iter().filter_map(|it| Some(it.rsplit_once(':')?.0));
-    let mut further = Vec::new();
-    for tenant in BTreeSet::from_iter(tenants) {
-        let plain = users.iter().filter(|it| !it.contains(':'));
-        further.extend(plain.map(|user| format!("{tenant}:{user}")));
-    }
-    users.extend(further);
-    users
+/// If a rule names a user such as `shop:backup`, either half may also occur with the names from other rules.
+fn with_tenants(users: &[String], vhosts: &[String]) -> Option<Vec<String>> {
+    let halves = users.iter().filter_map(|it| it.rsplit_once(':'));
+    let (tenants, names): (BTreeSet<_>, BTreeSet<_>) = halves.unzip();
+    let plain = users.iter().filter(|it| !it.contains(':'));
+    let with_plain = |tenant| plain.clone().map(move |user| format!("{tenant}:{user}"));
+    let with_vhosts = |name| vhosts.iter().map(move |vhost| format!("{vhost}:{name}"));
+    let all = users.iter().cloned();
+    let all = all.chain(tenants.into_iter().flat_map(with_plain));
+    let all = all.chain(names.into_iter().flat_map(with_vhosts));
+    let all = Vec::from_iter(all.take(MAX_USERS + 1));
+    (all.len() <= MAX_USERS).then_some(all)
 }
 
 /// The first address in a network and the first one after it. Other rules can only begin to apply at those.
@@ -121,3 +124,6 @@ const SYNTAXES: [AddressSyntax; 3] = [
     AddressSyntax::Name,
     AddressSyntax::Node,
 ];
+
+/// Tenants times users can be millions of names. These take about a megabyte.
+const MAX_USERS: usize = 20_000;

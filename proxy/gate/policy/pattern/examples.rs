@@ -13,7 +13,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use super::address_map::translations;
 use super::automaton::{Automaton, Positions};
-use super::{AddressPattern, Glob, Pattern, VhostPattern};
+use super::{AddressPattern, Glob, Pattern, VhostPattern, destination};
 use crate::policy::AddressSyntax;
 
 /// Examples for the patterns of users or client ids.
@@ -50,8 +50,8 @@ pub(crate) fn example_addresses(
         return search(&[written, written.as_delivered(), special]);
     }
     let mut found = search(&[written, special])?;
-    // There is always a slash between the exchange and the routing key.
-    found.retain(|it| it.contains('/'));
+    // This leaves `EXCHANGE/KEY` and `/QUEUE`, but no queue with a name such as `exchanges/a`.
+    found.retain(|it| destination(it.as_bytes()) == it.as_bytes());
     if syntax == AddressSyntax::Node {
         for prefix in node_prefixes(patterns)? {
             // The rest is an address of its own, or the name of a queue.
@@ -106,13 +106,42 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// The names that are still to be lengthened, the shortest first, each with the positions of all readers.
+#[derive(Default)]
+struct Queue {
+    names: VecDeque<(String, Vec<Positions>)>,
+    /// About the memory of `names`; `bytes <= MAX_QUEUE_BYTES`.
+    bytes: usize,
+}
+
+impl Queue {
+    /// `None` if it is full.
+    fn push(&mut self, name: String, state: Vec<Positions>) -> Option<()> {
+        self.bytes += Self::bytes_of(&name, &state);
+        self.names.push_back((name, state));
+        (self.bytes <= MAX_QUEUE_BYTES).then_some(())
+    }
+
+    fn pop(&mut self) -> Option<(String, Vec<Positions>)> {
+        let (name, state) = self.names.pop_front()?;
+        self.bytes -= Self::bytes_of(&name, &state);
+        Some((name, state))
+    }
+
+    fn bytes_of(name: &str, state: &[Positions]) -> usize {
+        let of_reader = |it: &Positions| size_of_val(it) + it.capacity() * size_of::<usize>();
+        name.len() + state.iter().map(of_reader).sum::<usize>()
+    }
+}
+
 /// The examples for some readers. Names without empty words come first, because they are the more likely ones.
 fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
     let start = Vec::from_iter(readers.iter().map(|it| it.patterns.read(it.prefix)));
-    let mut open = VecDeque::from([(String::new(), start)]);
+    let mut open = Queue::default();
+    open.push(String::new(), start)?;
     let (mut visited, mut combinations) = (HashSet::new(), HashSet::new());
     let (mut examples, mut steps_left) = (Vec::new(), MAX_STEPS);
-    while let Some((name, state)) = open.pop_front() {
+    while let Some((name, state)) = open.pop() {
         // If the first reader matches nothing, only one reading is left, for which other names are examples.
         if state.first().is_some_and(Vec::is_empty) {
             continue;
@@ -125,13 +154,16 @@ fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
             if !visited.insert(fingerprint(&state)) {
                 continue;
             }
+            if visited.len() > MAX_STATES {
+                return None;
+            }
             let name = format!("{name}{next}");
             let ends = readers.iter().zip(&state);
             let ends = ends.map(|(reader, at)| reader.patterns.matching(at));
             if combinations.insert(fingerprint(&Vec::from_iter(ends))) {
                 examples.push(name.clone());
             }
-            open.push_back((name, state));
+            open.push(name, state)?;
         }
     }
     let filled = Vec::from_iter(examples.iter().map(|it| without_empty_words(it)));
@@ -187,8 +219,12 @@ const NODE_PREFIXES: [&str; 8] = [
 /// Each host needs a search of its own, and a broker has only a few names.
 const MAX_HOSTS: usize = 8;
 
-/// The most positions that one search moves, which bounds its time and its memory.
+/// The most positions that one search moves, which takes a fraction of a second.
 const MAX_STEPS: usize = 4_000_000;
+
+/// These two keep a search within about 10 MiB, because a merge may run in the container of a sidecar.
+const MAX_STATES: usize = 200_000;
+const MAX_QUEUE_BYTES: usize = 4 << 20;
 
 #[cfg(test)]
 mod tests {

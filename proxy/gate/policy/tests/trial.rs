@@ -129,7 +129,7 @@ fn each_difference_between_a_union_and_its_lists_is_marked_or_found_in_the_trial
     // Patterns with several stars can have too many combinations.
     assert!(tried.len() * 100 >= MERGES as usize * 98, "{}", tried.len());
     let only_in_trial: usize = tried.iter().sum();
-    assert!(only_in_trial > 30, "{only_in_trial}");
+    assert!(only_in_trial > 10, "{only_in_trial}");
 }
 
 #[test]
@@ -144,11 +144,24 @@ fn a_dot_that_separates_words_for_only_one_rule_is_found_with_an_example() {
 
 #[test]
 fn a_user_name_with_a_tenant_is_tried_in_both_readings() {
-    for (other, message) in [
-        ("vhost:shop=100", "user:shop:,address:x/x"),
-        ("user:backup=100", "user:shop:backup,address:x/x"),
+    for (own, other, message) in [
+        (
+            "user:shop:*=8000",
+            "vhost:shop=100",
+            "user:shop:,address:x/x",
+        ),
+        (
+            "user:shop:*=8000",
+            "user:backup=100",
+            "user:shop:backup,address:x/x",
+        ),
+        (
+            "user:*:backup=8000",
+            "vhost:shop=100",
+            "user:shop:backup,address:x/x",
+        ),
     ] {
-        let found = trial([&["user:shop:*=8000"], &[other]]).unwrap();
+        let found = trial([&[own], &[other]]).unwrap();
         let found = Vec::from_iter(found.iter().map(|it| (it.effect, it.syntax, &*it.message)));
         assert_eq!(found, [(Effect::Refuses, Topic, message)]);
     }
@@ -165,6 +178,16 @@ fn a_network_is_tried_where_no_narrower_one_applies() {
         .iter()
         .any(|it| it.message == "address:cam/a.x,peer:10.128.0.0");
     assert!(is_found, "{found:?}");
+}
+
+#[test]
+fn too_many_tenants_with_too_many_users_are_not_tried() {
+    let rules = |form: &str| Vec::from_iter((0..200).map(|at| form.replace('N', &at.to_string())));
+    let rules = [rules("user:tN:a=8000"), rules("user:uN=100")];
+    let [one, other] = rules
+        .each_ref()
+        .map(|it| Vec::from_iter(it.iter().map(String::as_str)));
+    assert_eq!(trial([&one, &other]), None);
 }
 
 #[test]

@@ -192,6 +192,16 @@ fn a_wildcard_for_one_word_keeps_its_routing_keys_with_slashes() {
 }
 
 #[test]
+fn a_smaller_rule_for_one_word_does_not_lower_routing_keys_with_dots() {
+    let files = [
+        spec(4000, &["address:+=100"], &[]),
+        spec(1000, &["address:x/#=2000"], &[]),
+    ];
+    let limits = Arc::new(union(&files).1).identify(&Identity::default(), AddressSyntax::Name);
+    assert_eq!(limits.limit(Direction::ToBroker, b"x/y.z").size.0, 4000);
+}
+
+#[test]
 fn long_lists_with_few_overlaps_are_united_without_further_rules() {
     let files = [0, 1].map(|side| {
         let rule = |at| format!("user:u{side}-{at},address:site/{at}/#=8000");
