@@ -187,7 +187,14 @@ impl<'a, 'm> Union<'a, 'm> {
             if theirs == ceiling || is_moot || !rival.is_overtaken(own, stance) {
                 continue;
             }
-            for selectors in rival.overtaken_parts(own, self.members) {
+            let mut parts = rival.overtaken_parts(own, self.members);
+            // A larger rival's user needs that size in both readings of its name.
+            if theirs > ceiling
+                && let Some(split) = rival.entry.extent.for_split_user()
+            {
+                parts.extend(own.extent.shared(&split, self.members));
+            }
+            for selectors in parts {
                 let part = Extent::new(selectors);
                 if theirs > ceiling {
                     if !self.permit_more(own, part, rival, ceiling, lists) {

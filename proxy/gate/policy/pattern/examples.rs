@@ -294,6 +294,18 @@ mod tests {
     }
 
     #[test]
+    fn the_queue_is_full_at_its_size_and_has_room_again_after_a_name_has_left() {
+        let mut queue = Queue::default();
+        let half = || "a".repeat(MAX_QUEUE_BYTES / 2);
+        for _ in 0..3 {
+            assert!(queue.push(half(), Vec::new()).is_some());
+            queue.pop();
+        }
+        assert!(queue.push(half(), Vec::new()).is_some());
+        assert!(queue.push(half(), vec![vec![0]]).is_none());
+    }
+
+    #[test]
     fn patterns_with_too_many_combinations_have_no_examples() {
         let globs = Vec::from_iter(('a'..='z').map(|it| Glob::new(format!("*{it}*")).unwrap()));
         assert_eq!(example_names(&Vec::from_iter(&globs)), None);

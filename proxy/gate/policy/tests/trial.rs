@@ -9,7 +9,7 @@ use crate::policy::internal::{Difference, Effect, Origin, RuleList, differences}
 
 /// Prefixes with commas between them. The empty ones make plain names more common.
 const PATTERN_PREFIXES: &str =
-    ",,,,,,,,,,,,amq.topic/,/exchanges/,/queues/,/topic/,queue://,amqps://h/,/,$";
+    ",,,,,,,,,,,,amq.topic/,amq.,/exchanges/,/queues/,/topic/,queue://,amqps://h/,/,$";
 const TOPIC_PREFIXES: &str = ",,,,,/,$,/queues/,/exchanges/,/topic/,amq.topic/";
 const NAME_PREFIXES: &str = "a/,b/,ab/,a.b/,c/,/,amq.topic/";
 const NODE_PREFIXES: &str = ",queue://,topic://,amqps://h/,amqp:/,/queues/,/exchanges/,/topic/";
@@ -140,6 +140,14 @@ fn a_dot_that_separates_words_for_only_one_rule_is_found_with_an_example() {
         found.contains(&(Effect::Refuses, Topic, "address:cam/a.x")),
         "{found:?}"
     );
+}
+
+#[test]
+fn a_pattern_for_all_standard_exchanges_raises_no_topic_and_is_found_instead() {
+    let found = trial([&["address:amq.*=8000"], &["address:shop/eu=100"]]).unwrap();
+    let found = Vec::from_iter(found.iter().map(|it| (it.effect, it.syntax, &*it.message)));
+    let wanted = [Name, Node].map(|it| (Effect::Refuses, it, "address:amq.topic/shop.eu"));
+    assert_eq!(found, wanted);
 }
 
 #[test]

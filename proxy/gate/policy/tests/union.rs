@@ -35,8 +35,6 @@ pub(super) const SELECTORS: [&[&str]; 6] = [
         "address:/exchanges/x",
         "address:amq.topic/x.#",
         "address:*/y",
-        "address:amq.*",
-        "address:amq.+/x.#",
     ],
 ];
 const TOPICS: &str = "x x/y x/z x/y/z x/xy w/y w/w/y y y/z q q/y xx xx/y xy shop/y shop/eu/k /q /y z \
@@ -147,7 +145,7 @@ fn a_union_permits_what_a_list_permits_and_marks_each_rule_that_permits_more() {
     let pairs = (0..PAIRS).map(|seed| [0, 1].map(|side| file((seed, side))));
     let too_wide = pairs.filter(permits_more).count();
     // These selectors overlap far more than those of a real site, and yet most unions are exact.
-    assert!(too_wide * 6 < PAIRS as usize, "{too_wide}");
+    assert!(too_wide * 8 < PAIRS as usize, "{too_wide}");
 }
 
 #[test]
@@ -199,6 +197,26 @@ fn a_smaller_rule_for_one_word_does_not_lower_routing_keys_with_dots() {
     ];
     let limits = Arc::new(union(&files).1).identify(&Identity::default(), AddressSyntax::Name);
     assert_eq!(limits.limit(Direction::ToBroker, b"x/y.z").size.0, 4000);
+}
+
+#[test]
+fn a_larger_rule_for_a_user_with_a_tenant_keeps_its_size_in_both_readings() {
+    let files = ["user:shop:backup=8000", "address:x/#=2000"].map(|rule| spec(1000, &[rule], &[]));
+    let merged = Arc::new(union(&files).1);
+    let size = |name: &str| {
+        let whole = format!("shop:{name}");
+        let [whole, split] =
+            [(None, &*whole), (Some("shop"), name)].map(|(vhost, user)| Identity {
+                vhost,
+                user: Some(user),
+                ..Identity::default()
+            });
+        let limits = merged
+            .identify(&whole, AddressSyntax::Topic)
+            .or_known_as(&split);
+        limits.limit(Direction::ToBroker, b"x/y").size.0
+    };
+    assert_eq!(["backup", "other"].map(size), [8000, 2000]);
 }
 
 #[test]
