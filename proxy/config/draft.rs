@@ -85,12 +85,21 @@ impl Draft {
 
     /// Adds a line at the end, after an empty one.
     pub(crate) fn append(&mut self, mut line: Line) {
-        let mut above = std::mem::take(&mut self.tail);
-        if above.last().is_none_or(|it| !it.is_empty()) {
-            above.push(String::new());
-        }
-        line.above.splice(..0, above);
+        self.end_paragraph();
+        line.above.splice(..0, std::mem::take(&mut self.tail));
         self.lines.push(line);
+    }
+
+    /// Adds a comment at the end, after an empty line.
+    pub(super) fn append_comment(&mut self, comment: String) {
+        self.end_paragraph();
+        self.tail.push(comment);
+    }
+
+    fn end_paragraph(&mut self) {
+        if self.tail.last().is_none_or(|it| !it.is_empty()) {
+            self.tail.push(String::new());
+        }
     }
 
     /// Removes the comments that contain a text.

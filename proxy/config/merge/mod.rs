@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use gate::internal::{AnyRule, Origin, RuleId, RuleList, differences, united};
 use gate::policy::{Rule, Selector};
+use gate::protocols::mqtt::VhostSource;
 
 use self::review::MAY_REFUSE;
 use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
@@ -46,7 +47,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
     for comment in comments {
         // An earlier merge may have written it already.
         draft.remove_comments(&comment);
-        draft.tail.push(comment);
+        draft.append_comment(comment);
     }
     draft.remove_comments(IDLE);
     Ok(Some(draft.to_string()))
@@ -86,7 +87,7 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         };
         written.insert(selectors, larger);
     }
-    let lists = Vec::from_iter(files.iter().map(File::list));
+    let lists = rule_lists(files);
     let groups = Vec::from_iter(files.iter().flat_map(|it| it.send.groups.clone()));
     let union = united(
         &Vec::from_iter(lists.iter().map(|it| (it.rules, it.default))),
@@ -114,6 +115,20 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         lines.push(line);
     }
     (lines, review::for_file(differences))
+}
+
+fn rule_lists<'a>(files: &'a [File<'_>]) -> Vec<RuleList<'a>> {
+    // The result has this flag if any file has it, and the files do not contradict each other.
+    let mut sources = files.iter().map(|it| it.mqtt_vhost);
+    let mqtt_vhost = sources.find(|&it| it != VhostSource::default());
+    let lists = files.iter().map(|file| RuleList {
+        rules: &file.send.rules,
+        default: file.default().map(|it| it.size),
+        groups: &file.send.groups,
+        receive_rules: &file.receive_rules,
+        mqtt_vhost: mqtt_vhost.unwrap_or_default(),
+    });
+    lists.collect()
 }
 
 /// The line of a limit, merged with the lines of the same limit in other files.
@@ -188,6 +203,7 @@ struct File<'a> {
     draft: Draft,
     send: SendRules,
     receive_rules: Vec<Rule>,
+    mqtt_vhost: VhostSource,
     /// The size of `--max-message-size`.
     default_size: u64,
     /// What its other rules and its groups set, by their flag and value.
@@ -224,6 +240,7 @@ impl<'a> File<'a> {
             default_size: rules.spec.send.size.0,
             settings: settings_of(&rules, &line.args.group),
             receive_rules: rules.spec.receive_rules,
+            mqtt_vhost: line.args.mqtt_vhost,
         }
     }
 
@@ -232,15 +249,6 @@ impl<'a> File<'a> {
         let mut lines = self.draft.lines.iter();
         let line = lines.find(|it| it.sets == Some(SendLimit::Default))?;
         Some(LimitLine::new(line, self.default_size))
-    }
-
-    fn list(&self) -> RuleList<'_> {
-        RuleList {
-            rules: &self.send.rules,
-            default: self.default().map(|it| it.size),
-            groups: &self.send.groups,
-            receive_rules: &self.receive_rules,
-        }
     }
 
     /// Its rules for sending. Of two with the same selectors, only the first applies.

@@ -402,13 +402,41 @@ fn a_merge_names_the_mqtt_clients_that_another_file_takes_out_of_the_default_vho
 }
 
 #[test]
-fn a_line_break_in_an_example_does_not_end_its_comment() {
+fn a_merge_reads_mqtt_users_as_the_files_say() {
+    let marks = |flag: &str, rules: [&str; 2]| {
+        let files = [(flag, rules[0]), ("", rules[1])];
+        let texts =
+            files.map(|(flag, rule)| format!("--max-message-size 1Ki\n{flag}\n--limit {rule}"));
+        let files = texts.map(|it| Site::new(&it, Topic));
+        let file = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+        file.matches("# May").count()
+    };
+    for rules in [
+        ["vhost:/=8Mi", "vhost:t=1Ki"],
+        ["user:shop:backup=8Mi", "address:files=1Ki"],
+    ] {
+        let counts = ["", "--mqtt-vhost username"].map(|flag| marks(flag, rules));
+        assert_eq!(counts, [1, 0], "{rules:?}");
+    }
+}
+
+#[test]
+fn an_encoded_line_break_does_not_end_the_comment_with_an_example() {
     let file = merged([
-        "address:/queues/a%0A--dry-run%0A/+=8Mi",
-        "address:+/+/b/#=1Ki",
+        "address:/exchanges/amq.topic/a%0Ab.+.i=8Mi",
+        "address:/exchanges/amq.topic/a%0Ab.+.c.#=1Ki",
     ]);
-    assert!(file.contains("a\u{FFFD}--dry-run\u{FFFD}"), "{file}");
-    assert!(file.lines().all(|it| it != "--dry-run"), "{file}");
+    assert!(file.contains("for address:a\u{FFFD}b/x.c/i"), "{file}");
+}
+
+#[test]
+fn a_merge_adds_no_rule_that_a_decoded_character_would_cut_in_two() {
+    for exchange in ["a%0Ab", "a%2Cuser:b"] {
+        let smaller = format!("address:/exchanges/{exchange}/#=1Ki");
+        let file = merged([&smaller, "address:c.#=8Mi"]);
+        assert!(file.contains(&format!("{exchange}/#=8Mi")), "{file}");
+        assert_eq!(file.matches("\n--limit").count(), 2, "{file}");
+    }
 }
 
 #[test]

@@ -124,12 +124,13 @@ impl Address {
         for (own, theirs) in pairs(&self.paths, &other.paths) {
             found.extend(own.shared(theirs)?);
         }
-        let routed = pairs(self.routed.as_slice(), &other.paths)
-            .chain(pairs(other.routed.as_slice(), &self.paths));
-        for (routed, path) in routed.filter(|(_, path)| path.text.starts_with(WILDCARDS)) {
-            // The key of a topic has dots instead of slashes.
-            let is_topic = |it: &Path| it.text.matches('/').count() == 1;
-            found.extend(routed.shared(path)?.into_iter().filter(is_topic));
+        for (own, theirs) in [(self, other), (other, self)] {
+            let routed = pairs(own.routed.as_slice(), &theirs.paths);
+            for (routed, path) in routed.filter(|(_, path)| own.is_routed_by(path)) {
+                // The key of a topic has dots instead of slashes.
+                let is_topic = |it: &Path| it.text.matches('/').count() == 1;
+                found.extend(routed.shared(path)?.into_iter().filter(is_topic));
+            }
         }
         let mut widest = Vec::<(String, Self)>::new();
         for path in found {
@@ -154,6 +155,13 @@ impl Address {
     pub(super) fn is_for_no_exchange(&self) -> bool {
         let is_for_none = |it: &Path| it.reach == Reach::Topics || it.text.starts_with('/');
         !self.paths.is_empty() && self.paths.iter().all(is_for_none)
+    }
+
+    /// Whether its keys of the MQTT exchange are compared with a path. For `amq.*`, they are only if this pattern names
+    /// that exchange, because `amq.*` would otherwise raise the limits of all topics.
+    fn is_routed_by(&self, path: &Path) -> bool {
+        let names_exchange = self.paths.iter().all(|it| it.reach == Reach::Topics);
+        path.text.starts_with(WILDCARDS) || names_exchange && path.text.starts_with("amq.")
     }
 
     /// Its spellings, and also its routing keys if the other pattern applies to the keys of any exchange.
@@ -253,10 +261,10 @@ impl Path {
         if !self.is_filter || !narrow.is_filter || narrow.reach == Reach::Topics {
             return false;
         }
-        let levels = self.text.split('/').take_while(|own| !own.contains('#'));
-        levels
-            .zip(narrow.text.split('/'))
-            .any(|(own, theirs)| own != theirs && !own.contains('+'))
+        let levels = |text| <[u8]>::split(text, |&byte| byte == b'/');
+        let own = levels(self.text.as_bytes()).take_while(|own| !own.contains(&b'#'));
+        own.zip(levels(narrow.text.as_bytes()))
+            .any(|(own, theirs)| own != theirs && !own.contains(&b'+'))
     }
 
     /// `None` if no list of paths can name what both match.
@@ -327,6 +335,8 @@ impl Path {
         let text = &self.text;
         match self.reach {
             Reach::Both => Some(text.clone()),
+            // A decoded `%0A` would end the line of the rule, and a decoded `%2C` its selector.
+            _ if text.contains(|it: char| it.is_control() || it == ',') => None,
             Reach::Topics => Some(format!("{MQTT_EXCHANGE}{}", text.replace('/', "."))),
             // It would be decoded a second time, or would be read as an exchange without keys.
             Reach::Amqp if text.contains('%') || !text.contains('/') => None,

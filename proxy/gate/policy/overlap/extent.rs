@@ -223,25 +223,6 @@ impl<'a> Extent<'a> {
         Some(Extent::new(Vec::from_iter(selectors)))
     }
 
-    /// The MQTT user `shop:backup` is also read as `backup` in the vhost `shop`, and the smaller limit applies. These
-    /// are the same selectors for that second reading, if they have such a user.
-    pub(super) fn for_split_user(&self) -> Option<Extent<'static>> {
-        let (mut selectors, mut vhost) = (Vec::new(), None);
-        for selector in self.selectors() {
-            selectors.push(match selector {
-                Selector::User(user) => {
-                    let (start, name) = user.text().rsplit_once(':')?;
-                    vhost = VhostPattern::new(start).ok();
-                    Selector::User(Glob::new(name).ok()?)
-                }
-                Selector::Group(_) | Selector::Vhost(_) => return None,
-                other => other.clone(),
-            });
-        }
-        selectors.push(Selector::Vhost(vhost?));
-        Some(Extent::new(selectors))
-    }
-
     /// What two different selectors of one kind share; `None` if no selectors can name that.
     fn narrowed(&self, other: &Self, own: &Selector, theirs: &Selector) -> Option<Vec<Selector>> {
         use Selector::{Address, Client, Peer, User, Vhost};

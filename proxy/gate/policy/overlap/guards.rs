@@ -12,8 +12,9 @@
 
 use super::extent::{Extent, Members};
 use super::list::{Entry, cover, rivals};
+use crate::policy::pattern::Pattern;
 use crate::policy::rule_set::{RuleId, with_ids};
-use crate::policy::{Group, Rule, Selector};
+use crate::policy::{Glob, Group, Rule, Selector, VhostPattern};
 
 /// The rules that a new rule must not outrank.
 #[derive(Debug)]
@@ -102,10 +103,24 @@ impl<'a> Search<'a> {
         Some(guards.collect())
     }
 
-    /// If the new rule would be the only one for the [second reading](Extent::for_split_user) of a user name, that
-    /// reading needs a guard too.
+    /// The MQTT user `shop:backup` is also read as `backup` in the vhost `shop`, and the smaller limit applies. If the
+    /// new rule would be the only one for that reading, it needs a guard too.
     fn for_split_user(&self, guard: &Extent<'_>, new: &Extent<'_>) -> Option<Extent<'a>> {
-        let split = guard.for_split_user()?;
+        let mut selectors = Vec::new();
+        let mut vhost = None;
+        for selector in guard.selectors() {
+            selectors.push(match selector {
+                Selector::User(user) => {
+                    let (start, name) = user.text().rsplit_once(':')?;
+                    vhost = VhostPattern::new(start).ok();
+                    Selector::User(Glob::new(name).ok()?)
+                }
+                Selector::Group(_) | Selector::Vhost(_) => return None,
+                other => other.clone(),
+            });
+        }
+        selectors.push(Selector::Vhost(vhost?));
+        let split = Extent::new(selectors);
         let has_rule = cover(&self.entries, &split, self.members).is_some();
         (new.covers(&split, self.members) && !has_rule).then_some(split)
     }

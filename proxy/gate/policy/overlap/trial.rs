@@ -17,6 +17,7 @@ use crate::policy::{
     AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Policy, PolicySpec, Rule,
     Selector,
 };
+use crate::settings::mqtt::VhostSource;
 
 /// A list of rules for sending, with all else in its file that decides which of them applies.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +30,8 @@ pub struct RuleList<'a> {
     pub groups: &'a [Group],
     /// If one of these names a vhost, MQTT clients with that server name are no longer in the vhost `/`.
     pub receive_rules: &'a [Rule],
+    /// Where MQTT clients name their vhost. It is the same for all lists.
+    pub mqtt_vhost: VhostSource,
 }
 
 /// A message for which a union has another limit than the most generous of its lists.
@@ -70,6 +73,7 @@ fn try_union(lists: &[RuleList<'_>], union: &[UnitedRule<'_>]) -> Option<Vec<Dif
         default: defaults.max_by_key(|&size| limit(size).ceiling()),
         groups: &Vec::from_iter(lists.iter().flat_map(|it| it.groups).cloned()),
         receive_rules: &Vec::from_iter(lists.iter().flat_map(|it| it.receive_rules).cloned()),
+        mqtt_vhost: lists.first()?.mqtt_vhost,
     };
     let rules = lists.iter().chain([&merged]).flat_map(|it| it.rules);
     let received = merged.receive_rules.iter().flat_map(Rule::selectors);
@@ -169,23 +173,31 @@ impl<'a> Compiled<'a> {
             groups: list.groups.to_vec(),
             ..PolicySpec::new(limit(list.default.unwrap_or(0)), limit(0))
         };
-        // The files do not tell `--mqtt-vhost`, so this is its default.
-        let policy = Arc::new(Policy::compile(&spec).with_server_names());
-        Self { list, policy }
+        let mut policy = Policy::compile(&spec);
+        if list.mqtt_vhost == VhostSource::ServerName {
+            policy = policy.with_server_names();
+        }
+        Self {
+            list,
+            policy: Arc::new(policy),
+        }
     }
 
     fn for_client(&self, who: &Identity<'_>, syntax: AddressSyntax) -> ClientList<'a> {
-        let mut limits = self.policy.identify(who, syntax);
-        // The MQTT user `shop:backup` must also keep the limits of `backup` in the vhost `shop`.
-        if syntax == AddressSyntax::Topic
-            && let Some((vhost, user)) = who.user.and_then(|it| it.rsplit_once(':'))
-        {
-            limits = limits.or_known_as(&Identity {
+        // The MQTT user `shop:backup` may be `backup` in the vhost `shop`.
+        let halves = who.user.and_then(|it| it.rsplit_once(':'));
+        let split = halves
+            .filter(|_| syntax == AddressSyntax::Topic)
+            .map(|(vhost, user)| Identity {
                 vhost: Some(vhost),
                 user: Some(user),
                 ..*who
             });
-        }
+        let limits = match (split, self.list.mqtt_vhost) {
+            (None, _) => self.policy.identify(who, syntax),
+            (Some(split), VhostSource::UserName) => self.policy.identify(&split, syntax),
+            (Some(split), _) => self.policy.identify(who, syntax).or_known_as(&split),
+        };
         ClientList {
             rules: self.list.rules,
             default: self.list.default.map(limit),

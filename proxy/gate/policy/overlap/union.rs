@@ -187,14 +187,7 @@ impl<'a, 'm> Union<'a, 'm> {
             if theirs == ceiling || is_moot || !rival.is_overtaken(own, stance) {
                 continue;
             }
-            let mut parts = rival.overtaken_parts(own, self.members);
-            // A larger rival's user needs that size in both readings of its name.
-            if theirs > ceiling
-                && let Some(split) = rival.entry.extent.for_split_user()
-            {
-                parts.extend(own.extent.shared(&split, self.members));
-            }
-            for selectors in parts {
+            for selectors in rival.overtaken_parts(own, self.members) {
                 let part = Extent::new(selectors);
                 if theirs > ceiling {
                     if !self.permit_more(own, part, rival, ceiling, lists) {
@@ -441,10 +434,15 @@ fn in_order<'a>(lists: &[(&'a [Rule], Option<u64>)], members: &Members<'_>) -> V
 /// Removes the rules that the union itself has made useless, and of which sizegate would warn.
 fn without_shadowed(mut all: Vec<UnitedRule<'_>>) -> Vec<UnitedRule<'_>> {
     // A filter that begins with a wildcard leaves the topics with a `$` to the rules that it seems to shadow.
-    let mut patterns = all.iter().filter_map(|it| address_of(it.rule.selectors()));
-    if patterns.any(|it| it.has_word_wildcards() && it.wildcard() == Some(0)) {
-        return all;
-    }
+    let mut patterns = all.iter().filter_map(|it| it.rule.address());
+    let leaves_system_topics =
+        patterns.any(|it| it.has_word_wildcards() && it.wildcard() == Some(0));
+    let is_still_needed = |rule: &Rule| {
+        leaves_system_topics
+            && rule
+                .address()
+                .is_none_or(|it| it.text().starts_with(['$', '*']))
+    };
     let rules = Vec::from_iter(all.iter().map(|it| it.rule.clone()));
     let syntaxes = [
         AddressSyntax::Topic,
@@ -453,6 +451,7 @@ fn without_shadowed(mut all: Vec<UnitedRule<'_>>) -> Vec<UnitedRule<'_>> {
     ];
     let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &syntaxes).into_iter();
     let shadowed = shadowed.filter(|it| matches!(it.why, Shadow::Behind { is_tie: true, .. }));
+    let shadowed = shadowed.filter(|it| !is_still_needed(it.rule));
     let shadowed: HashSet<_> = shadowed.map(|it| it.rule.selectors()).collect();
     all.retain(|it| !shadowed.contains(it.rule.selectors()));
     all

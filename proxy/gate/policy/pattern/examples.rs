@@ -11,7 +11,7 @@
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use super::address_map::translations;
+use super::address_map::{PatternSyntax, translations};
 use super::automaton::{Automaton, Positions};
 use super::{AddressPattern, Glob, Pattern, VhostPattern, destination};
 use crate::policy::AddressSyntax;
@@ -43,8 +43,7 @@ pub(crate) fn example_addresses(
             all.add_address(grammar, &text);
         }
     }
-    let mut special = Automaton::default();
-    SPECIAL_ADDRESSES.iter().for_each(|it| special.add_glob(it));
+    let special = special_addresses();
     let (written, special) = (Reader::new(&all, ""), Reader::new(&special, ""));
     if syntax == AddressSyntax::Topic {
         return search(&[written, written.as_delivered(), special]);
@@ -61,6 +60,18 @@ pub(crate) fn example_addresses(
         }
     }
     Some(found)
+}
+
+/// Patterns for what the matcher tells apart by itself.
+fn special_addresses() -> Automaton {
+    let mut special = Automaton::default();
+    // No wildcard at the beginning of a filter matches a system topic.
+    special.add_glob("$*");
+    // A name without a slash is a queue.
+    special.add_glob("*/*");
+    // An empty routing key has no word, not an empty one.
+    special.add_address(PatternSyntax::TopicFilter, "+/");
+    special
 }
 
 /// The prefixes after which an AMQP 1.0 address has a second name, also with each host that a pattern names.
@@ -201,9 +212,6 @@ fn without_empty_words(name: &str) -> String {
 
 const SEPARATORS: [char; 2] = ['.', '/'];
 
-/// Globs for what the matcher distinguishes by itself: system topics, addresses with an exchange, and empty keys.
-const SPECIAL_ADDRESSES: [&str; 3] = ["$*", "*/*", "*/"];
-
 /// See `spelling::each_name`. A name without a prefix is matched like one with `queue://`.
 const NODE_PREFIXES: [&str; 8] = [
     "queue://",
@@ -235,9 +243,17 @@ mod tests {
     use super::*;
     use crate::policy::pattern::AddressMap;
 
-    /// Whether the real matcher finds the same readings for an example as for an address.
-    fn has_example(texts: &[String], address: &str, syntax: AddressSyntax) -> bool {
-        let patterns = Vec::from_iter(texts.iter().map(|it| AddressPattern::new(&**it).unwrap()));
+    /// The addresses for which the real matcher finds other readings than for each example.
+    fn without_example<T: AsRef<str>>(
+        texts: &[T],
+        mut addresses: Vec<T>,
+        syntax: AddressSyntax,
+    ) -> Vec<T> {
+        let patterns = Vec::from_iter(
+            texts
+                .iter()
+                .map(|it| AddressPattern::new(it.as_ref()).unwrap()),
+        );
         let readings = patterns.iter().flat_map(|it| it.readings(syntax)).zip(0..);
         let map = AddressMap::new(readings.map(|((it, _), at)| ((), it, at)), syntax);
         let matching = |address: &str| {
@@ -246,8 +262,10 @@ mod tests {
             found
         };
         let examples = example_addresses(&Vec::from_iter(&patterns), syntax).unwrap();
-        let wanted = matching(address);
-        wanted.is_empty() || examples.iter().any(|it| matching(it) == wanted)
+        let mut known = HashSet::from([BTreeSet::new()]);
+        known.extend(examples.iter().map(|it| matching(it)));
+        addresses.retain(|it| !known.contains(&matching(it.as_ref())));
+        addresses
     }
 
     const PATTERN: &str = "(amq\\.topic/|/exchanges/|/queues/|queue://|amqp://h/|/|\\$)?\
@@ -257,24 +275,24 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(200) })]
 
         #[test]
-        fn each_topic_has_an_example(texts in vec(PATTERN, 1..5), topic in "\\$?[abc/.]{1,6}") {
-            prop_assert!(has_example(&texts, &topic, AddressSyntax::Topic));
+        fn each_topic_has_an_example(texts in vec(PATTERN, 1..5), topics in vec("\\$?[abc/.]{1,6}", 50)) {
+            prop_assert_eq!(without_example(&texts, topics, AddressSyntax::Topic), [""; 0]);
         }
 
         #[test]
         fn each_routing_key_has_an_example(
             texts in vec(PATTERN, 1..5),
-            address in "(amq\\.topic|[abc.]{0,3})/[abc/.]{0,4}",
+            addresses in vec("(amq\\.topic|[abc.]{0,3})/[abc/.]{0,4}", 50),
         ) {
-            prop_assert!(has_example(&texts, &address, AddressSyntax::Name));
+            prop_assert_eq!(without_example(&texts, addresses, AddressSyntax::Name), [""; 0]);
         }
 
         #[test]
         fn each_node_has_an_example(
             texts in vec(PATTERN, 1..5),
-            address in "(queue://|topic://|amqp://h/|amqps:/|/queues/|/topic/)?[abc][abc/.]{0,4}",
+            addresses in vec("(queue://|topic://|amqp://h/|amqps:/|/queues/|/topic/)?[abc][abc/.]{0,4}", 50),
         ) {
-            prop_assert!(has_example(&texts, &address, AddressSyntax::Node));
+            prop_assert_eq!(without_example(&texts, addresses, AddressSyntax::Node), [""; 0]);
         }
 
         #[test]
@@ -283,6 +301,21 @@ mod tests {
             let matching = |name: &str| Vec::from_iter(patterns.iter().map(|it| it.matches(name.as_bytes())));
             let examples = example_vhosts(&Vec::from_iter(&patterns)).unwrap();
             prop_assert!(examples.iter().any(|it| matching(it) == matching(&vhost)));
+        }
+    }
+
+    #[test]
+    fn addresses_that_the_matcher_reads_in_a_special_way_have_an_example() {
+        use AddressSyntax::{Name, Node};
+        for (patterns, address, syntax) in [
+            ("/exchanges/a* +", "amq.topic//", Name),
+            ("a.*/# a.*c/*", "a.b.c/k", Name),
+            ("queue://b* /bc", "bc", Node),
+            ("amqp://h/* a", "amqp://h/a", Node),
+            ("b.+ +/c a*", "queue://b.x/c", Node),
+        ] {
+            let patterns = Vec::from_iter(patterns.split(' '));
+            assert_eq!(without_example(&patterns, vec![address], syntax), [""; 0]);
         }
     }
 

@@ -61,6 +61,7 @@ fn lists(files: &[PolicySpec]) -> Vec<RuleList<'_>> {
         default: Some(file.send.size.0),
         groups: &file.groups,
         receive_rules: &file.receive_rules,
+        mqtt_vhost: Default::default(),
     });
     lists.collect()
 }

@@ -200,23 +200,25 @@ fn a_smaller_rule_for_one_word_does_not_lower_routing_keys_with_dots() {
 }
 
 #[test]
-fn a_larger_rule_for_a_user_with_a_tenant_keeps_its_size_in_both_readings() {
-    let files = ["user:shop:backup=8000", "address:x/#=2000"].map(|rule| spec(1000, &[rule], &[]));
-    let merged = Arc::new(union(&files).1);
-    let size = |name: &str| {
-        let whole = format!("shop:{name}");
-        let [whole, split] =
-            [(None, &*whole), (Some("shop"), name)].map(|(vhost, user)| Identity {
-                vhost,
-                user: Some(user),
-                ..Identity::default()
-            });
-        let limits = merged
-            .identify(&whole, AddressSyntax::Topic)
-            .or_known_as(&split);
-        limits.limit(Direction::ToBroker, b"x/y").size.0
-    };
-    assert_eq!(["backup", "other"].map(size), [8000, 2000]);
+fn a_larger_rule_for_all_standard_exchanges_keeps_its_size_for_a_named_key_of_the_mqtt_exchange() {
+    for wide in ["address:amq.*=8000", "address:amq.*/x.#=8000"] {
+        let files = [wide, "address:amq.topic/x=2000"].map(|rule| spec(1000, &[rule], &[]));
+        let limits = Arc::new(union(&files).1).identify(&Identity::default(), AddressSyntax::Name);
+        assert_eq!(
+            limits.limit(Direction::ToBroker, b"amq.topic/x").size.0,
+            8000,
+            "{wide}"
+        );
+    }
+}
+
+#[test]
+fn a_union_has_no_shadowed_rule_beside_a_filter_that_begins_with_a_wildcard() {
+    let files = ["address:+=8000", "address:x/#=2000"].map(|rule| spec(1000, &[rule], &[]));
+    let (rules, merged) = union(&files);
+    let rules = Vec::from_iter(rules.into_iter().map(|it| it.rule));
+    let syntaxes = [AddressSyntax::Topic, AddressSyntax::Name];
+    assert_eq!(internal::shadowed_ids(&merged, &rules, &syntaxes), []);
 }
 
 #[test]
