@@ -1,6 +1,6 @@
 //! Compares rules with each other instead of with messages.
 //!
-//! `patterns` and `addresses` find the names that two patterns share, and `extent` the messages that two rules
+//! `patterns`, `paths` and `addresses` find the names that two patterns share, and `extent` the messages that two rules
 //! share. `list` finds the rules of a list that decide on the messages of another rule.
 //! Three users build on these:
 //!
@@ -20,6 +20,8 @@ mod keys;
 mod lifted;
 mod list;
 mod messages;
+mod order;
+mod paths;
 mod patterns;
 mod trial;
 mod union;

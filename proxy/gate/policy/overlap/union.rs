@@ -17,11 +17,10 @@ use std::collections::{HashMap, HashSet};
 
 use super::extent::{Extent, Members};
 use super::list::{Entry, cover, may_precede, most_permitted};
-use crate::policy::precedence::Fit;
+use super::order::{in_order, without_shadowed};
 use crate::policy::rule::address_of;
-use crate::policy::rule_set::{RuleId, RuleSet, with_ids};
-use crate::policy::shadows::{self, Shadow};
-use crate::policy::{AddressSyntax, ByteSize, Group, Limit, Rule, Selector};
+use crate::policy::rule_set::with_ids;
+use crate::policy::{ByteSize, Group, Limit, Rule, Selector};
 
 /// A rule of the union.
 #[derive(Debug)]
@@ -398,63 +397,6 @@ fn order_of(rule: &Rule, orders: &HashMap<Vec<Selector>, Order>) -> Order {
     *orders
         .get(rule.selectors())
         .expect("all rules are candidates")
-}
-
-/// One rule for each set of selectors, list after list. Of two overlapping rules with the same precedence, the
-/// narrower or else the larger one moves to the front, which saves a rule for their overlap.
-fn in_order<'a>(lists: &[(&'a [Rule], Option<u64>)], members: &Members<'_>) -> Vec<&'a Rule> {
-    let (mut all, mut known) = (Vec::<&Rule>::new(), HashSet::new());
-    let entry = |rule| Entry::new(RuleId::at(0), rule);
-    let is_pattern = |rule: &&Rule| {
-        rule.selectors()
-            .iter()
-            .any(|it| Fit::of_selector(it) != Fit::NAME)
-    };
-    for (rules, _) in lists {
-        let patterns = Vec::from_iter(all.iter().copied().filter(is_pattern).map(entry));
-        for rule in rules.iter().filter(|it| known.insert(it.selectors())) {
-            let own = entry(rule);
-            let passed = patterns.iter().find(|other| {
-                let is_larger = || {
-                    own.ceiling() > other.ceiling()
-                        && own.extent.may_overlap(&other.extent, members)
-                        && !own.extent.covers(&other.extent, members)
-                };
-                !own.extent.is_apart(&other.extent)
-                    && own.extent.best == other.extent.best
-                    && (other.extent.covers(&own.extent, members) || is_larger())
-            });
-            let at = passed.and_then(|passed| all.iter().position(|it| *it == passed.rule));
-            all.insert(at.unwrap_or(all.len()), rule);
-        }
-    }
-    all
-}
-
-/// Removes the rules that the union itself has made useless, and of which sizegate would warn.
-fn without_shadowed(mut all: Vec<UnitedRule<'_>>) -> Vec<UnitedRule<'_>> {
-    // A filter that begins with a wildcard leaves the topics with a `$` to the rules that it seems to shadow.
-    let mut patterns = all.iter().filter_map(|it| it.rule.address());
-    let leaves_system_topics =
-        patterns.any(|it| it.has_word_wildcards() && it.wildcard() == Some(0));
-    let is_still_needed = |rule: &Rule| {
-        leaves_system_topics
-            && rule
-                .address()
-                .is_none_or(|it| it.text().starts_with(['$', '*']))
-    };
-    let rules = Vec::from_iter(all.iter().map(|it| it.rule.clone()));
-    let syntaxes = [
-        AddressSyntax::Topic,
-        AddressSyntax::Name,
-        AddressSyntax::Node,
-    ];
-    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &syntaxes).into_iter();
-    let shadowed = shadowed.filter(|it| matches!(it.why, Shadow::Behind { is_tie: true, .. }));
-    let shadowed = shadowed.filter(|it| !is_still_needed(it.rule));
-    let shadowed: HashSet<_> = shadowed.map(|it| it.rule.selectors()).collect();
-    all.retain(|it| !shadowed.contains(it.rule.selectors()));
-    all
 }
 
 /// The most rules for overlaps. After them, rules are raised instead.
