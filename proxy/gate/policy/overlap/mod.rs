@@ -1,7 +1,7 @@
 //! Compares rules with each other instead of with messages.
 //!
-//! `patterns`, `paths` and `addresses` find the names that two patterns share, and `extent` the messages that two rules
-//! share. `list` finds the rules of a list that decide on the messages of another rule.
+//! `patterns`, `paths` and `addresses` find the names that two patterns share, and `extent` the messages that two
+//! rules share. `list` finds the rules of a list that decide on the messages of another rule.
 //! Three users build on these:
 //!
 //! | module | question |
