@@ -3,6 +3,8 @@
 //! The policy unites the limits for sending. All other flags are kept, and must not contradict each other.
 
 mod review;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
