@@ -268,6 +268,24 @@ fn a_user_whose_name_has_a_vhost_is_guarded_in_both_readings() {
 }
 
 #[test]
+fn no_guard_takes_a_server_name_out_of_the_default_vhost() {
+    let upload = |at| message(format!("t:d{at}"), format!("files/d{at}/upload"), 200_000);
+    let day = Vec::from_iter((0..10).map(upload));
+    for in_force in [
+        "--limit user:*:backup=64Mi",
+        "--limit user:shop:backup=64Mi\n--limit vhost:/=2Mi",
+    ] {
+        let (file, _) = run(in_force, Topic, &day);
+        assert!(!file.contains(",user:backup"), "{file}");
+        let site = Site::new(&file, Topic);
+        assert!(
+            site.limit("t:d1", "files/d1/upload").allows(200_000),
+            "{file}"
+        );
+    }
+}
+
+#[test]
 fn a_refusal_by_a_rule_proposes_to_resize_that_rule() {
     for (rule, size, proposed) in [
         ("user:celery=2Mi", 5_000_000, "user:celery=8Mi"),

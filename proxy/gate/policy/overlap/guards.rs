@@ -50,7 +50,8 @@ impl<'a> RulesInForce<'a> {
 
     /// The guards for a new rule. They must stand in this order, after the rules in force and before the new rule.
     ///
-    /// `None` if it would need too many, or if no selectors can name one of its overlaps.
+    /// `None` if it would need too many, if no selectors can name one of its overlaps, or if a guard would change
+    /// the vhost of other clients.
     pub fn guards(&self, selectors: &[Selector]) -> Option<Vec<Guard>> {
         let new = Extent::new(selectors);
         // A file may have 100,000 rules, so only those that matter are kept.
@@ -73,9 +74,31 @@ impl<'a> RulesInForce<'a> {
             entries: related.take(MAX_RELATED + 1).collect(),
             members: &self.members,
         };
-        search
-            .guards(&new)
-            .filter(|_| search.entries.len() <= MAX_RELATED)
+        let guards = search.guards(&new)?;
+        let is_harmless = |guard: &Guard| !self.changes_vhosts(guard, selectors);
+        (search.entries.len() <= MAX_RELATED && guards.iter().all(is_harmless)).then_some(guards)
+    }
+
+    /// An MQTT client leaves the vhost `/` as soon as a rule names its server name. So the guard for the second
+    /// reading of `shop:backup` could take other clients away from the rules for `/`.
+    fn changes_vhosts(&self, guard: &Guard, new: &[Selector]) -> bool {
+        let has_tenant =
+            |it: &Selector| matches!(it, Selector::User(user) if user.text().contains(':'));
+        let kept = self.rules.get(guard.keeps.index());
+        let is_for_tenant = kept.is_some_and(|it| it.selectors().iter().any(has_tenant));
+        let Some(vhost) = guard
+            .selectors
+            .iter()
+            .find_map(vhost_of)
+            .filter(|_| is_for_tenant)
+        else {
+            return false;
+        };
+        let selectors = self.rules.iter().flat_map(Rule::selectors).chain(new);
+        let mut named = selectors.filter_map(vhost_of);
+        let is_new = named.clone().all(|it| it != vhost);
+        // A pattern matches so many server names that rates and receive limits for `/` are at risk too.
+        is_new && (vhost.wildcard().is_some() || named.any(|it| it.text() == "/"))
     }
 }
 
@@ -157,6 +180,14 @@ impl<'a> Search<'a> {
             }
         }
         Some(())
+    }
+}
+
+fn vhost_of(selector: &Selector) -> Option<&VhostPattern> {
+    match selector {
+        Selector::Vhost(vhost) => Some(vhost),
+        Selector::Group(group) => group.vhost(),
+        _ => None,
     }
 }
 
