@@ -184,15 +184,7 @@ impl Config {
         syntax: AddressSyntax,
     ) -> Question<'a> {
         let who = message.identity();
-        let parts = who
-            .user
-            .and_then(|it| it.rsplit_once(':'))
-            .filter(|_| syntax == AddressSyntax::Topic);
-        let split = parts.map(|(vhost, user)| Identity {
-            vhost: Some(vhost),
-            user: Some(user),
-            ..who
-        });
+        let split = gate::internal::split_user(&who, syntax);
         let (who, known_as) = match self.settings.mqtt.vhost {
             VhostSource::UserName => (split.unwrap_or(who), None),
             VhostSource::ServerName | VhostSource::Nowhere => (who, split),

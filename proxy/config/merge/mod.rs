@@ -79,7 +79,7 @@ fn other_lines(files: &[File<'_>]) -> (Draft, usize) {
     (draft, position.unwrap_or(0))
 }
 
-/// The lines of the united rules for sending, and the comments about all of them.
+/// The lines of the united rules for sending, and the comments for the end of the file.
 fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
     let mut written = HashMap::<&[Selector], LimitLine>::new();
     for (selectors, line) in files.iter().flat_map(File::rules) {

@@ -1,4 +1,4 @@
-//! The comments that mark each merged rule whose limit may differ from that of the most generous file.
+//! The comments for the operator's review. They mark a merged rule if it may set another limit than the most generous file.
 
 use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
@@ -46,7 +46,7 @@ fn with_reason(surplus: Surplus<'_>) -> String {
     format!("{MAY_PERMIT} {what}, because no rule can name just their overlap.")
 }
 
-/// Names an example for each protocol, so that an operator can ignore the protocols that nobody uses.
+/// Names an example for each protocol, so that an operator can ignore unused protocols.
 fn with_examples(
     differences: &[Difference],
     rule: Option<RuleId>,

@@ -283,7 +283,7 @@ impl KnownClient<'_> {
 }
 
 /// RabbitMQ's default vhost.
-const DEFAULT_VHOST: &str = "/";
+pub(super) const DEFAULT_VHOST: &str = "/";
 
 /// Whether a selector matches a name of the client. A name that the client has not sent matches no
 /// pattern.

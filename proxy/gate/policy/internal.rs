@@ -15,6 +15,7 @@ pub use super::quota::Share;
 pub use super::rule::AnyRule;
 pub use super::rule_set::RuleId;
 use super::rule_set::RuleSet;
+pub use super::subject::split_user;
 pub use super::usage::{SetBy, count_message, may_reveal_rule};
 use super::{
     AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, Rule, shadows,

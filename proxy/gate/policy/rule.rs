@@ -104,6 +104,15 @@ pub(super) fn group_of(selectors: &[Selector]) -> Option<&GroupName> {
     })
 }
 
+/// The vhost that a selector names, directly or through its group.
+pub(super) fn vhost_of(selector: &Selector) -> Option<&VhostPattern> {
+    match selector {
+        Selector::Vhost(vhost) => Some(vhost),
+        Selector::Group(group) => group.vhost(),
+        _ => None,
+    }
+}
+
 /// The address among some selectors.
 pub(super) fn address_of(selectors: &[Selector]) -> Option<&AddressPattern> {
     selectors.iter().find_map(|selector| match selector {

@@ -56,6 +56,16 @@ pub struct Identity<'a> {
     pub client: Option<&'a str>,
 }
 
+/// The second reading of an MQTT user name: RabbitMQ takes `shop:backup` for `backup` in the vhost `shop`.
+pub fn split_user<'a>(who: &Identity<'a>, syntax: AddressSyntax) -> Option<Identity<'a>> {
+    let (vhost, user) = who.user?.rsplit_once(':')?;
+    (syntax == AddressSyntax::Topic).then_some(Identity {
+        vhost: Some(vhost),
+        user: Some(user),
+        ..*who
+    })
+}
+
 /// One value for each direction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Both<T> {

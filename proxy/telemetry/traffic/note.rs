@@ -111,13 +111,10 @@ impl Note {
             client: self.client.client.as_deref(),
         };
         let limits = policy.identify(&who, self.syntax);
-        // RabbitMQ reads an MQTT user name as VHOST:USER.
-        match who.user.and_then(|it| it.rsplit_once(':')) {
-            Some((vhost, user)) if self.syntax == AddressSyntax::Topic => {
-                (who.vhost, who.user) = (Some(vhost), Some(user))
-            }
-            _ if self.is_verified => return limits,
-            _ => who.user = self.client.user.as_deref(),
+        match gate::internal::split_user(&who, self.syntax) {
+            Some(split) => who = split,
+            None if self.is_verified => return limits,
+            None => who.user = self.client.user.as_deref(),
         }
         limits.or_known_as(&who)
     }

@@ -14,7 +14,7 @@ use super::keys::further_keys;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
 use crate::policy::pattern::{Pattern, matches_user};
 use crate::policy::precedence::{Fit, Precedence};
-use crate::policy::rule::{address_of, group_of};
+use crate::policy::rule::{address_of, group_of, vhost_of};
 use crate::policy::rule_set::RuleId;
 use crate::policy::{
     AddressPattern, AddressSyntax, Glob, Group, GroupName, Selector, VhostPattern,
@@ -294,11 +294,7 @@ impl<'a> Members<'a> {
     /// Whether all clients that match these selectors are in a group.
     fn contains_all(&self, group: &GroupName, selectors: &[Selector]) -> bool {
         let is_listed = |it: &Selector| matches!(it, Selector::User(user) if self.of(group).any(|member| matches_user(member, user.text())));
-        let vhosts = selectors.iter().filter_map(|selector| match selector {
-            Selector::Vhost(vhost) => Some(vhost),
-            Selector::Group(other) => other.vhost(),
-            _ => None,
-        });
+        let vhosts = selectors.iter().filter_map(vhost_of);
         let is_in = |wide| vhosts.clone().any(|narrow| vhost_covers(wide, narrow));
         selectors.iter().any(is_listed) && group.vhost().is_none_or(is_in)
     }

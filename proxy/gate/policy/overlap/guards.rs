@@ -12,7 +12,9 @@
 
 use super::extent::{Extent, Members};
 use super::list::{Entry, cover, rivals};
+use crate::policy::clients::DEFAULT_VHOST;
 use crate::policy::pattern::Pattern;
+use crate::policy::rule::vhost_of;
 use crate::policy::rule_set::{RuleId, with_ids};
 use crate::policy::{Glob, Group, Rule, Selector, VhostPattern};
 
@@ -98,7 +100,7 @@ impl<'a> RulesInForce<'a> {
         let mut named = selectors.filter_map(vhost_of);
         let is_new = named.clone().all(|it| it != vhost);
         // A pattern matches so many server names that rates and receive limits for `/` are at risk too.
-        is_new && (vhost.wildcard().is_some() || named.any(|it| it.text() == "/"))
+        is_new && (vhost.wildcard().is_some() || named.any(|it| it.text() == DEFAULT_VHOST))
     }
 }
 
@@ -180,14 +182,6 @@ impl<'a> Search<'a> {
             }
         }
         Some(())
-    }
-}
-
-fn vhost_of(selector: &Selector) -> Option<&VhostPattern> {
-    match selector {
-        Selector::Vhost(vhost) => Some(vhost),
-        Selector::Group(group) => group.vhost(),
-        _ => None,
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) fn further_keys(pattern: &AddressPattern) -> Option<AddressPattern> {
     AddressPattern::new(text).ok()
 }
 
-/// The exchange of a pattern whose key is one wildcard for a word.
+/// The exchange of a pattern such as `shop/+`, in which one wildcard for a word is the entire key.
 fn exchange_of_any_word(pattern: &AddressPattern) -> Option<String> {
     let canonical = pattern.canonical();
     let (exchange, key) = canonical.split_once('/')?;

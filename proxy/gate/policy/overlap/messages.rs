@@ -119,7 +119,7 @@ fn boundaries(network: &IpNet) -> [IpAddr; 2] {
     [network.network(), after]
 }
 
-const SYNTAXES: [AddressSyntax; 3] = [
+pub(super) const SYNTAXES: [AddressSyntax; 3] = [
     AddressSyntax::Topic,
     AddressSyntax::Name,
     AddressSyntax::Node,

@@ -7,11 +7,12 @@ use std::collections::HashSet;
 
 use super::extent::Members;
 use super::list::Entry;
+use super::messages::SYNTAXES;
 use super::union::UnitedRule;
+use crate::policy::Rule;
 use crate::policy::precedence::Fit;
 use crate::policy::rule_set::{RuleId, RuleSet};
 use crate::policy::shadows::{self, Shadow};
-use crate::policy::{AddressSyntax, Rule};
 
 /// One rule for each set of selectors, list after list. Of two overlapping rules with the same precedence, the
 /// narrower or else the larger one moves to the front, which saves a rule for their overlap.
@@ -60,12 +61,7 @@ pub(super) fn without_shadowed(mut all: Vec<UnitedRule<'_>>) -> Vec<UnitedRule<'
                 .is_none_or(|it| it.text().starts_with(['$', '*']))
     };
     let rules = Vec::from_iter(all.iter().map(|it| it.rule.clone()));
-    let syntaxes = [
-        AddressSyntax::Topic,
-        AddressSyntax::Name,
-        AddressSyntax::Node,
-    ];
-    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &syntaxes).into_iter();
+    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &SYNTAXES).into_iter();
     let shadowed = shadowed.filter(|it| matches!(it.why, Shadow::Behind { is_tie: true, .. }));
     let shadowed = shadowed.filter(|it| !is_still_needed(it.rule));
     let shadowed: HashSet<_> = shadowed.map(|it| it.rule.selectors()).collect();

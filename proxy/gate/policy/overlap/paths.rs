@@ -57,7 +57,7 @@ pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
         let topics = path(Reach::Topics, &with_slashes(&written));
         let queues = path(Reach::Amqp, &canonical);
         let all = if is_filter {
-            // The wildcard also matches the default exchange, whose keys are the queues.
+            // The wildcard also matches the default exchange. Its keys are the names of the queues.
             vec![topics, path(Reach::Amqp, &format!("+/{written}"))]
         } else if is_name {
             vec![topics, queues, all_keys_of(&written)]
@@ -182,7 +182,7 @@ impl Path {
         }
     }
 
-    /// The pattern for this path alone, if there is one.
+    /// The pattern that matches only this path; `None` if it cannot be written.
     pub(super) fn written(&self) -> Option<String> {
         let text = &self.text;
         match self.reach {

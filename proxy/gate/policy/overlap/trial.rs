@@ -11,8 +11,10 @@ use std::sync::Arc;
 
 use super::messages::Messages;
 use super::union::{Origin, UnitedRule};
+use crate::policy::clients::DEFAULT_VHOST;
 use crate::policy::pattern::Pattern;
 use crate::policy::rule_set::RuleId;
+use crate::policy::subject::split_user;
 use crate::policy::{
     AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Policy, PolicySpec, Rule,
     Selector,
@@ -144,7 +146,7 @@ fn is_exact_by_its_form(lists: &[RuleList<'_>], union: &[UnitedRule<'_>]) -> boo
     };
     let has_two_readings = |selector: &Selector| match selector {
         Selector::Address(_) | Selector::Group(_) => true,
-        Selector::Vhost(vhost) => vhost.text() == "/",
+        Selector::Vhost(vhost) => vhost.text() == DEFAULT_VHOST,
         Selector::User(user) => user.text().contains(':'),
         Selector::Peer(_) | Selector::Client(_) => false,
     };
@@ -184,16 +186,7 @@ impl<'a> Compiled<'a> {
     }
 
     fn for_client(&self, who: &Identity<'_>, syntax: AddressSyntax) -> ClientList<'a> {
-        // The MQTT user `shop:backup` may be `backup` in the vhost `shop`.
-        let halves = who.user.and_then(|it| it.rsplit_once(':'));
-        let split = halves
-            .filter(|_| syntax == AddressSyntax::Topic)
-            .map(|(vhost, user)| Identity {
-                vhost: Some(vhost),
-                user: Some(user),
-                ..*who
-            });
-        let limits = match (split, self.list.mqtt_vhost) {
+        let limits = match (split_user(who, syntax), self.list.mqtt_vhost) {
             (None, _) => self.policy.identify(who, syntax),
             (Some(split), VhostSource::UserName) => self.policy.identify(&split, syntax),
             (Some(split), _) => self.policy.identify(who, syntax).or_known_as(&split),
@@ -237,7 +230,7 @@ fn as_selectors(who: &Identity<'_>, address: &str) -> String {
     Vec::from_iter(selectors.into_iter().flatten()).join(",")
 }
 
-/// The search for examples would give up on more, but only after it has used much memory.
+/// More rules would exceed the bounds of the search for examples, but only after their patterns have taken much memory.
 const MAX_RULES: usize = 5_000;
 
 /// About a second of work.

@@ -82,7 +82,7 @@ impl From<OnOversize> for Start {
 }
 
 impl Raw {
-    /// Has sent the first half of a frame to a client whose window is now closed. Also returns the frame's payload.
+    /// Sends the first half of a frame, which closes the client's window. Also returns the frame's payload.
     fn with_divided_frame() -> (Self, Vec<u8>) {
         let mut raw = Self::start(Start {
             client_window: 1,
