@@ -122,12 +122,13 @@ pub struct Args {
     #[argh(option, arg_name = "RULE")]
     pub receive_limit: Vec<String>,
 
-    /// a rate above which the messages of certain clients are delayed, such as user:*=1Mi/s or
-    /// client:sensor-*=20msg/s; 0 is no limit. Repeatable
+    /// a rate above which messages are delayed: a default for each IP address, such as 20msg/s, or a rule for
+    /// certain clients, such as user:*=1Mi/s; 0 is no limit. Repeatable
     #[argh(option, arg_name = "RULE")]
     pub rate: Vec<String>,
 
-    /// the most connections of certain clients, such as user:*=100; 0 is no limit. Repeatable
+    /// the most connections: a default for each IP address, such as 10, or a rule for certain clients, such as
+    /// user:*=100; 0 is no limit. Repeatable
     #[argh(option, arg_name = "RULE")]
     pub connections: Vec<String>,
 

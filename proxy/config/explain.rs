@@ -141,7 +141,13 @@ impl Config {
         };
         let question = self.question(message, Direction::ToBroker, syntax);
         for (kind, choice) in explain_quotas(&self.settings.policy, &question) {
-            let rule = choice.rule.map_or("no limit", AnyRule::text);
+            let rule = match choice.rule {
+                Some(rule) if rule.is_default() => {
+                    format!("{}, the default for each IP address", rule.text())
+                }
+                Some(rule) => rule.text().to_owned(),
+                None => "no limit".to_owned(),
+            };
             paragraphs.push(format!("{}: {rule}{}", kind.name(), other_rules(&choice)));
         }
         if let Some(choice) = explain_action(&self.settings.policy, &question) {

@@ -95,9 +95,12 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
 /// Compiles the rules of a command line without problems.
 pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) -> Policy {
     let (args, groups) = (&line.args, &rules.spec.groups);
-    let mut policy = Policy::compile(&rules.spec)
-        .with_management_size(args.max_control_size)
-        .with_quotas(Quotas::new(rules.quotas.clone(), groups));
+    let mut policy = Policy::compile(&rules.spec).with_management_size(args.max_control_size);
+    // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
+    let mut quotas = rules.quotas.iter();
+    if quotas.any(|it| it.amount > 0 || !it.selectors.is_empty()) {
+        policy = policy.with_quotas(Quotas::new(rules.quotas.clone(), groups));
+    }
     policy = with_actions(policy, &rules.actions, groups);
     policy = with_unadvertised(policy, &rules.unadvertised, groups);
     if args.mqtt_vhost == VhostSource::ServerName {

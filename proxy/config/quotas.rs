@@ -1,4 +1,4 @@
-//! Reads the rules for rates and connections.
+//! Reads the rules for rates and connections. A value without selectors is a default.
 
 use std::time::Duration;
 
@@ -21,19 +21,24 @@ pub(super) fn read(
             "--rate",
             &line.args.rate,
             rate as fn(&str) -> _,
-            "user:*=1Mi/s or client:*=20msg/s",
+            "user:*=1Mi/s, or a default such as 20msg/s",
         ),
         (
             "--connections",
             &line.args.connections,
             connections,
-            "user:*=100",
+            "user:*=100, or a default such as 10",
         ),
     ] {
         let mut rule = |text: &str| {
-            let (selectors, value) = text.rsplit_once('=').ok_or("the `=` is missing")?;
+            let (selectors, value) = match text.rsplit_once('=') {
+                Some((selectors, value)) => (Some(selectors), value),
+                // Each selector has a colon, and no amount has one.
+                None if text.contains(':') => return Err("the `=` is missing".to_owned()),
+                None => (None, text),
+            };
             let amount = amount(value.trim())?;
-            let selectors = for_clients(selectors, groups)?;
+            let selectors = selectors.map_or(Ok(Vec::new()), |it| for_clients(it, groups))?;
             let rule = format!("{flag} {text}");
             warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));
             let quota = |&kind| Quota {

@@ -92,3 +92,18 @@ fn the_default_vhost_has_one_allowance_for_all_server_names_that_no_rule_names()
     }
     assert_eq!(owner(Some("tenant.example"), AddressSyntax::Topic), None);
 }
+
+#[test]
+fn a_default_of_zero_is_no_limit() {
+    for (flags, only_observes) in [
+        ("--rate 0 --connections none", true),
+        ("--connections 1", false),
+    ] {
+        let config = config(&format!("--check {flags}")).unwrap();
+        assert_eq!(
+            config.settings.policy.only_observes(),
+            only_observes,
+            "{flags}"
+        );
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gate::policy::Mode;
+use gate::policy::{Identity, Mode};
 
 use super::Metrics;
 use super::report::{ConnectionFields, connection_line};
@@ -30,6 +30,8 @@ pub(crate) enum Restraint {
     /// The connection ended while messages waited. This many received bytes did not reach the broker; none if the
     /// client may have lost more.
     Ended(Option<u64>),
+    /// All clients under a default have the address of this one, and so share one allowance.
+    OneAddress,
 }
 
 impl QuotaEvent {
@@ -45,6 +47,7 @@ impl QuotaEvent {
             (Restraint::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
             (Restraint::HoldExpired, _) => ("closed", "held client closed"),
             (Restraint::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
+            (Restraint::OneAddress, _) => return self.report_one_address(metrics, fields),
         };
         let rule = &*self.rule;
         metrics.throttled.with_label_values(&[event, rule]).inc();
@@ -61,5 +64,20 @@ impl QuotaEvent {
         });
         metrics.traffic().problems().add(message, fields, &detail);
         connection_line!(warn, fields, rule, lost_bytes, lost, burst, "{message}");
+    }
+
+    /// This concerns the configuration, so it names no client, and has no count.
+    fn report_one_address(&self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
+        let (message, rule) = ("clients share one address", &*self.rule);
+        let hint = "all clients under this default share one allowance; behind a proxy, add --proxy-protocol-from \
+                    or --forwarded-for-from, or write a rule for user:* or client:*";
+        let nameless = ConnectionFields {
+            identity: Identity::default(),
+            group: None,
+            ..*fields
+        };
+        let problems = metrics.traffic().problems();
+        problems.add(message, &nameless, &format!("{rule}: {hint}"));
+        connection_line!(warn, fields, rule, hint, "{message}");
     }
 }

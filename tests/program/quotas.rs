@@ -116,6 +116,66 @@ fn an_allowance_outlasts_its_connection_and_belongs_to_one_name() {
 }
 
 #[test]
+fn a_default_rate_applies_only_where_no_rule_matches() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("--rate 1msg/1h", &[]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        client.send(messages(protocol, 0..2));
+        broker.expect(messages(protocol, 0..1), "the burst");
+        let line = conversation.sidecar.nth_line("client delayed", 1);
+        assert_eq!(field(&line, "rule"), "--rate 1msg/1h");
+        reload(&conversation, "--rate 1msg/1h\n--rate client:*=0");
+        broker.expect(messages(protocol, 1..2), "the backlog");
+    }
+}
+
+#[test]
+fn only_the_own_names_of_a_client_decide_whether_it_gets_the_default() {
+    for (exempt, passing) in [("shop:backup", 2), ("backup", 1)] {
+        let rule = format!("--rate=user:{exempt}=0");
+        let conversation = Conversation::start(&["--rate=1msg/1h", &rule]);
+        let connect = Connect {
+            user: Some("shop:backup"),
+            ..Connect::new(Version::V5, "c")
+        };
+        let (mut client, mut broker) = conversation.client_with(&connect);
+        let publish = message("mqtt", 0, 100);
+        client.send([&publish[..], &publish, &PINGREQ].concat());
+        broker.expect([&publish.repeat(passing)[..], &PINGREQ].concat(), exempt);
+    }
+}
+
+#[test]
+fn a_default_counts_each_address_and_warns_if_there_is_only_one() {
+    for (hosts, warnings) in [(&[1, 1][..], 1), (&[2, 1, 1], 0)] {
+        let flags = [
+            "--connections=1",
+            "--proxy-protocol-from=127.0.0.0/8",
+            "--dry-run",
+        ];
+        let conversation = Conversation::start(&flags);
+        let connected = hosts.iter().zip(0..).map(|(host, id)| {
+            let connect = Connect::new(Version::V5, &format!("c{id}")).encode();
+            let mut client = conversation.connect();
+            client.send(format!("PROXY TCP4 192.0.2.{host} 192.0.2.9 1 2\r\n"));
+            client.send(&connect);
+            let mut broker = conversation.broker.accept();
+            broker.expect(connect, "CONNECT");
+            broker.send(Version::V5.connack());
+            client.read_packet();
+            (client, broker)
+        });
+        let _connected = Vec::from_iter(connected);
+        let held = conversation.sidecar.nth_line("client would be held", 1);
+        assert_eq!(held["connection"], hosts.len());
+        let lines = conversation.sidecar.log_lines().into_iter();
+        let lines = lines.filter(|it| it["message"] == "clients share one address");
+        let rules = Vec::from_iter(lines.map(|it| field(&it, "rule")));
+        assert_eq!(rules, ["--connections 1"].repeat(warnings));
+    }
+}
+
+#[test]
 fn a_name_that_the_broker_has_not_accepted_uses_nothing_up() {
     let flags = [
         "--rate=peer:127.0.0.1=1msg/1h",
@@ -353,6 +413,18 @@ fn rules_are_checked_and_explained() {
         ("--check --connections user:*=1Mi", 78, "whole number"),
         ("--check --connections group:a/b=1", 78, "no group"),
         ("--check --rate user:*=20 msg/min", 0, "20msg/min"),
+        ("--check --rate user:a", 78, "`=` is missing"),
+        ("--check --rate 20", 78, "20msg/s for messages"),
+        (
+            "explain --connections 2 --connections user:b=0 user:a",
+            0,
+            "connections: --connections 2, the default for each IP address",
+        ),
+        (
+            "explain --rate 9msg/s --rate vhost:v=0 vhost:v",
+            0,
+            "message rate: --rate vhost:v=0\n  --rate 9msg/s: applies only if no rule matches",
+        ),
         (
             "explain --rate user:*=1Mi/s --rate user:a=0 user:a",
             0,

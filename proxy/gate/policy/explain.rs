@@ -6,6 +6,7 @@ use super::client_rules::{ClientNames, ClientRule};
 use super::clients::{KnownClient, Reading};
 use super::pattern::AddressMap;
 use super::precedence::{Fit, Precedence};
+use super::quota::further_rule;
 use super::rule::{AnyRule, address_of};
 use super::rule_set::{RuleId, RuleSet, with_ids};
 use super::{
@@ -46,10 +47,16 @@ impl Question<'_> {
     ) -> Vec<(&'a R, String)> {
         let precedence_for = |id, rule| precedence_for(rule, id, client, self.address, self.syntax);
         let first = chosen.and_then(|id| precedence_for(id, rules.get(id.index())?));
-        let (mut matching, mut others) = (Vec::new(), Vec::new());
+        let is_default_chosen =
+            chosen.is_some_and(|id| rules.get(id.index()).is_some_and(R::is_default));
+        let (mut matching, mut others, mut defaults) = (Vec::new(), Vec::new(), Vec::new());
         for (id, rule) in with_ids(rules).filter(|&(id, _)| Some(id) != chosen) {
             if let Some(later) = precedence_for(id, rule) {
                 let first = first.as_ref().filter(|&first| *first < later);
+                if rule.is_default() && !is_default_chosen {
+                    defaults.push((rule, DEFAULT.to_owned()));
+                    continue;
+                }
                 let reason = first.map_or(OTHER_NAME, |first| first.advantage_over(&later));
                 matching.push((rule, format!("matches, but the chosen rule {reason}")));
                 continue;
@@ -63,6 +70,7 @@ impl Question<'_> {
             others.push((rule, self.describe(mismatches)));
         }
         matching.extend(others);
+        matching.extend(defaults);
         matching
     }
 
@@ -124,7 +132,7 @@ impl Policy {
         let mut matching = Vec::from_iter(reasons.map(|(rule, why)| (rule.limit(), why)));
         let mut limit = default;
         if let Some(winner) = chosen.and_then(|id| rules.get(id.index())) {
-            matching.push((default, "applies only if no rule matches".to_owned()));
+            matching.push((default, DEFAULT.to_owned()));
             limit = winner.limit();
         }
         let raised = address.and_then(|it| limits.management(direction, chosen, it.as_bytes()));
@@ -157,10 +165,9 @@ pub fn explain_quotas<'a>(
     let choices = kinds.map(|(kind, set)| {
         // Each reading of the names is charged.
         let own = policy.reading_for_quotas(&question.who, question.syntax);
-        let readings = [own]
-            .into_iter()
-            .chain(question.known_as.map(Reading::complete));
-        let ids = Vec::from_iter(readings.filter_map(|it| set.first_for(it)));
+        let known_as = question.known_as.map(Reading::complete);
+        let further = known_as.and_then(|it| further_rule(set, it));
+        let ids = Vec::from_iter(set.first_for(own).into_iter().chain(further));
         let mut choice = choice(set, ids.first().copied(), own, question);
         for (rule, why) in &mut choice.others {
             if ids.iter().any(|&id| std::ptr::eq(set.value(id), *rule)) {
@@ -241,6 +248,7 @@ pub(super) fn address_fit(
     best
 }
 
+const DEFAULT: &str = "applies only if no rule matches";
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";
 const ALSO_APPLIES: &str = "applies too, to the user name read as VHOST:USER";
 const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0 (RabbitMQ has only /management)";

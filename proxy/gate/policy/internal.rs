@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::client_rules::ClientNames;
 pub use super::client_rules::ClientRule;
+use super::clients::Reading;
 pub use super::explain::{Choice, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
@@ -65,6 +66,12 @@ pub fn shares<'a>(policy: &'a Policy, who: &Identity<'_>, syntax: AddressSyntax)
     quotas.map_or_else(Vec::new, |it| {
         it.shares(policy.reading_for_quotas(who, syntax))
     })
+}
+
+/// The same for other names by which the broker may know the client. No default applies to these.
+pub fn further_shares<'a>(policy: &'a Policy, who: &Identity<'_>) -> Vec<Share<'a>> {
+    let quotas = policy.quotas();
+    quotas.map_or_else(Vec::new, |it| it.further_shares(Reading::complete(*who)))
 }
 
 /// Whether a rule keeps a client with only these names from being told its limit.

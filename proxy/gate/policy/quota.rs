@@ -12,6 +12,8 @@
 //!     alice in shop, second connection    owner [alice, shop]  /
 //!     bob in shop                         owner [bob, shop]      has two places of its own
 //! ```
+//!
+//! A rule without selectors is a *default*. It comes last in precedence, and its owner is the client's IP address.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -21,7 +23,7 @@ use std::time::Duration;
 use super::clients::Reading;
 use super::deprecated::QuotasAsSizes;
 use super::rule::AnyRule;
-use super::rule_set::RuleSet;
+use super::rule_set::{RuleId, RuleSet};
 use super::{Group, Identity, Selector};
 
 /// What a quota counts. One rule of each kind can apply to a client.
@@ -54,7 +56,7 @@ impl QuotaKind {
 pub struct Quota {
     /// What it counts.
     pub kind: QuotaKind,
-    /// The clients to which it applies.
+    /// The clients to which it applies; none for a default.
     pub selectors: Vec<Selector>,
     /// The most in one period, or at once for connections; 0 is no limit.
     pub amount: u64,
@@ -67,9 +69,13 @@ pub struct Quota {
 impl Quota {
     /// The values of a client for the selectors, in their order. Clients with the same values share the amount.
     pub fn owner(&self, who: &Identity<'_>) -> Vec<Option<String>> {
+        // An IPv4 client of an IPv6 listener is the same client as on an IPv4 listener.
+        let address = || who.peer.map(|peer| peer.to_canonical().to_string());
+        if self.is_default() {
+            return vec![address()];
+        }
         let value = |selector: &Selector| match selector {
-            // An IPv4 client of an IPv6 listener is the same client as on an IPv4 listener.
-            Selector::Peer(_) => who.peer.map(|peer| peer.to_canonical().to_string()),
+            Selector::Peer(_) => address(),
             Selector::Client(_) => who.client.map(str::to_owned),
             Selector::User(_) => who.user.map(str::to_owned),
             Selector::Vhost(_) => who.vhost.map(str::to_owned),
@@ -147,7 +153,19 @@ impl Quotas {
 
     /// The rule of each kind that applies to the client with these names. Records that these rules have applied.
     pub(super) fn shares(&self, names: Reading<'_>) -> Vec<Share<'_>> {
-        let shares = self.kinds.iter().filter_map(|kind| kind.share(names));
+        let shares = self.kinds.iter().filter_map(|kind| {
+            let id = kind.rules.first_for(names)?;
+            Some(kind.share(id, names))
+        });
+        shares.collect()
+    }
+
+    /// The same for other names by which the broker may know the client.
+    pub(super) fn further_shares(&self, names: Reading<'_>) -> Vec<Share<'_>> {
+        let shares = self.kinds.iter().filter_map(|kind| {
+            let id = further_rule(&kind.rules, names)?;
+            Some(kind.share(id, names))
+        });
         shares.collect()
     }
 
@@ -172,9 +190,8 @@ impl QuotasOfKind {
         }
     }
 
-    /// The first rule that matches a client, which is marked as applied.
-    fn share(&self, names: Reading<'_>) -> Option<Share<'_>> {
-        let id = self.rules.first_for(names)?;
+    /// The share of a client under a rule, which is marked as applied.
+    fn share(&self, id: RuleId, names: Reading<'_>) -> Share<'_> {
         let has_applied = self.has_applied.get(id.index());
         has_applied
             .expect("a mark for each rule")
@@ -183,13 +200,20 @@ impl QuotasOfKind {
         // the rules have seen. Otherwise a client would get another allowance with each server name that it sends.
         let client = self.rules.clients().know(names);
         let quota = self.rules.value(id);
-        Some(Share {
+        Share {
             quota,
             owner: quota.owner(client.names()),
-        })
+        }
     }
 
     fn usage(&self) -> impl Iterator<Item = (&Quota, &AtomicBool)> {
         self.rules.values().iter().zip(&self.has_applied)
     }
+}
+
+/// The rule for another reading of a client's names, such as `alice` in `shop` for `shop:alice`. As with sizes, only
+/// the client's own names get the default. Otherwise no rule for `user:shop:alice` could lift it.
+pub(super) fn further_rule(rules: &RuleSet<Quota>, names: Reading<'_>) -> Option<RuleId> {
+    let first = rules.first_for(names);
+    first.filter(|&id| !rules.value(id).is_default())
 }

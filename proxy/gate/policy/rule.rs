@@ -80,6 +80,11 @@ pub trait AnyRule {
     /// The flag and its value, as the user typed them.
     fn text(&self) -> &str;
 
+    /// Whether it has no selectors, and so applies only where no other rule matches.
+    fn is_default(&self) -> bool {
+        self.selectors().is_empty()
+    }
+
     /// The group selector; without one, the rule applies to any client.
     fn group(&self) -> Option<&GroupName> {
         group_of(self.selectors())

@@ -19,7 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::contract::{Paced, Standing};
-use gate::policy::{Mode, Policy, Quota, QuotaKind};
+use gate::internal::AnyRule;
+use gate::policy::{Identity, Mode, Policy, Quota, QuotaKind};
 use tokio::time::Instant;
 
 use super::events::Events;
@@ -95,13 +96,18 @@ impl Admission {
     }
 
     /// Applies new rules, and returns the new rates. A held client gets them with its next request instead.
-    pub(super) fn apply(&mut self, policy: Arc<Policy>, gate: &dyn Paced) -> Option<Rates> {
+    pub(super) fn apply(
+        &mut self,
+        policy: Arc<Policy>,
+        gate: &dyn Paced,
+        events: &mut Events,
+    ) -> Option<Rates> {
         self.policy = policy;
         if self.is_held() {
             return None;
         }
         // A client that is already in keeps its connection.
-        let admitted = self.admit(gate, Leniency::Always).ok()?;
+        let admitted = self.admit(gate, Leniency::Always, events).ok()?;
         Some(admitted.rates)
     }
 
@@ -116,7 +122,7 @@ impl Admission {
     #[cold]
     pub(super) fn request(&mut self, gate: &mut dyn Paced, events: &mut Events) -> Option<Rates> {
         let now = Instant::now();
-        match self.admit(gate, self.leniency(now)) {
+        match self.admit(gate, self.leniency(now), events) {
             Ok(Admitted { rates, exceeded }) => {
                 // A dry run reports the hold that it has skipped. It does so once, in the second request.
                 if let (Some(rule), Standing::Accepted) = (exceeded, self.standing) {
@@ -186,10 +192,19 @@ impl Admission {
     }
 
     /// Gives the client its places for its current standing. If that fails, it keeps those that it has.
-    fn admit(&mut self, gate: &dyn Paced, leniency: Leniency) -> Result<Admitted, Obstacle> {
+    fn admit(
+        &mut self,
+        gate: &dyn Paced,
+        leniency: Leniency,
+        events: &mut Events,
+    ) -> Result<Admitted, Obstacle> {
         let standing = gate.standing();
         let (identities, syntax) = gate.identities();
         let shares = self.usage.shares(&self.policy, gate, &identities, syntax);
+        let own_names = identities.first();
+        if let Some(names) = own_names {
+            self.record_origin(&shares, names, events);
+        }
         let (limits, rates): (Vec<_>, Vec<_>) = shares
             .into_iter()
             .partition(|(quota, _)| quota.kind == QuotaKind::Connections);
@@ -198,7 +213,6 @@ impl Admission {
         }
 
         // A client whose new connection replaces its old one needs only one place for both.
-        let own_names = identities.first();
         let holder = own_names.and_then(|names| self.usage.holder(gate, names));
         let (mut places, mut exceeded) = (Vec::new(), None);
         for (quota, owner) in limits {
@@ -236,6 +250,25 @@ impl Admission {
         self.standing = standing;
         self.hold = None;
         Ok(Admitted { rates, exceeded })
+    }
+
+    /// Reports if all clients under a default come from the address of this one.
+    fn record_origin(&self, shares: &[Share<'_>], who: &Identity<'_>, events: &mut Events) {
+        let Some(peer) = who.peer else {
+            return;
+        };
+        // A client without an id is another client on each connection.
+        let id = who.client.ok_or(self.connection);
+        let client = self.usage.hasher.hash_one((who.user, id));
+        for (default, _) in shares.iter().filter(|(quota, _)| quota.is_default()) {
+            if self
+                .usage
+                .origins
+                .add(default, peer, client, self.usage.now())
+            {
+                events.report(Restraint::OneAddress, Arc::clone(&default.rule));
+            }
+        }
     }
 
     /// Fails while the owner of a rate has much debt from earlier connections. Reconnecting would otherwise be a way

@@ -43,6 +43,8 @@ impl Events {
             Restraint::Overflow(_) => self.overflows.restart_if_over(),
             // A connection has each of these once.
             Restraint::Held | Restraint::HoldExpired | Restraint::Ended(_) => true,
+            // All connections together have this at most twice an hour.
+            Restraint::OneAddress => true,
         };
         self.waiting.push(QuotaEvent {
             restraint,

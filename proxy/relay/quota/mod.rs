@@ -19,6 +19,7 @@
 mod admission;
 mod buckets;
 mod events;
+mod origins;
 mod places;
 mod rates;
 mod throttle;
@@ -67,7 +68,7 @@ impl Tenant {
     pub(super) fn apply(&mut self, policy: Arc<Policy>, gate: &dyn Paced) {
         self.events.set_mode(policy.mode());
         self.throttle.set_mode(policy.mode());
-        if let Some(rates) = self.admission.apply(policy, gate) {
+        if let Some(rates) = self.admission.apply(policy, gate, &mut self.events) {
             self.throttle.set_rates(rates);
         }
     }

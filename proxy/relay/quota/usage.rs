@@ -1,7 +1,6 @@
 //! The allowances and places of all clients, and which of them belong to a client.
 
 use std::hash::{BuildHasher, RandomState};
-use std::iter::repeat;
 use std::sync::Arc;
 
 use gate::contract::{Paced, Standing};
@@ -10,6 +9,7 @@ use gate::policy::{AddressSyntax, Identity, Policy, Quota, Selector};
 use tokio::time::Instant;
 
 use super::buckets::{Buckets, Nanos, nanos_since};
+use super::origins::Origins;
 use super::places::Places;
 
 /// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
@@ -17,6 +17,7 @@ use super::places::Places;
 pub(in crate::relay) struct QuotaUsage {
     pub(super) buckets: Buckets,
     pub(super) places: Arc<Places>,
+    pub(super) origins: Origins,
     pub(super) hasher: RandomState,
     pub(super) start: Instant,
 }
@@ -26,6 +27,7 @@ impl Default for QuotaUsage {
         Self {
             buckets: Buckets::default(),
             places: Arc::default(),
+            origins: Origins::default(),
             hasher: RandomState::new(),
             start: Instant::now(),
         }
@@ -58,11 +60,14 @@ impl QuotaUsage {
         let pooled = tokens.iter().map(|(who, pool)| (who, Some(pool)));
         let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
         let mut shares = Vec::new();
-        // Only the names that the client has sent may lack their vhost. All other readings are complete.
-        let syntaxes = [syntax].into_iter().chain(repeat(AddressSyntax::Name));
         let readings = identities.iter().map(|who| (who, None)).chain(pooled);
-        for ((who, pool), syntax) in readings.zip(syntaxes) {
-            for Share { quota, owner } in gate::internal::shares(policy, who, syntax) {
+        for (at, (who, pool)) in readings.enumerate() {
+            // The client's own names come first.
+            let found = match at {
+                0 => gate::internal::shares(policy, who, syntax),
+                _ => gate::internal::further_shares(policy, who),
+            };
+            for Share { quota, owner } in found {
                 let owner = (&quota.selectors, owner, pool);
                 let share = (quota, self.hasher.hash_one(owner));
                 let applies = pool.is_none() || quota.selectors.iter().any(by_user);

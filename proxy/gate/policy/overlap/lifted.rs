@@ -5,11 +5,12 @@
 //! --connections vhost:shop,user:*=2     looks like a further limit, but replaces the first one
 //! ```
 //!
-//! A rule for the same unit, such as `user:backup` beside `user:*`, is an ordinary exception. So are 0, and a
-//! larger amount for one name.
+//! A rule for the same unit, such as `user:backup` beside `user:*`, is an ordinary exception. So are 0, a
+//! larger amount for one name, and any rule beside a default.
 
 use super::extent::{Extent, Members};
 use crate::policy::precedence::Fit;
+use crate::policy::rule::AnyRule;
 use crate::policy::rule_set::RuleSet;
 use crate::policy::{Policy, Quota, Selector};
 
@@ -21,7 +22,8 @@ pub fn lifted_quotas(policy: &Policy) -> Vec<(&Quota, &Quota)> {
 
 fn lifted(set: &RuleSet<Quota>) -> Vec<(&Quota, &Quota)> {
     let members = Members::new(set.clients().declared());
-    let limits = set.values().iter().filter(|it| it.amount > 0);
+    let limits = set.values().iter();
+    let limits = limits.filter(|it| it.amount > 0 && !it.is_default());
     let mut limits = Vec::from_iter(limits.map(|it| (it, Extent::new(&it.selectors))));
     limits.sort_by_key(|(quota, _)| unit(quota));
     let mut comparisons = 0..MAX_COMPARISONS;
