@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use super::without_url_password;
+use super::{counted, without_url_password};
 use crate::telemetry::STDERR;
 
 /// The exit code after a failure, or if connections were cut during the drain.
@@ -75,15 +75,12 @@ impl EarlyExit {
     }
 
     fn error(lines: impl IntoIterator<Item = impl AsRef<str>>, code: u8) -> Self {
-        let lines: Vec<String> = lines
-            .into_iter()
-            .map(|line| {
-                format!(
-                    "sizegate: {}",
-                    visible(&without_url_password(line.as_ref()))
-                )
-            })
-            .collect();
+        let mut all = lines.into_iter().fuse();
+        let first = all.by_ref().take(MAX_ERRORS);
+        let first = first.map(|line| shortened(visible(&without_url_password(line.as_ref()))));
+        let mut lines = Vec::from_iter(first.map(|line| format!("sizegate: {line}")));
+        let more = all.count();
+        lines.extend((more > 0).then(|| format!("sizegate: and {}", counted(more, "more error"))));
         Self {
             stream: OutputStream::Err,
             text: lines.join("\n"),
@@ -101,6 +98,21 @@ fn visible(text: &str) -> String {
     text.chars().map(escaped).collect()
 }
 
+/// Cuts the middle out of a long error. Its beginning names the place, and its end the remedy.
+fn shortened(line: String) -> String {
+    let length = line.chars().count();
+    if length <= MAX_CHARACTERS {
+        return line;
+    }
+    let start = line.chars().take(MAX_CHARACTERS / 2);
+    let end = line.chars().skip(length - MAX_CHARACTERS / 2);
+    start.chain(['…']).chain(end).collect()
+}
+
+/// A file that is no limits file has several errors in each line.
+const MAX_ERRORS: usize = 20;
+/// Only an error that quotes a very long value has more.
+const MAX_CHARACTERS: usize = 1000;
 /// EX_USAGE of sysexits.h: the command line is invalid.
 const USAGE: u8 = 64;
 /// EX_CONFIG of sysexits.h: the configuration is invalid.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use gate::internal::{AnyRule, Choice, explain_action, explain_quotas};
+use gate::internal::{AnyRule, Choice, Relevance, explain_action, explain_quotas};
 use gate::policy::{
     AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
 };
@@ -11,7 +11,7 @@ use gate::protocols::mqtt::VhostSource;
 
 use super::report::LIMITS;
 use super::{Config, ProtocolChoice};
-use crate::cli::{self, EarlyExit};
+use crate::cli::{self, EarlyExit, counted};
 
 /// The output for the words after `explain`.
 pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
@@ -163,13 +163,18 @@ impl Config {
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
-        paragraphs.extend(
-            self.warnings
-                .iter()
-                .filter(|it| it.is_about_rule())
-                .map(ToString::to_string),
-        );
+        paragraphs.extend(self.first_warnings(&paragraphs.join("\n")));
         paragraphs.join("\n\n")
+    }
+
+    /// A few warnings about rules. Those about a rule that the answer names come first.
+    fn first_warnings(&self, answer: &str) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.warnings.iter().filter(|it| it.is_about_rule()));
+        warnings.sort_by_cached_key(|it| !answer.contains(it.flag()));
+        let more = warnings.len().saturating_sub(MAX_WARNINGS);
+        let first = warnings.iter().take(MAX_WARNINGS).map(ToString::to_string);
+        let rest = (more > 0).then(|| format!("--check lists {}.", counted(more, "more warning")));
+        first.chain(rest).collect()
     }
 
     fn answer(
@@ -210,21 +215,54 @@ fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) ->
         0 => format!("no limit, set by {}{protocol}", limit.rule),
         size => format!("{size} bytes, set by {}{protocol}", limit.rule),
     };
-    text.extend(
+    text += &other_lines(
         others
             .iter()
-            .map(|(other, reason)| format!("\n  {}: {reason}", other.rule)),
+            .map(|(other, reason)| (&*other.rule, reason.as_str())),
     );
     text
 }
 
-/// One line for each rule of a rate, of connections or of an action that does not apply.
+/// The lines for the rules of a rate, of connections or of an action that do not apply.
 fn other_rules(choice: &Choice<'_, impl AnyRule>) -> String {
     let rules = choice.others.iter();
-    let lines = rules.map(|(other, reason)| format!("\n  {}: {reason}", other.text()));
-    lines.collect()
+    other_lines(rules.map(|(other, reason)| (other.text(), reason.as_str())))
 }
 
+/// One line for each rule that matches, with the reason why it has lost. The others are counted if they are many.
+fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> String {
+    let is_matching = |reason| Relevance::of(reason) == Relevance::Matching;
+    let are_few = rules
+        .clone()
+        .filter(|&(_, reason)| !is_matching(reason))
+        .count()
+        <= MAX_UNMATCHED;
+    let (mut lines, mut undecided, mut mismatches) = (Vec::new(), BTreeMap::<_, usize>::new(), 0);
+    for (rule, reason) in rules {
+        match Relevance::of(reason) {
+            Relevance::Undecided if !are_few => *undecided.entry(reason).or_default() += 1,
+            Relevance::Mismatch if !are_few => mismatches += 1,
+            _ => lines.push(format!("{rule}: {reason}")),
+        }
+    }
+    let other_rules = |count| counted(count, "other rule");
+    lines.extend(
+        undecided
+            .into_iter()
+            .map(|(reason, count)| format!("{} {reason}", other_rules(count))),
+    );
+    match mismatches {
+        0 => {}
+        1 => lines.push("1 other rule does not match".to_owned()),
+        count => lines.push(format!("{count} other rules do not match")),
+    }
+    lines.iter().map(|line| format!("\n  {line}")).collect()
+}
+
+/// So few rules that do not match are worth a line each, because that reveals a misspelt name.
+const MAX_UNMATCHED: usize = 3;
+/// More warnings would push the answer off the screen.
+const MAX_WARNINGS: usize = 3;
 const SELECTORS: [&str; 5] = ["peer", "address", "client", "user", "vhost"];
 const MISSING_LIMITS: &str = "The limits are missing: explain does not ask a running sizegate. Add its flags, \
                               such as --max-message-size, --limit, or a --limits-file that contains them.";
@@ -235,7 +273,8 @@ const EXAMPLE: &str =
 pub(crate) const EXPLAIN_HELP: &str = "\
 Usage: sizegate explain [FLAG [VALUE]]... SELECTOR[,SELECTOR...]
 
-Print the limit of a message and its rule, then why the other rules do not apply.
+Print the limit of a message and its rule, then why other rules that match do not
+apply. Rules that do not match are counted.
 
 The flags are those of sizegate itself; no listener is needed. The selectors
 peer:, address:, client:, user: and vhost: describe the message:

@@ -80,6 +80,11 @@ fn rate(value: &str) -> Result<Amount, String> {
         Some((amount, period)) => (amount.trim(), period.trim()),
         None if is_none(value) => (value, "s"),
         None => {
+            if value.ends_with("bps") {
+                return Err(format!(
+                    "`{value}` counts bits; write bytes and a period, such as 1MB/s for 8Mbps"
+                ));
+            }
             let example = with_units(value, "s").unwrap_or_else(|| format!("{value}/s"));
             return Err(format!(
                 "`{value}` has no period; add one, such as {example}"
@@ -95,7 +100,8 @@ fn rate(value: &str) -> Result<Amount, String> {
         ""
     };
     let hint = with_units(amount, period)
-        .map(|choice| format!("a number without a unit means bytes; write {choice}"));
+        .map(|choice| format!("a number without a unit means bytes; write {choice}"))
+        .or_else(|| like_bits(amount, period));
     let period =
         duration(&format!("{one}{period}")).map_err(|fault| format!("for the period, {fault}"))?;
     if period < MIN_PERIOD {
@@ -123,6 +129,16 @@ fn rate(value: &str) -> Result<Amount, String> {
 fn with_units(amount: &str, period: &str) -> Option<String> {
     let is_plain = amount.ends_with(|c: char| c.is_ascii_digit()) && !is_none(amount);
     is_plain.then(|| format!("{amount}B/{period} for bytes or {amount}msg/{period} for messages"))
+}
+
+/// `10Mb` is ten million bytes, as in a size, but a network's speed is written like this in bits.
+fn like_bits(amount: &str, period: &str) -> Option<String> {
+    let start = amount.strip_suffix('b')?;
+    let bytes = amount.parse::<ByteSize>().ok().filter(|it| it.0 > 0)?.0;
+    Some(format!(
+        "`{amount}` means {bytes} bytes, not bits; write {start}B/{period} for bytes or {}B/{period} for bits",
+        bytes.div_ceil(8)
+    ))
 }
 
 fn connections(value: &str) -> Result<Amount, String> {

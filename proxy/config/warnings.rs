@@ -15,7 +15,7 @@ use tracing::warn;
 
 use super::limits::Rules;
 use super::{Config, ProtocolChoice};
-use crate::cli::{self, Args, CommandLine, TypedFlag};
+use crate::cli::{self, Args, CommandLine, TypedFlag, counted};
 
 /// An effect of a setting.
 #[derive(Clone, Debug)]
@@ -45,6 +45,10 @@ impl Warning {
         }
     }
 
+    pub(super) fn flag(&self) -> &str {
+        &self.flag
+    }
+
     pub(super) fn is_about_rule(&self) -> bool {
         self.message == NO_EFFECT
     }
@@ -60,7 +64,7 @@ impl Warning {
             warn!(flag, hint, "{message}");
         }
         if warnings.len() > MAX_LOGGED {
-            let flag = format!("{} more rules", warnings.len() - MAX_LOGGED);
+            let flag = counted(warnings.len() - MAX_LOGGED, "more rule");
             warn!(flag, hint = "--check lists them all", "{NO_EFFECT}");
         }
     }
@@ -85,6 +89,7 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     let review = Review { args, limits };
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
+    warnings.extend(review.open_page());
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
         warnings.extend(review.delivery_limit(rules));
@@ -159,26 +164,31 @@ impl Review<'_> {
     fn mistakes(&self, rules: &[impl AnyRule], syntaxes: &[AddressSyntax]) -> Vec<Warning> {
         let warnings = rules.iter().filter_map(|rule| {
             let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
-            let hint =
-                mistake(rule.selectors(), syntaxes).or_else(|| unmatched().map(str::to_owned));
+            let hint = mistake(rule.selectors(), syntaxes).or_else(unmatched);
             Some(Warning::rule(rule.text(), hint?))
         });
         warnings.collect()
     }
 
     /// Why a selector cannot match under the other flags. Without a listener, TLS is unknown.
-    fn unmatched(&self, selector: &Selector) -> Option<&'static str> {
+    fn unmatched(&self, selector: &Selector) -> Option<String> {
         let args = self.args;
         let knows_tls = !args.listen.is_empty() && args.proxy_protocol_from.is_empty();
         let splits_users = args.mqtt_vhost == VhostSource::UserName && self.allows("mqtt");
         let vhost = match selector {
             Selector::User(_) if splits_users && selector.to_string().matches(':').count() > 1 => {
-                return Some(
-                    "--mqtt-vhost username splits MQTT user names; write vhost:VHOST,user:USER",
-                );
+                let text = selector.to_string();
+                let (vhost, user) = text.strip_prefix("user:")?.rsplit_once(':')?;
+                return Some(format!(
+                    "--mqtt-vhost username splits MQTT user names; write vhost:{vhost},user:{user}"
+                ));
             }
             Selector::User(_) if knows_tls && args.tls_client_ca.is_empty() => {
-                return selector.to_string().starts_with("user:CN=").then_some("no listener asks for a client certificate; add --tls-client-ca, or write the login name");
+                let hint = "no listener asks for a client certificate; add --tls-client-ca, or write the login name";
+                return selector
+                    .to_string()
+                    .starts_with("user:CN=")
+                    .then(|| hint.to_owned());
             }
             Selector::Vhost(pattern) => pattern,
             Selector::Group(name) => name.vhost()?,
@@ -190,9 +200,21 @@ impl Review<'_> {
             VhostSource::ServerName => !knows_tls || args.tls_cert.is_some(),
             VhostSource::Nowhere => false,
         };
-        (!has_vhosts && VhostPattern::new("/").as_ref() != Ok(vhost)).then_some(
-            "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \
-             such as VHOST:USER; use --mqtt-vhost username, or --mqtt-vhost sni with TLS")
+        let hint = "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \
+                    such as VHOST:USER; use --mqtt-vhost username, or --mqtt-vhost sni with TLS";
+        (!has_vhosts && VhostPattern::new("/").as_ref() != Ok(vhost)).then(|| hint.to_owned())
+    }
+
+    /// The live page has no login.
+    fn open_page(&self) -> Option<Warning> {
+        let address = self.args.live.address()?;
+        let hint = format!(
+            "the page shows user names and topics without a login to everyone who can reach this address; \
+             use --live 127.0.0.1:{}, or restrict access to the port",
+            address.port()
+        );
+        let is_local = address.ip().to_canonical().is_loopback();
+        (!is_local).then(|| Warning::effect(&format!("--live {address}"), &hint))
     }
 
     fn auto_ack(&self) -> Option<Warning> {

@@ -26,6 +26,17 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("user:a* user:a*b", "by --limit user:a*="),
         ("vhost:# vhost:*.a", "shadowed"),
         ("peer:10.0.0.0/8 peer:::ffff:10.0.0.0/104", "shadowed"),
+        (
+            "peer:10.0.0.0/9 peer:10.128.0.0/9 peer:10.0.0.0/8",
+            "never applies:",
+        ),
+        (
+            "peer:0.0.0.0/1 peer:128.0.0.0/1 user:a",
+            "never applies to IPv4",
+        ),
+        ("peer:0.0.0.0/0 peer:::/0 address:a", "never applies:"),
+        ("client:* user:a", "only to clients without a client id"),
+        ("user:* vhost:a", "only to clients without a user name"),
         ("address:# user:bob", "add its selectors"),
         ("--group=*/g=a,b user:a user:b group:*/g", "higher rank"),
         ("--group=*/g=a group:*/g,user:b", "not in the group"),
@@ -45,7 +56,7 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("user:cam[0-9]", "write *"),
         ("user:a?b", "write a*b"),
         ("user:a|b", "a rule for each"),
-        ("--mqtt-vhost=username user:v:a", "vhost:VHOST,user:USER"),
+        ("--mqtt-vhost=username user:v:a", "write vhost:v,user:a"),
         ("client:cam-#", "write cam-*"),
         ("user:\"bob\"", "write bob"),
         ("user:a;address:b", "comma"),
@@ -81,13 +92,50 @@ fn working_rules_cause_no_warning() {
         "address:d/+/# address:d/#",
         "address:/q address:q address:c++ address:queue://r",
         "address:# address:$SYS/#",
-        "user:* user:a* user:a client:* vhost:* vhost:# vhost:/",
+        "user:* user:a* user:a client:a* vhost:a,user:*",
+        "user:* client:* vhost:* vhost:#",
+        "vhost:* vhost:# vhost:/ vhost:/,client:*",
+        "peer:::/0 peer:0.0.0.0/1 peer:192.0.0.0/2 user:a",
+        "--live=127.0.0.1:80 --rate=10MB/s --rate=user:a=1MiB/s --rate=user:b=1Mbyte/s",
         "peer:10.0.0.0/8 peer:10.255.0.0/16",
         "--group=*/g=a,b user:a group:*/g group:*/g,user:*,client:c",
         "--protocol=mqtt vhost:/ address:d/* address:amq.topic/a.#",
         "--protocol=mqtt --mqtt-vhost=username vhost:a",
     ] {
         assert_eq!(warnings(words), [""; 0], "{words}");
+    }
+}
+
+#[test]
+fn a_catch_all_for_all_addresses_shadows_each_kind_of_rule() {
+    for (flag, wide, own, remedy) in [
+        ("--limit", "=1Ki", "=0", "default --max-message-size 1Ki,"),
+        (
+            "--receive-limit",
+            "=1Ki",
+            "=0",
+            "default --max-receive-size 1Ki,",
+        ),
+        ("--rate", "=20msg/s", "=0", "default --rate 20msg/s,"),
+        ("--rate", "=1Mi/s", "=9Mi/s", "default --rate 1Mi/s,"),
+        ("--connections", "=2", "=9", "default --connections 2,"),
+        (
+            "--on-oversize-for",
+            "=close",
+            "=reject",
+            "default --on-oversize close,",
+        ),
+        ("--no-advertise-to", "", "", "narrow it"),
+    ] {
+        let found = warnings(&format!(
+            "--protocol=mqtt {flag}=peer:0.0.0.0/0{wide} {flag}=user:backup{own}"
+        ));
+        let start = format!("warning: {flag} user:backup{own}: ");
+        let parts = [&start, "never applies to IPv4 clients", remedy];
+        assert!(
+            matches!(&found[..], [it] if parts.iter().all(|part| it.contains(part))),
+            "{found:?}"
+        );
     }
 }
 
@@ -103,6 +151,14 @@ fn a_rule_that_detaches_is_quoted_if_there_is_a_receive_limit() {
 fn an_ambiguous_value_is_accepted_with_a_warning() {
     for (flag, remedy) in [
         ("--rate=user:*=100/s", "100B/s for bytes or 100msg/s"),
+        ("--rate=10Mb/s", "10MB/s for bytes or 1250000B/s for bits"),
+        (
+            "--rate=user:a=8Kib/1m",
+            "8KiB/1m for bytes or 1024B/1m for bits",
+        ),
+        ("--live=:8080", "use --live 127.0.0.1:8080"),
+        ("--live=[::]:8080", "without a login"),
+        ("--live=192.0.2.1:8080", "without a login"),
         ("--reload-interval=1M", "1m for minutes"),
         ("--linger=2M", "2month for months"),
         ("--local-user=guest,admin", "one exact name"),

@@ -208,7 +208,7 @@ fn log_problems(Problems(problems): &Problems) {
     let more = problems.len().saturating_sub(MOST_LISTED);
     if more > 0 {
         warn!(
-            error = format!("{more} more problems"),
+            error = crate::cli::counted(more, "more problem"),
             "limits not reloaded"
         );
     }

@@ -72,6 +72,48 @@ fn explain_prints_the_limit_and_why_the_other_rules_lost() {
 }
 
 #[test]
+fn explain_counts_the_rules_that_do_not_match() {
+    let rules = (0..100).map(|it| {
+        format!("--limit user:u{it}=1Ki --limit address:a{it}=2Ki --rate user:u{it}=1B/s ")
+    });
+    let rules = String::from_iter(rules) + "--limit user:u*=4Ki";
+    let expected = "1024 bytes, set by --limit user:u7=1Ki
+  --limit user:u*=4Ki: matches, but the chosen rule is more specific
+  --max-message-size: applies only if no rule matches
+  100 other rules may apply, but the message is missing address:
+  99 other rules do not match
+
+byte rate: --rate user:u7=1B/s
+  99 other rules do not match
+";
+    assert_eq!(explain(&format!("{rules} user:u7")).1, expected);
+
+    let (_, text) = explain(&format!("{rules} --rate peer:0.0.0.0/0=1B/s user:u7"));
+    let warnings = Vec::from_iter(text.lines().filter(|it| it.starts_with("warning: ")));
+    assert!(
+        warnings.len() == 3 && warnings[0].contains("user:u7="),
+        "{text}"
+    );
+    assert!(
+        text.ends_with("--check lists 97 more warnings.\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_file_that_is_no_limits_file_yields_twenty_short_errors_and_a_count() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, ("x".repeat(3000) + "\n").repeat(50)).unwrap();
+    for words in [["--check", "--limits-file"], ["suggest", "--merge"]] {
+        let output = program().args(words).arg(file.path()).output().unwrap();
+        let text = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.code(), text.lines().count()), (Some(78), 21));
+        assert!(text.lines().all(|it| it.len() < 1100), "{text}");
+        assert!(text.ends_with("sizegate: and 30 more errors\n"), "{text}");
+    }
+}
+
+#[test]
 fn a_shadowed_rule_is_logged_at_the_start_and_at_each_reload() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let rule = |number| format!("--limit address:d/+/{number}=1Mi");

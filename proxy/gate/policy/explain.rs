@@ -85,14 +85,35 @@ impl Question<'_> {
                 Selector::User(_) | Selector::Group(_) if who.user.is_none() => "user:",
                 Selector::Group(it) if it.vhost().is_some() && who.vhost.is_none() => "vhost:",
                 Selector::Vhost(_) if who.vhost.is_none() => "vhost:",
-                _ => return format!("{selector} does not match"),
+                _ => return format!("{selector} {MISMATCH}"),
             });
         }
         missing.dedup();
-        format!(
-            "may apply, but the message is missing {}",
-            missing.join(" and ")
-        )
+        format!("{UNDECIDED} {}", missing.join(" and "))
+    }
+}
+
+/// How a rule that was not chosen relates to the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Relevance {
+    /// It matches, or it is a default.
+    Matching,
+    /// The question lacks a name that the rule asks for.
+    Undecided,
+    /// One of its selectors does not match.
+    Mismatch,
+}
+
+impl Relevance {
+    /// Reads it from the reason, which is all that an [`Explanation`] has room for.
+    pub fn of(reason: &str) -> Self {
+        if reason.ends_with(MISMATCH) {
+            Self::Mismatch
+        } else if reason.starts_with(UNDECIDED) {
+            Self::Undecided
+        } else {
+            Self::Matching
+        }
     }
 }
 
@@ -249,6 +270,8 @@ pub(super) fn address_fit(
 }
 
 const DEFAULT: &str = "applies only if no rule matches";
+const MISMATCH: &str = "does not match";
+const UNDECIDED: &str = "may apply, but the message is missing";
 const OTHER_NAME: &str = "has a smaller limit for the user name read as VHOST:USER";
 const ALSO_APPLIES: &str = "applies too, to the user name read as VHOST:USER";
 const MANAGEMENT: &str = "is smaller, and does not name this management address of AMQP 1.0 (RabbitMQ has only /management)";

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::client_rules::ClientNames;
 pub use super::client_rules::ClientRule;
 use super::clients::Reading;
-pub use super::explain::{Choice, explain_action, explain_quotas};
+pub use super::explain::{Choice, Relevance, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
 pub use super::overlap::{
@@ -19,7 +19,8 @@ use super::rule_set::RuleSet;
 pub use super::subject::split_user;
 pub use super::usage::{SetBy, count_message, may_reveal_rule};
 use super::{
-    AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, Rule, shadows,
+    AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, QuotaKind, Rule,
+    shadows,
 };
 
 /// The same policy with the rules of `--on-oversize-for`.
@@ -83,16 +84,30 @@ pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSynta
     })
 }
 
-/// The rules for rates, connections and actions that never apply, each with the reason and the remedy.
+/// The rules for rates, connections, actions and advertising that others shadow, each with the reason and the remedy.
 pub fn shadowed_client_rules<'a>(
     policy: &'a Policy,
     syntaxes: &[AddressSyntax],
 ) -> Vec<(&'a str, String)> {
-    let quotas = policy.quotas().into_iter().flat_map(|it| it.kinds());
-    let quotas = quotas.flat_map(|(_, set)| shadows::described(set, syntaxes));
-    let actions = policy.actions.iter();
-    let actions = actions.flat_map(|set| shadows::described(set, syntaxes));
-    quotas.chain(actions).collect()
+    let mut found = Vec::new();
+    for (kind, set) in policy.quotas().into_iter().flat_map(|it| it.kinds()) {
+        for (quota, hint) in shadows::described(set, set.values(), syntaxes) {
+            // `--rate user:a=0` is a rule of two kinds, and the other one may apply.
+            found.push(match quota.amount == 0 && kind != QuotaKind::Connections {
+                true => (quota.text(), format!("as a {}, it {hint}", kind.name())),
+                false => (quota.text(), hint),
+            });
+        }
+    }
+    if let Some(set) = &policy.actions {
+        let actions = shadows::described(set, set.values(), syntaxes).into_iter();
+        found.extend(actions.map(|(rule, hint)| (rule.text(), hint)));
+    }
+    if let Some(set) = &policy.unadvertised {
+        let unadvertised = shadows::described(set, set.values(), syntaxes).into_iter();
+        found.extend(unadvertised.map(|(rule, hint)| (rule.text(), hint)));
+    }
+    found
 }
 
 /// The rules for sent messages that never apply. `rules` are those from which the policy was compiled.

@@ -10,6 +10,7 @@
 //! that is over the smallest limit of the client (`size_rules`).
 
 mod action;
+mod catch_alls;
 mod client_rules;
 mod clients;
 mod deprecated;

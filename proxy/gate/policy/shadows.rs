@@ -3,10 +3,16 @@
 //! Each rule is tried on a few examples: its own selectors, with a character that no other rule names instead
 //! of each wildcard. A rule that wins for such an example wins for every name of that form. This
 //! takes a few lookups for each rule, and never compares all pairs.
+//!
+//! An example has only the names that its rule asks for. `catch_alls` repeats the search with further ones.
 
 use std::collections::HashMap;
 use std::fmt;
+use std::net::IpAddr;
 
+use ipnet::{IpNet, IpSub};
+
+use super::catch_alls;
 use super::clients::Reading;
 use super::explain::precedence_for;
 use super::pattern::Pattern;
@@ -18,7 +24,6 @@ use super::{
 };
 
 /// A rule that never applies.
-#[derive(Debug)]
 pub(super) struct Shadowed<'a, R> {
     pub(super) id: RuleId,
     pub(super) rule: &'a R,
@@ -26,14 +31,12 @@ pub(super) struct Shadowed<'a, R> {
 }
 
 /// Why a rule never applies.
-#[derive(Debug)]
 pub(super) enum Shadow<'a> {
     /// Its user or vhost contradicts its group.
     NotInGroup(&'a GroupName),
     /// Another rule always comes first.
     Behind {
-        /// The text of that rule.
-        winner: &'a str,
+        winner: &'a dyn AnyRule,
         /// Why it comes first, as the predicate of a sentence.
         advantage: &'static str,
         /// Whether only the order on the command line decides.
@@ -59,6 +62,7 @@ impl fmt::Display for Shadow<'_> {
                     true => "put this rule before it, or remove one of them",
                     false => "add its selectors to this rule, or narrow it",
                 };
+                let winner = winner.text();
                 write!(
                     f,
                     "never applies: it is shadowed by {winner}, which {advantage}; {remedy}"
@@ -78,30 +82,47 @@ impl Policy {
         syntaxes: &[AddressSyntax],
     ) -> Vec<(&'a Rule, String)> {
         let of = |direction| {
-            find(
-                &self.sizes.get(direction).set,
-                spec.of(direction).0,
-                syntaxes,
-            )
+            let set = &self.sizes.get(direction).set;
+            described(set, spec.of(direction).0, syntaxes)
         };
-        let found = Direction::ALL.into_iter().flat_map(of);
-        found.map(|it| (it.rule, it.why.to_string())).collect()
+        Direction::ALL.into_iter().flat_map(of).collect()
     }
 }
 
-/// The texts of the shadowed rules of a set, each with the reason and the remedy.
-pub(super) fn described<'a>(
-    set: &'a RuleSet<impl AnyRule>,
+/// The rules that apply to no client or to hardly any, each with the reason and the remedy.
+pub(super) fn described<'a, R: AnyRule, V>(
+    set: &RuleSet<V>,
+    rules: &'a [R],
     syntaxes: &[AddressSyntax],
-) -> Vec<(&'a str, String)> {
-    let found = find(set, set.values(), syntaxes).into_iter();
-    found
-        .map(|it| (it.rule.text(), it.why.to_string()))
-        .collect()
+) -> Vec<(&'a R, String)> {
+    let mut hints = catch_alls::hints(set, rules, syntaxes);
+    let never = find(set, rules, syntaxes).into_iter();
+    hints.extend(never.map(|it| (it.id, (it.rule, it.why.to_string()))));
+    hints.into_values().collect()
+}
+
+/// What the example for a rule has, if the rule has no selector for it.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Assumed {
+    Nothing,
+    /// Any address in this network.
+    Network(IpNet),
+    ClientId,
+    UserName,
 }
 
 /// The rules that apply to no address of these syntaxes. `set` is compiled from `rules`.
 pub(super) fn find<'a, R: AnyRule, V>(
+    set: &RuleSet<V>,
+    rules: &'a [R],
+    syntaxes: &[AddressSyntax],
+) -> Vec<Shadowed<'a, R>> {
+    find_assuming(Assumed::Nothing, set, rules, syntaxes)
+}
+
+/// The same for only some clients.
+pub(super) fn find_assuming<'a, R: AnyRule, V>(
+    assumed: Assumed,
     set: &RuleSet<V>,
     rules: &'a [R],
     syntaxes: &[AddressSyntax],
@@ -115,6 +136,7 @@ pub(super) fn find<'a, R: AnyRule, V>(
     let needed = SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len();
     let mut search = Search {
         set,
+        assumed,
         members: &members,
         syntaxes,
         lookups: needed.min(comparisons / (1 + cost)),
@@ -130,6 +152,7 @@ pub(super) fn find<'a, R: AnyRule, V>(
 /// The search among the rules of one kind.
 struct Search<'a, V> {
     set: &'a RuleSet<V>,
+    assumed: Assumed,
     members: &'a HashMap<&'a GroupName, Vec<&'a Glob>>,
     syntaxes: &'a [AddressSyntax],
     /// The lookups that are left.
@@ -141,9 +164,16 @@ impl<V> Search<'_, V> {
     fn shadow<'r>(&mut self, id: RuleId, rules: &'r [impl AnyRule]) -> Option<Shadow<'r>> {
         let rule = rules.get(id.index())?;
         let (mut network, mut client, mut user, mut vhost) = (None, None, None, None);
+        let mut any_user = None;
+        match self.assumed {
+            Assumed::Nothing => {}
+            Assumed::Network(it) => network = Some(it),
+            Assumed::ClientId => client = Some(UNNAMED.to_owned()),
+            Assumed::UserName => any_user = Some(UNNAMED),
+        }
         for selector in rule.selectors() {
             match selector {
-                Selector::Peer(it) => network = Some(it),
+                Selector::Peer(it) => network = Some(*it),
                 Selector::Client(it) => client = Some(name(it)),
                 Selector::User(it) => user = Some(it),
                 Selector::Group(it) => vhost = it.vhost(),
@@ -167,24 +197,38 @@ impl<V> Search<'_, V> {
             for &depth in depths.clone() {
                 let (user, vhost) = (user.map(name), vhost.map(|it| words(it.text(), '.', depth)));
                 let who = Identity {
-                    peer: network.map(|it| it.broadcast()),
+                    peer: None,
                     vhost: vhost.as_deref(),
-                    user: user.as_deref(),
+                    user: user.as_deref().or(any_user),
                     client: client.as_deref(),
                 };
                 for (syntax, address) in addresses(pattern, self.syntaxes, depth) {
-                    self.lookups = self.lookups.checked_sub(1)?;
-                    // No vhost is implied, because any MQTT client can name another one.
-                    let client = self.set.clients().know(Reading::complete(who));
+                    let mut peer = network.map(|it| it.broadcast());
+                    // A winner for a part of the network says nothing about the rest, so the search goes on below it.
+                    let (client, first) = loop {
+                        self.lookups = self.lookups.checked_sub(1)?;
+                        // No vhost is implied, because any MQTT client can name another one.
+                        let client = self
+                            .set
+                            .clients()
+                            .know(Reading::complete(Identity { peer, ..who }));
+                        let first = self.set.first(&client, address.as_bytes(), syntax);
+                        let winner = first.and_then(|it| rules.get(it.index()));
+                        peer = winner
+                            .zip(network)
+                            .and_then(|(it, own)| address_below(it, own));
+                        if peer.is_none() {
+                            break (client, first);
+                        }
+                    };
                     if let Some(group) = rule.group().filter(|it| client.fit_in(it).is_none()) {
                         return are_names.then_some(Shadow::NotInGroup(group));
                     }
-                    let Some(first) = self.set.first(&client, address.as_bytes(), syntax) else {
+                    let Some(first) = first else {
                         continue;
                     };
                     let winner = rules.get(first.index())?;
-                    let is_subnet = matches!((winner.selectors().first(), network), (Some(Selector::Peer(other)), Some(own)) if !other.contains(own));
-                    if first == id || is_subnet {
+                    if first == id {
                         return None;
                     }
                     let precedence_for =
@@ -194,7 +238,7 @@ impl<V> Search<'_, V> {
                             (precedence_for(rule, id), precedence_for(winner, first))
                     {
                         shadow = Some(Shadow::Behind {
-                            winner: winner.text(),
+                            winner,
                             advantage: other.advantage_over(&own),
                             is_tie: other.ties_with(&own),
                         });
@@ -204,6 +248,18 @@ impl<V> Search<'_, V> {
         }
         shadow
     }
+}
+
+/// The highest address of `network` that is below the network of a rule.
+fn address_below(rule: &impl AnyRule, network: IpNet) -> Option<IpAddr> {
+    let Some(Selector::Peer(part)) = rule.selectors().first() else {
+        return None;
+    };
+    let below = match part.network() {
+        IpAddr::V4(first) => IpAddr::V4(first.saturating_sub(1)),
+        IpAddr::V6(first) => IpAddr::V6(first.saturating_sub(1)),
+    };
+    (network.contains(&below) && !part.contains(&below)).then_some(below)
 }
 
 /// Examples for the addresses that a pattern matches.
