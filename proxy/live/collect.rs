@@ -16,9 +16,10 @@ use super::report::{
     OtherRefusals, OversizedReport, RemoteGuestReport, RuleReport, VolumeReport,
 };
 use super::suggest::{Suggested, Watched, suggest};
+use crate::cli::counted;
 use crate::config::size_text;
 use crate::telemetry::traffic::{
-    MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, REMOTE_GUEST, SizeClass,
+    Busiest, ClientRow, MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, REMOTE_GUEST, SizeClass,
 };
 use crate::telemetry::{ClientKey, ClientSums, Metrics, NotedMessage, Sums, Traffic};
 
@@ -63,9 +64,10 @@ impl LiveFacts {
         let policy = &replacement.as_ref().unwrap_or(&self.settings).policy;
         let traffic = self.metrics.traffic();
         let mut clients = traffic.clients_with_largest();
-        clients.sort_by_key(|(it, _)| {
+        clients.sort_by_key(|row| {
             Reverse(
-                it.sums
+                row.sums
+                    .sums
                     .iter()
                     .map(|[_, day]| u128::from(day.bytes))
                     .sum::<u128>(),
@@ -88,6 +90,7 @@ impl LiveFacts {
         let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&classes));
         let watched = Watched {
             classes: &classes,
+            clients: &Vec::from_iter(now.clients.iter().map(|row| row.sums.clone())),
             problems: &problems,
             time: traffic.uptime(),
         };
@@ -117,7 +120,9 @@ impl LiveFacts {
             rules,
             unlisted_rules,
             exact_from: [sent.1, received.1],
+            reload_age_seconds: traffic.since_reload().map(|age| age.as_secs()),
             suggestion: suggested.file,
+            suggestion_summary: suggested.summary,
             suggestion_warnings: suggested.warnings,
             problems,
             oversized,
@@ -190,7 +195,7 @@ struct Snapshot<'a> {
     policy: &'a Arc<Policy>,
     traffic: &'a Traffic,
     /// The one with the most bytes first.
-    clients: Vec<(ClientSums, Peaks)>,
+    clients: Vec<ClientRow>,
 }
 
 impl Snapshot<'_> {
@@ -250,6 +255,7 @@ impl Snapshot<'_> {
         from: String,
         peaks: &Peaks,
         counts: [Latest<Count>; 2],
+        busiest: Busiest,
     ) -> Option<GroupReport> {
         let way = |direction| {
             let peak = peaks.of(direction);
@@ -260,6 +266,7 @@ impl Snapshot<'_> {
             Some(GroupDirection {
                 largest: peak.map_or(0, |it| it.largest.size),
                 largest_was_over: peak.is_some_and(|it| it.largest.verdict != VerdictKind::Allowed),
+                peak_messages_per_second: Some(Latest::of(pick(direction, busiest), |most| most)),
                 traffic: with_limit(&limit, pick(direction, counts)),
             })
         };
@@ -272,10 +279,17 @@ impl Snapshot<'_> {
     }
 
     /// None until a message of the client has been noted.
-    fn client(&self, (sums, peaks): &(ClientSums, Peaks)) -> Option<(ClientReport, GroupReport)> {
+    fn client(
+        &self,
+        ClientRow {
+            sums,
+            peaks,
+            busiest,
+        }: &ClientRow,
+    ) -> Option<(ClientReport, GroupReport)> {
         let client = name(sums.client.clone(), sums.peer);
         let counts = sums.sums.map(|it| Latest::of(it, count));
-        let group = self.group(&client.name, sums.peer.to_string(), peaks, counts)?;
+        let group = self.group(&client.name, sums.peer.to_string(), peaks, counts, *busiest)?;
         let way = |it| Some(with_limit(&self.general(peaks, it)?.0, pick(it, counts)));
         let report = ClientReport {
             client,
@@ -288,12 +302,12 @@ impl Snapshot<'_> {
     fn users(&self) -> Vec<GroupReport> {
         Vec::from_iter(self.traffic.users().iter().filter_map(|sums| {
             let user = Some(&*sums.name).filter(|it| !it.is_empty());
-            let clients = self.clients.iter().map(|(it, _)| it);
+            let clients = self.clients.iter().map(|row| &row.sums);
             let from =
                 match &Vec::from_iter(clients.filter(|it| it.client.user.as_deref() == user))[..] {
                     [] => String::new(),
                     [one] => one.peer.to_string(),
-                    all => format!("{} clients", all.len()),
+                    all => counted(all.len(), "client"),
                 };
             let count = |[messages, bytes, refused]: [u64; 3]| Count {
                 messages,
@@ -302,7 +316,13 @@ impl Snapshot<'_> {
             };
             let counts =
                 Direction::ALL.map(|way| Latest::of(sums.counts, |it| count(pick(way, it))));
-            self.group(user.unwrap_or(NO_USER), from, &sums.peaks, counts)
+            self.group(
+                user.unwrap_or(NO_USER),
+                from,
+                &sums.peaks,
+                counts,
+                sums.busiest,
+            )
         }))
     }
 
@@ -350,7 +370,12 @@ impl Snapshot<'_> {
             .expect("a default");
         let (mut affected, mut exempt) = (Vec::new(), Vec::new());
         let mut is_exact = self.clients.len() < MOST_CLIENTS;
-        for (client, peaks) in &self.clients {
+        for ClientRow {
+            sums: client,
+            peaks,
+            ..
+        } in &self.clients
+        {
             match self.general(peaks, direction) {
                 Some((limit, _)) if limit != *default => exempt.push(client),
                 Some((_, true)) => affected.push(client),
@@ -426,8 +451,8 @@ fn pick<T>(direction: Direction, [sent, received]: [T; 2]) -> T {
 
 fn name(key: ClientKey, peer: IpAddr) -> ClientName {
     let name = match (&key.user, &key.client) {
-        (Some(user), Some(client)) => format!("{user} {client}"),
-        (Some(name), None) | (None, Some(name)) => name.clone(),
+        (Some(user), Some(client)) if user != client => format!("{user} {client}"),
+        (Some(name), _) | (None, Some(name)) => name.clone(),
         (None, None) => peer.to_string(),
     };
     ClientName {

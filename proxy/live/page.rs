@@ -18,6 +18,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use super::collect::Suggestion;
+use super::legend;
 use super::report::LiveFacts;
 use crate::admin::http::{self, found, method_not_allowed, text};
 
@@ -51,7 +52,10 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         return method_not_allowed("GET");
     }
     match request.uri().path() {
-        "/" => found("text/html; charset=utf-8", PAGE),
+        "/" => found(
+            "text/html; charset=utf-8",
+            PAGE.replace("<!-- legend -->", &legend::html()),
+        ),
         "/live.json" => {
             let suggestion = match request.uri().query() {
                 Some("suggestion=no") => Suggestion::Omitted,

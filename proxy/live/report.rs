@@ -189,11 +189,17 @@ pub(super) struct FullReport {
     pub(super) unlisted_rules: usize,
     /// For sent and received messages, the other limit below which the refusals are an upper bound.
     pub(super) exact_from: [u64; 2],
+    /// The time since the last reload. Unless `exact_from` is 0, the refusals above it count only from then on.
+    #[serde(default)]
+    pub(super) reload_age_seconds: Option<u64>,
     /// A limits file; empty if the caller does not show it.
     pub(super) suggestion: String,
     /// Those of its comments that the operator must see before the file is replaced.
     #[serde(default)]
     pub(super) suggestion_warnings: Vec<String>,
+    /// The limits that it adds or raises, as comments.
+    #[serde(default)]
+    pub(super) suggestion_summary: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -221,6 +227,9 @@ pub(super) struct GroupDirection {
     /// Whether that message was over the limit that was in force then.
     #[serde(default)]
     pub(super) largest_was_over: bool,
+    /// The messages in its busiest second; none from a sizegate that does not count them.
+    #[serde(default)]
+    pub(super) peak_messages_per_second: Option<Latest<u64>>,
     #[serde(flatten)]
     pub(super) traffic: ClientDirection,
 }

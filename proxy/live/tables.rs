@@ -4,8 +4,9 @@
 
 use std::cmp::Reverse;
 
-use super::report::{FullReport, GroupReport, LiveReport};
+use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest, LiveReport};
 use super::text::{TitledTable, age, bytes, count};
+use crate::cli::counted;
 use crate::config::size_text as limit;
 
 /// A time that sums cover.
@@ -16,6 +17,15 @@ pub(super) enum Span {
     Day,
 }
 
+impl Span {
+    fn of<T>(self, latest: Latest<T>) -> T {
+        match self {
+            Self::Hour => latest.hour,
+            Self::Day => latest.day,
+        }
+    }
+}
+
 /// The order of users and clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Sort {
@@ -23,14 +33,20 @@ pub(super) enum Sort {
     Sent,
     Received,
     Messages,
+    PerSecond,
     OverLimit,
     Largest,
 }
 
 pub(super) fn headline(report: &LiveReport) -> String {
     let mode = if report.dry_run { ", dry run" } else { "" };
+    let clients = if report.connections == 1 {
+        "client"
+    } else {
+        "clients"
+    };
     format!(
-        "sizegate {} on {}, up {}, {} clients{mode}",
+        "sizegate {} on {}, up {}, {} {clients}{mode}",
         report.version,
         report.listen.join(" "),
         age(report.uptime_seconds),
@@ -78,7 +94,7 @@ pub(super) fn oversized(full: &FullReport) -> TitledTable {
             count(message.messages),
             bytes(message.size),
             limit(message.limit),
-            format!("{} {}", message.client.name, message.client.peer),
+            with_address(&message.client),
             message.address.clone(),
             message.rule.clone(),
             result.to_owned(),
@@ -88,19 +104,26 @@ pub(super) fn oversized(full: &FullReport) -> TitledTable {
     TitledTable::new("OVER THE LIMIT, last hour", headings, rows)
 }
 
-/// Users or clients. Sizes and limits are those of sent messages, unless the order is by bytes received.
+/// The names and the address of a client. The address is also the name of a client that has no other.
+fn with_address(client: &ClientName) -> String {
+    match client.peer.to_string() {
+        address if address == client.name => address,
+        address => format!("{} {address}", client.name),
+    }
+}
+
+/// Users or clients. Sizes, limits and messages a second are those of sent messages, unless the order is by bytes received.
 pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Span) -> TitledTable {
     let mut rows = Vec::from_iter(groups.iter().map(|group| {
-        let [sent, received] = [&group.sent, &group.received].map(|it| match span {
-            Span::Hour => it.traffic.latest.hour,
-            Span::Day => it.traffic.latest.day,
-        });
+        let [sent, received] = [&group.sent, &group.received].map(|it| span.of(it.traffic.latest));
+        let per_second = |it: &GroupDirection| it.peak_messages_per_second.map(|it| span.of(it));
         let messages = sent.messages + received.messages;
         let over_limit = sent.refused + received.refused;
         let (key, shown) = match sort {
             Sort::Sent => (sent.bytes, &group.sent),
             Sort::Received => (received.bytes, &group.received),
             Sort::Messages => (messages, &group.sent),
+            Sort::PerSecond => (per_second(&group.sent).unwrap_or(0), &group.sent),
             Sort::OverLimit => (over_limit, &group.sent),
             Sort::Largest => (group.sent.largest, &group.sent),
         };
@@ -114,6 +137,7 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
             limit(shown.traffic.limit),
             count(over_limit),
             count(messages),
+            per_second(shown).map_or("-".into(), count),
             bytes(sent.bytes),
             bytes(received.bytes),
             group.name.clone(),
@@ -126,11 +150,12 @@ pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Sp
         Sort::Sent => "bytes sent",
         Sort::Received => "bytes received",
         Sort::Messages => "messages",
+        Sort::PerSecond => "messages a second",
         Sort::OverLimit => "messages over their limit",
         Sort::Largest => "largest message",
     };
     let span = if span == Span::Hour { "hour" } else { "day" };
-    let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,SENT,RECEIVED|{heading},FROM");
+    let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,MSG/S,SENT,RECEIVED|{heading},FROM");
     let title = format!("{heading}S by {sort}, last {span}");
     TitledTable::new(title, &headings, rows.into_iter().map(|(_, it)| it))
 }
@@ -181,7 +206,7 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
     });
     let title = match full.unlisted_rules {
         0 => "RULES".to_owned(),
-        more => format!("RULES, {more} more are not listed"),
+        more => format!("RULES, {} not listed", counted(more, "more rule")),
     };
     TitledTable::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows)
 }
@@ -228,6 +253,18 @@ pub(super) fn other_limits(full: &FullReport, sort: Sort) -> TitledTable {
             clients.join(", "),
         ]
     });
-    let title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
+    let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
+    // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
+    let covered = full.report.covered_seconds.day;
+    if let Some(seconds) = full.reload_age_seconds.filter(|&it| it <= covered)
+        && exact_from > 0
+        && traffic.limit > 0
+    {
+        title += &format!(
+            ", over {} since reload {} ago",
+            bytes(traffic.limit),
+            age(seconds)
+        );
+    }
     TitledTable::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
 }

@@ -6,7 +6,7 @@ use gate::protocols::{PROTOCOLS, Settings};
 use super::collect::Suggestion;
 use super::report::{FullReport, LiveFacts};
 use super::text::bytes;
-use super::view::View;
+use super::view::{View, everything};
 use crate::config::size_text as limit;
 use crate::telemetry::Metrics;
 use crate::telemetry::traffic::tests::{fields_of, message, unlimited, watch};
@@ -73,12 +73,8 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
     );
 }
 
-#[test]
-fn refused_clients_come_first_and_are_not_cut_above_empty_lines() {
-    let facts = facts("127.0.0.1:1883");
-    let traffic = facts.metrics.traffic();
-    let (user, address) = ("billing-worker-eu-west", "invoices/2026/monthly/export");
-    let refusal = gate::Refusal {
+fn refusal(address: &str) -> gate::Refusal {
+    gate::Refusal {
         direction: gate::Direction::ToBroker,
         verdict: gate::VerdictKind::Denied,
         action: gate::policy::Action::Reject,
@@ -86,7 +82,15 @@ fn refused_clients_come_first_and_are_not_cut_above_empty_lines() {
         size: 5000,
         limit: 100,
         rule: "--max-message-size".into(),
-    };
+    }
+}
+
+#[test]
+fn refused_clients_come_first_and_are_not_cut_above_empty_lines() {
+    let facts = facts("127.0.0.1:1883");
+    let traffic = facts.metrics.traffic();
+    let (user, address) = ("billing-worker-eu-west", "invoices/2026/monthly/export");
+    let refusal = refusal(address);
     traffic.refused(&fields_of(user), &refusal);
     let problems = traffic.problems();
     problems.add("client rejected", &fields_of("other"), "why");
@@ -127,7 +131,7 @@ fn a_terminal_gets_no_control_characters_and_no_more_than_fits() {
     for part in ["client rejected", "n02", "ADDRESSES", "--max-message-size"] {
         assert!(overview.contains(part), "{overview}");
     }
-    for keys in ["\t", "\x1b[C\x1b[F"].repeat(7) {
+    for keys in ["\t", "\x1b[C\x1b[F"].repeat(8) {
         view.press(keys);
         for (width, height) in [(80, 24), (1, 1), (30, 5), (200, 60)] {
             let lines = view.draw(&report, width, height);
@@ -157,6 +161,44 @@ fn keys_scroll_to_each_row_and_to_the_end_of_a_long_name() {
         view.press(keys);
         let lines = view.draw(&report, 80, 24);
         assert!(lines[4].contains(first_row), "{keys:?} {lines:#?}");
+    }
+}
+
+#[test]
+fn the_legend_fits_one_screen_and_explains_each_column_of_numbers() {
+    let (report, mut view) = (crowded_report("x"), View::default());
+    view.press("?");
+    let legend = view.draw(&report, 80, 24);
+    assert!(
+        legend.iter().all(|line| !line.ends_with('…')),
+        "{legend:#?}"
+    );
+    assert!(legend[23].ends_with("q quit") && !legend.concat().contains("(1-"));
+    let terms = String::from_iter(legend.iter().filter_map(|line| line.split("  ").next()));
+    let all = everything(&report);
+    let headings = all.iter().filter(|line| !line.contains(char::is_lowercase));
+    let names = "PROBLEM CLIENT DETAIL USERS ADDRESS RULES SIZE DIRECTION LEGEND TERM MEANING";
+    for heading in headings.flat_map(|line| line.split_whitespace()) {
+        assert!(
+            terms.contains(heading) || names.contains(heading),
+            "{heading}"
+        );
+    }
+}
+
+#[test]
+fn a_client_is_named_once_and_counted_in_the_singular() {
+    let facts = facts("127.0.0.1:1883");
+    let (mut named, mut nameless) = (fields_of("sensor-13"), fields_of(""));
+    (named.identity.client, nameless.identity.user) = (Some("sensor-13"), None);
+    for fields in [named, nameless] {
+        facts.metrics.traffic().refused(&fields, &refusal("t"));
+    }
+    let mut report = facts.full_report(Suggestion::Omitted);
+    report.report.connections = 1;
+    let text = everything(&report).join("\n");
+    for part in [", 1 client\n", "  sensor-13 10.0.0.1  ", "100  10.0.0.1  "] {
+        assert!(text.contains(part), "{part}: {text}");
     }
 }
 

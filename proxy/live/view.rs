@@ -1,5 +1,6 @@
 //! Which tables a terminal shows, and which part of them.
 
+use super::legend;
 use super::report::FullReport;
 use super::tables::{self, Sort, Span};
 use super::text::{Fit, TitledTable, printable};
@@ -27,6 +28,7 @@ enum Page {
     Clients,
     Rules,
     Sizes,
+    Legend,
 }
 
 /// All tables at their full width.
@@ -78,6 +80,7 @@ impl View {
             's' => self.sort = Sort::Sent,
             'r' => self.sort = Sort::Received,
             'm' => self.sort = Sort::Messages,
+            'f' => self.sort = Sort::PerSecond,
             'x' => self.sort = Sort::OverLimit,
             'l' => self.sort = Sort::Largest,
             _ => {
@@ -127,9 +130,11 @@ impl View {
         body.resize(room, String::new());
         let widest = body.iter().map(|it| it.chars().count()).max().unwrap_or(0);
         self.column = self.column.min(widest.saturating_sub(width));
-        let pages = PAGES.map(|(page, keys, name)| match page == self.page {
-            true => format!("[{keys:.1} {name}]"),
-            false => format!(" {keys:.1} {name} "),
+        let pages = PAGES.map(|(page, keys, name)| match page {
+            // The line has no room for it, so it stands among the keys.
+            Page::Legend => String::new(),
+            _ if page == self.page => format!("[{keys:.1} {name}]"),
+            _ => format!(" {keys:.1} {name} "),
         });
         let mut lines = vec![tables::headline(&full.report), pages.concat()];
         lines.extend(body.iter().map(|it| it.chars().skip(self.column).collect()));
@@ -177,12 +182,13 @@ impl View {
                 tables::largest(&full.report),
                 tables::other_limits(full, self.sort),
             ],
+            Page::Legend => vec![legend::table()],
         }
     }
 }
 
 /// Each page with its keys and its name.
-const PAGES: [(Page, &str, &str); 7] = [
+const PAGES: [(Page, &str, &str); 8] = [
     (Page::Overview, "1o", "overview"),
     (Page::Problems, "2p", "problems"),
     (Page::Users, "3u", "users"),
@@ -190,9 +196,10 @@ const PAGES: [(Page, &str, &str); 7] = [
     (Page::Clients, "5c", "clients"),
     (Page::Rules, "6", "rules"),
     (Page::Sizes, "7", "sizes"),
+    (Page::Legend, "?8", "legend"),
 ];
 const KEYS: &str =
-    "arrows scroll  l largest s sent r received m count x over  h hour d day  q quit";
+    "l largest s sent r received m count f fast x over  h hour d day  ? legend q quit";
 /// The characters that an arrow key scrolls to the side.
 const SIDE_STEP: usize = 20;
 /// The most clients that `--once` prints.

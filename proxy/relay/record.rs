@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
-use gate::internal::{JudgedMessage, MissedAnswer, Observer};
+use gate::internal::{JudgedMessage, Observer};
 use gate::{
     Direction, Ending, Gate, Limits, Meter, OwnChanges, PerSide, Reason, Report, Side, VerdictKind,
 };
@@ -311,12 +311,12 @@ impl ConnectionRecord {
                     self.protocol
                         .denied(refusal.direction, refusal.action, vhost, group);
                 }
+                let missed = gate.missed_answer(position, &refusal);
+                let hint = missed.map(|it| it.hint(&telemetry::selector_for(&fields)));
                 let remarks = RefusalRemarks {
                     is_lower_bound: gate.is_lower_bound(position),
                     library: gate.library(),
-                    hint: gate
-                        .missed_answer(position, &refusal)
-                        .map(MissedAnswer::hint),
+                    hint: hint.as_deref(),
                 };
                 if let Some(hint) = remarks.hint {
                     traffic

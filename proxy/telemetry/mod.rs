@@ -15,6 +15,7 @@ mod queue;
 mod quotas;
 mod refusals;
 mod report;
+mod selector;
 mod shortage;
 mod sizes;
 pub(crate) mod traffic;
@@ -37,6 +38,7 @@ pub(crate) use refusals::RefusalRemarks;
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};
+pub(crate) use selector::selector_for;
 pub(crate) use shortage::MemoryLimit;
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 

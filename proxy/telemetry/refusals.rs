@@ -82,7 +82,7 @@ pub(crate) struct RefusalRemarks<Text> {
     /// The product and the version that the client has announced.
     pub(crate) library: Option<Text>,
     /// The advice for a sender that is likely to miss the refusal.
-    pub(crate) hint: Option<&'static str>,
+    pub(crate) hint: Option<Text>,
 }
 
 impl RefusalLog {
@@ -102,7 +102,7 @@ impl RefusalLog {
         let remarks = RefusalRemarks {
             is_lower_bound: remarks.is_lower_bound,
             library: remarks.library.map(|name| bounded(name).into_owned()),
-            hint: remarks.hint,
+            hint: remarks.hint.map(str::to_owned),
         };
         self.count_or_log(now, fields, RefusalEvent::Refused(refusal, remarks));
     }
@@ -280,7 +280,7 @@ impl RefusalLine {
             action = refusal.map(|it| it.action.as_str()),
             verdict = refusal.map(|it| it.verdict.as_str()),
             outcome,
-            hint = remarks.hint,
+            hint = remarks.hint.as_deref(),
             "{message}"
         );
     }

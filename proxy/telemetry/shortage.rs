@@ -50,8 +50,13 @@ impl MemoryLimit {
             let fitting_clients = room.fitting_clients(self.cost);
             metrics.set_memory(level as u8, fitting_clients);
             let hint = || {
+                let fit = if fitting_clients == 1 {
+                    "client fits"
+                } else {
+                    "clients fit"
+                };
                 format!(
-                    "{fitting_clients} clients fit; raise the memory limit of {} (resources.limits.memory in \
+                    "{fitting_clients} {fit}; raise the memory limit of {} (resources.limits.memory in \
                      Kubernetes, MemoryMax in systemd)",
                     self.name
                 )

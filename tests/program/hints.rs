@@ -58,7 +58,7 @@ fn a_refusal_names_the_library_and_has_a_hint_if_the_sender_may_miss_it() {
         let logged = field(&line, "hint");
         assert!(logged.contains(hint), "{line}");
         assert_eq!(
-            logged.contains("--on-oversize-for"),
+            logged.contains("--on-oversize-for user:alice=detach "),
             !hint.is_empty(),
             "{line}"
         );

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use serde_json::{Value, json};
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{Conversation, Sidecar, expect_quiet, field, message, program};
+use crate::support::{Conversation, Sidecar, expect_quiet, field, message, pass, program};
 
 /// The output of `sizegate top` for a sizegate.
 fn top(sidecar: &Sidecar, flag: &str) -> String {
@@ -166,13 +166,14 @@ fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
     conversation.sidecar.signal("HUP");
     conversation.sidecar.nth_line("limits reloaded", 1);
     let text = top(&conversation.sidecar, "--once");
+    let (text, _legend) = text.split_once("LEGEND").unwrap();
     assert!(!text.to_lowercase().contains("refused"), "{text}");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for row in [
         "yes 1Ki --limit client:c=1Ki 1 in dry run (2.1Ki)",
         "never 1Ki --limit user:x=1Ki 0",
         "2.1Ki 1Ki 1 t (no user)",
-        "2.1Ki 1Ki 1 1 2.1Ki 0 c",
+        "2.1Ki 1Ki 1 1 1 2.1Ki 0 c",
     ] {
         assert!(words.contains(row), "{row}: {text}");
     }
@@ -201,11 +202,73 @@ fn the_largest_size_outlasts_a_reload() {
         send("small", 100);
         let text = top(&conversation.sidecar, "--once");
         let words = Vec::from_iter(text.split_whitespace()).join(" ");
-        let row = |name| format!(" 100Ki {limit} 0 2 100.1Ki 0 {name} ");
-        for row in [&row("(no user)"), &row("c"), rule_row] {
+        let sizes = format!(" 100Ki {limit} 0 2 ");
+        assert_eq!(words.matches(&sizes).count(), 2, "{text}");
+        for row in [" 100.1Ki 0 (no user) ", " 100.1Ki 0 c ", rule_row] {
             assert!(words.contains(row), "{row}: {text}");
         }
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_table_of_other_limits_says_if_a_reload_has_cut_it_short() {
+    for (rule, is_cut) in [
+        ("--limit=address:big=1Mi", true),
+        ("--limit=user:x=1Mi", false),
+    ] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = file.path().to_str().unwrap();
+        let conversation =
+            Conversation::start(&["--limits-file", path, "--max-message-size=4Ki", rule]);
+        let (mut client, mut broker) = conversation.client(Version::V5, "c");
+        client.send(sized_publish(Version::V5, 0, "t", 10_000));
+        expect_quiet(&mut client, &mut broker);
+        assert!(top(&conversation.sidecar, "--once").contains("WOULD REFUSE\n"));
+        std::fs::write(&file, "--dry-run\n").unwrap();
+        conversation.sidecar.signal("HUP");
+        conversation.sidecar.nth_line("limits reloaded", 1);
+        let text = top(&conversation.sidecar, "--once");
+        assert_eq!(
+            text.contains("WOULD REFUSE, over 4Ki since reload "),
+            is_cut,
+            "{text}"
+        );
+        assert_eq!(text.contains("  8Ki     1    1"), !is_cut, "{text}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn suggest_sums_up_the_wider_limits_and_names_those_that_rest_on_one_message() {
+    let flags = ["--dry-run", "--limit=user:cam=1Ki", "--limit=user:log=1Gi"];
+    let conversation = Conversation::start(&flags);
+    for (user, sizes) in [
+        ("cam", &[200_000, 200_000][..]),
+        ("backup", &[600_000, 100_000]),
+        ("log", &[100_000]),
+    ] {
+        let connect = Connect {
+            user: Some(user),
+            ..Connect::new(Version::V5, user)
+        };
+        let (mut client, mut broker) = conversation.client_with(&connect);
+        for &size in sizes {
+            let message = sized_publish(Version::V5, 0, &format!("to/{user}"), size);
+            pass(&mut client, &mut broker, &message, "a message");
+        }
+        expect_quiet(&mut client, &mut broker);
+    }
+    let listen = conversation.sidecar.listen().to_string();
+    let output = program().args(["suggest", &listen]).output().unwrap();
+    let expected = "\
+# suggest: 3 limits added or raised, the widest first:
+# suggest:   --limit user:backup=1Mi: new, rests on a single message of 586Ki
+# suggest:   --limit user:cam=512Ki: raised from 1Ki, for messages of up to 195.4Ki
+# suggest:   --max-message-size 128Ki: new
+# suggest: 1 limit lowered.
+";
+    assert_eq!(String::from_utf8(output.stderr).unwrap(), expected);
 }
 
 #[test]
@@ -315,8 +378,10 @@ fn top_agrees_with_the_gate_and_lists_each_rule() {
     let text = top(&conversation.sidecar, "--once");
     let words = Vec::from_iter(text.split_whitespace()).join(" ");
     for row in [
-        " 20Ki 1Mi 0 3 40.6Ki 0 cam",
-        " 150 200 0 3 350 0 meter",
+        " 20Ki 1Mi 0 3 ",
+        " 40.6Ki 0 cam",
+        " 150 200 0 3 ",
+        " 350 0 meter",
         " 20Ki yes 1Mi --limit address:big=1Mi 0",
         " 1Ki yes 4Ki --max-message-size 1 in dry run",
         " yes 1msg/h --rate client:meter=1msg/h ",

@@ -96,19 +96,21 @@ fn a_browser_shows_the_state_the_histogram_the_suggestion_and_names_as_text() {
         .and_then(|(_, it)| it.split_once("<script>"));
     let (mut rest, _) = body.unwrap_or_else(|| panic!("{output:?}"));
     assert!(
-        !rest.contains("<img") && !rest.contains("refused"),
+        !rest.contains("<img") && !rest.split("Legend").next().unwrap().contains("refused"),
         "{rest}"
     );
     for part in [
         "Problems: messages over their limit.",
         "forwarded in dry run",
-        r#"<i title="up to 128 bytes: 1 messages"#,
-        r#"<i class="over" title="up to 128 KiB: 1 messages"#,
+        r#"<i title="up to 128 bytes: 1 message""#,
+        r#"<i class="over" title="up to 128 KiB: 1 message""#,
         ">16 MiB</span>",
         "--max-message-size 128Ki",
         "64.1 KiB",
+        r#"data-heading="Msg/s""#,
         "1 in dry run",
         "&lt;img src=x&gt;",
+        "<dt>MSG/S</dt>",
     ] {
         (_, rest) = rest
             .split_once(part)

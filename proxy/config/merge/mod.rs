@@ -19,10 +19,20 @@ use super::limits::Rules;
 use super::{Problem, check_values, limits_file};
 use crate::cli::{self, EarlyExit};
 
-/// The merged text; `None` if no file has a flag. It does not depend on the order of the files.
-pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
+/// The result of a merge.
+#[derive(Debug)]
+pub(crate) struct Merged {
+    /// It does not depend on the order of the files.
+    pub(crate) file: String,
+    /// What the operator must know before using the file, as comments.
+    pub(crate) remarks: Vec<String>,
+}
+
+/// Merges files; `None` if none of them has a flag.
+pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
     let mut problems = Vec::new();
     let mut files = Vec::from_iter(paths.iter().map(|it| File::read(it, &mut problems)));
+    let mut remarks = Vec::from_iter(files.iter().filter_map(File::warning));
     // A node without a file and without traffic must not lift the limits of all others.
     files.retain(|it| !it.draft.lines.is_empty());
     files.sort_by_cached_key(|it| it.draft.to_string());
@@ -45,6 +55,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
         line.resize(first.size, largest.size);
     }
     let (rules, comments) = rule_lines(&files);
+    remarks.push(review::summary(&rules, &comments));
     draft.lines.splice(position..position, rules);
     for comment in comments {
         // An earlier merge may have written it already.
@@ -52,7 +63,8 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<String>, EarlyExit> {
         draft.append_comment(comment);
     }
     draft.remove_comments(IDLE);
-    Ok(Some(draft.to_string()))
+    let file = draft.to_string();
+    Ok(Some(Merged { file, remarks }))
 }
 
 /// All lines but the rules for sending, each setting once, and the position of the first such rule among them.
@@ -251,6 +263,20 @@ impl<'a> File<'a> {
         let mut lines = self.draft.lines.iter();
         let line = lines.find(|it| it.sets == Some(SendLimit::Default))?;
         Some(LimitLine::new(line, self.default_size))
+    }
+
+    /// The warning for a file that sets no limit for sending.
+    fn warning(&self) -> Option<String> {
+        let effect = match self.default() {
+            Some(LimitLine { size: 0, .. }) => {
+                "has --max-message-size 0, which lifts the limits of all other files"
+            }
+            None if self.send.rules.is_empty() => {
+                "has no --max-message-size or --limit, so the other files decide"
+            }
+            _ => return None,
+        };
+        Some(format!("{REMARK} WARNING: {:?} {effect}.", self.path))
     }
 
     /// Its rules for sending. Of two with the same selectors, only the first applies.

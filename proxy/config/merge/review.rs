@@ -3,7 +3,8 @@
 use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
 
-use crate::config::draft::{Line, limit_text};
+use crate::cli::counted;
+use crate::config::draft::{Line, REMARK, limit_text};
 
 /// Marks the line of the rule with this id. `surplus` is what the union itself knows about that rule.
 pub(super) fn mark_rule(
@@ -38,12 +39,33 @@ pub(super) fn for_file(differences: Option<&[Difference]>) -> Vec<String> {
     Vec::from_iter(comments.map(|it| format!("{it} The default now applies there.")))
 }
 
+/// Counts the marks on the merged rules, and the comments from [`for_file`].
+pub(super) fn summary(rules: &[Line], for_file: &[String]) -> String {
+    let is_mark =
+        |comment: &String| comment.starts_with(MAY_REFUSE) || comment.starts_with(MAY_PERMIT);
+    let marked = rules
+        .iter()
+        .filter(|line| line.above.iter().any(is_mark))
+        .count();
+    let rules = counted(marked, "rule");
+    let what = match (marked, for_file.len()) {
+        (0, 0) => return format!("{REMARK} The merge has marked no rule for review."),
+        (_, 0) => rules,
+        (_, comments) => format!(
+            "{rules} and left {} at the end",
+            counted(comments, "comment")
+        ),
+    };
+    format!("{REMARK} The merge has marked {what}. Search for `# May`, and review each.")
+}
+
+/// Such a rule may be impossible, or lose in precedence, or exceed the most that a merge adds.
 fn with_reason(surplus: Surplus<'_>) -> String {
     let what = match surplus {
         Surplus::RaisedFor(other) => format!("It has the size of {}", other.text()),
         Surplus::NotLoweredFor(other) => format!("It also applies where {} did", other.text()),
     };
-    format!("{MAY_PERMIT} {what}, because no rule can name just their overlap.")
+    format!("{MAY_PERMIT} {what}, because the merge has added no rule for just their overlap.")
 }
 
 /// Names an example for each protocol, so that an operator can ignore unused protocols.

@@ -1,12 +1,20 @@
 //! The comments and the added rules in a merged file. `live/suggest/forecast` checks the merged limits.
 
-use super::merge;
+use super::{Merged, merge};
 
 /// Merges two files with these lines and a default of 1Ki.
 fn merged_lines(lines: [&str; 2]) -> String {
+    with_remarks(lines).file
+}
+
+fn with_remarks(lines: [&str; 2]) -> Merged {
     let files = lines.map(|text| {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let default = if text.contains(DEFAULT) { "" } else { DEFAULT };
+        let default = if text.contains("--max-message-size") {
+            ""
+        } else {
+            DEFAULT
+        };
         std::fs::write(&file, format!("{default}\n{text}")).unwrap();
         file
     });
@@ -119,5 +127,38 @@ fn a_rule_keeps_one_mark_through_further_merges() {
     for other in ["address:cam/a/#=2Ki", "address:cam/+=9Mi"] {
         let file = merged_lines([&first, &format!("--limit '{other}'")]);
         assert_eq!(file.matches("# May refuse").count(), 1, "{file}");
+    }
+}
+
+#[test]
+fn a_merge_counts_its_marks_and_warns_of_a_file_without_a_limit() {
+    for (lines, parts) in [
+        (["--limit user:a=1Mi", ""], &["marked no rule"][..]),
+        (
+            ["--limit user:CN=a=1Mi", "--limit user:OU=b=8Mi"],
+            &["marked 1 rule."],
+        ),
+        (
+            ["--limit address:a=8Mi", "--limit address:amq.topic/a=2Mi"],
+            &["and left 1 comment at the end"],
+        ),
+        (
+            ["--max-message-size 0", ""],
+            &["lifts the limits of all other files", "marked no rule"],
+        ),
+        (
+            ["# no --max-message-size", ""],
+            &["the other files decide", "marked no rule"],
+        ),
+    ] {
+        let Merged { file, remarks } = with_remarks(lines);
+        let are_equal = remarks
+            .iter()
+            .zip(parts)
+            .all(|(it, part)| it.contains(part));
+        assert!(
+            are_equal && remarks.len() == parts.len(),
+            "{remarks:?}\n{file}"
+        );
     }
 }

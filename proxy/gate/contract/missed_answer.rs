@@ -12,21 +12,13 @@ pub enum MissedAnswer {
 }
 
 impl MissedAnswer {
-    /// The advice for the log and for `sizegate top`.
-    pub fn hint(self) -> &'static str {
-        match self {
-            Self::Returned => {
-                "--on-oversize-for SELECTORS=detach would give this sender an error; \
-                 without confirms, most applications miss the returned message"
-            }
-            Self::Nacked => {
-                "--on-oversize-for SELECTORS=detach would give this sender an error; \
-                 its library ignores a nack unless the application sets a handler"
-            }
-            Self::Settled => {
-                "--on-oversize-for SELECTORS=detach would give this sender an error; \
-                 a settled message gets no outcome"
-            }
-        }
+    /// The advice for the log and for `sizegate top`. `selector` matches the sender.
+    pub fn hint(self, selector: &str) -> String {
+        let why = match self {
+            Self::Returned => "without confirms, most applications miss the returned message",
+            Self::Nacked => "its library ignores a nack unless the application sets a handler",
+            Self::Settled => "a settled message gets no outcome",
+        };
+        format!("--on-oversize-for {selector}=detach would give this sender an error; {why}")
     }
 }

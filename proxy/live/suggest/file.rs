@@ -9,16 +9,18 @@ use gate::policy::Policy;
 
 use super::plan::{Plan, Target};
 use super::proposals::{Change, Exception, Proposal, proposals};
+use super::summary::summary;
 use crate::config::{
     Draft, IDLE, Line, REMARK, SendLimit, SendRules, differs_on_disk, limit_text, selectors_text,
 };
-use crate::telemetry::Incident;
 use crate::telemetry::traffic::{ProblemReport, SizeClass};
+use crate::telemetry::{ClientSums, Incident};
 
 /// What sizegate has seen.
 pub(in crate::live) struct Watched<'a> {
     /// The largest first.
     pub(in crate::live) classes: &'a [SizeClass],
+    pub(in crate::live) clients: &'a [ClientSums],
     pub(in crate::live) problems: &'a [ProblemReport],
     pub(in crate::live) time: Duration,
 }
@@ -30,6 +32,8 @@ pub(in crate::live) struct Suggested {
     pub(in crate::live) file: String,
     /// Those of its comments that the operator must see before the file is replaced.
     pub(in crate::live) warnings: Vec<String>,
+    /// What it adds or raises, as comments.
+    pub(in crate::live) summary: Vec<String>,
 }
 
 /// The limits file of a policy, fitted to the traffic.
@@ -47,6 +51,7 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
         return Suggested {
             file: file.trim_start().to_owned(),
             warnings,
+            summary: Vec::new(),
         };
     }
     file.remove_comments(REMARK);
@@ -57,7 +62,14 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
         command_line,
         end: Vec::new(),
     };
-    writer.write(proposals(&plan));
+    let proposals = proposals(&plan);
+    let is_rule = |it: &&Proposal<'_>| !matches!(it.change, Change::Impossible);
+    let summary = summary(
+        &plan,
+        watched.clients,
+        proposals.iter().filter(is_rule).count(),
+    );
+    writer.write(proposals);
     let Writer { file, mut end, .. } = writer;
     if text.is_none() && !typed.is_empty() {
         end.push(format!(
@@ -74,6 +86,7 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
     Suggested {
         file: file.trim().to_owned() + "\n",
         warnings,
+        summary,
     }
 }
 

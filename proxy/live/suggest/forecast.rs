@@ -203,7 +203,10 @@ fn merged_files_permit_exactly_what_one_of_them_permits() {
             let (file, _) = Site::new(&by_hand(it), syntax).run(&days[usize::from(it != site)]);
             Site::new(&file, syntax)
         });
-        let file = merge(&nodes.each_ref().map(Site::path)).unwrap().unwrap();
+        let file = merge(&nodes.each_ref().map(Site::path))
+            .unwrap()
+            .unwrap()
+            .file;
         let merged = Site::new(&file, syntax);
         for (sender, address) in days.iter().flat_map(|day| probes(day)) {
             let ceiling = |site: &Site| match site.limit(sender, address).size.0 {

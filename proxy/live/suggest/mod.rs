@@ -10,6 +10,7 @@
 //! | `plan` | decides which limits change, with the help of a `trial` of the new rules |
 //! | `proposals` | finds rules for the messages that the plan refuses, for the operator to decide on |
 //! | `file` | writes all this into the limits file |
+//! | `summary` | lists the wider limits for standard error |
 
 mod file;
 #[cfg(test)]
@@ -20,6 +21,7 @@ mod patterns;
 mod plan;
 mod proposals;
 mod selectors;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod trial;
@@ -51,13 +53,16 @@ pub(crate) struct SuggestArgs {
 
 impl SuggestArgs {
     pub(crate) fn run(self) -> Result<(), EarlyExit> {
-        let (file, warnings) = match (self.listen.as_deref(), &self.merge[..]) {
+        let (file, remarks) = match (self.listen.as_deref(), &self.merge[..]) {
             (listen, []) => {
                 let report = Instance::find("suggest", listen)?.report(Suggestion::Included)?;
-                (report.suggestion, report.suggestion_warnings)
+                (
+                    report.suggestion,
+                    [report.suggestion_summary, report.suggestion_warnings].concat(),
+                )
             }
             (None, files) => match merge(files)? {
-                Some(file) => (file, Vec::new()),
+                Some(merged) => (merged.file, merged.remarks),
                 None => (IDLE.to_owned(), vec![IDLE.to_owned()]),
             },
             (Some(word), _) => {
@@ -66,9 +71,10 @@ impl SuggestArgs {
                 )]));
             }
         };
-        // The output is usually redirected, so its reader would miss these.
-        for warning in warnings {
-            _ = writeln!(stderr(), "{}", printable(&warning));
+        // The output is usually redirected, so its reader would miss these. They are comments, because a
+        // terminal such as that of `docker exec -t` mixes both streams.
+        for remark in remarks {
+            _ = writeln!(stderr(), "{}", printable(&remark));
         }
         Err(EarlyExit::done(printable(file.trim_end())))
     }

@@ -40,6 +40,8 @@ pub(super) struct Plan<'a> {
     pub(super) added: Vec<AddedRule>,
     /// The need of each limit that changes; 0 if all its messages are small. Other limits stay as they are.
     pub(super) needs: BTreeMap<Target, u64>,
+    /// The classes that each of these limits was raised for.
+    basis: BTreeMap<Target, Vec<&'a SizeClass>>,
     /// The new rules that could not be guarded, and for which the default has risen instead.
     pub(super) abandoned: BTreeSet<String>,
 }
@@ -73,6 +75,7 @@ impl<'a> Plan<'a> {
             observations: observe(classes, policy),
             added: Vec::new(),
             needs: BTreeMap::new(),
+            basis: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
         for wish in plan.choose_wishes(classes) {
@@ -175,9 +178,33 @@ impl<'a> Plan<'a> {
     }
 
     /// Makes a limit permit the largest message of a class.
-    fn raise(&mut self, target: Target, class: &SizeClass) {
-        let need = self.needs.entry(self.sized_by(target)).or_default();
+    fn raise(&mut self, target: Target, class: &'a SizeClass) {
+        let target = self.sized_by(target);
+        let need = self.needs.entry(target).or_default();
         *need = class.largest.size.max(*need);
+        let basis = self.basis.entry(target).or_default();
+        if !basis.iter().any(|&known| std::ptr::eq(known, class)) {
+            basis.push(class);
+        }
+    }
+
+    /// The classes that a limit has to permit, apart from small ones.
+    pub(super) fn basis(&self, target: Target) -> &[&'a SizeClass] {
+        self.basis.get(&target).map_or(&[], Vec::as_slice)
+    }
+
+    /// The selectors of a limit; none for the default.
+    pub(super) fn selectors(&self, target: Target) -> &[Selector] {
+        let selectors = match target {
+            Target::Default => None,
+            Target::InForce(id) => self
+                .configured
+                .rules
+                .get(id.index())
+                .map(|it| it.selectors()),
+            Target::Added(at) => self.added.get(at).map(|it| &it.selectors[..]),
+        };
+        selectors.unwrap_or_default()
     }
 
     fn observation(&mut self, wish: &Wish) -> &mut Observation<'a> {

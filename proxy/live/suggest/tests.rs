@@ -70,6 +70,7 @@ impl Site {
         let oversized = oversized.cloned().collect();
         let watched = Watched {
             classes: &traffic.size_classes(),
+            clients: &[],
             problems: &[],
             time: Duration::from_secs(11_530),
         };
@@ -355,7 +356,10 @@ fn a_merged_rule_names_the_largest_message_of_all_files() {
             Topic,
         )
     });
-    let merged = merge(&files.each_ref().map(Site::path)).unwrap().unwrap();
+    let merged = merge(&files.each_ref().map(Site::path))
+        .unwrap()
+        .unwrap()
+        .file;
     assert_eq!(
         merged.matches("# Largest: 1000 bytes.").count(),
         2,

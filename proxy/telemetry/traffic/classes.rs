@@ -27,6 +27,8 @@ pub(crate) struct SizeClass {
     pub(crate) senders: Vec<u64>,
     /// The number of messages over their limit.
     pub(crate) over_limit: u64,
+    /// The number of messages that it was given. These are not all, because repeats are not sampled.
+    pub(crate) samples: u64,
 }
 
 impl SizeClass {
@@ -43,6 +45,7 @@ impl SizeClass {
             has_several_users: false,
             senders: Vec::new(),
             over_limit: 0,
+            samples: 0,
         }
     }
 
@@ -56,6 +59,7 @@ impl SizeClass {
             self.has_several_shapes = self.has_several_shapes || shape(known) != shape(address);
         }
         self.has_several_users |= self.largest.user() != note.user();
+        self.samples += 1;
         self.over_limit += u64::from(note.verdict != VerdictKind::Allowed);
         if self.senders.len() < MAX_SENDERS && !self.senders.contains(&sender) {
             self.senders.push(sender);

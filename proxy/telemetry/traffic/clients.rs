@@ -13,10 +13,12 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use gate::{Direction, Meter};
 
 use super::history::{History, Period, Sums};
+use super::pace::{Busiest, Pace};
 use super::{Note, Peaks, lock};
 use crate::telemetry::client::ClientKey;
 use crate::telemetry::report::ConnectionFields;
@@ -119,6 +121,15 @@ struct ListedClient {
     /// listed, and leaves out the bytes that it sent long ago.
     handicap: i64,
     history: Box<[History; 2]>,
+    pace: Box<Pace>,
+}
+
+/// All that is known about a listed client.
+#[derive(Debug)]
+pub(crate) struct ClientRow {
+    pub(crate) sums: ClientSums,
+    pub(crate) peaks: Peaks,
+    pub(crate) busiest: Busiest,
 }
 
 /// The messages of a listed client.
@@ -261,6 +272,7 @@ impl ListedClients {
             peer,
             handicap,
             history: Box::default(),
+            pace: Box::default(),
         };
         list.insert(client, listed);
         self.known(index)
@@ -275,6 +287,14 @@ impl ListedClients {
         }
     }
 
+    /// Records the messages of the second that has ended.
+    pub(super) fn end_second(&self, lasted: Duration) {
+        for listed in lock(&self.list).values_mut() {
+            let messages = self.sums(listed).map(|sums| sums.messages());
+            listed.pace.end_second(messages, lasted);
+        }
+    }
+
     /// Keeps the sums at the beginning of a period.
     pub(super) fn begin(&self, period: Period) {
         for listed in lock(&self.list).values_mut() {
@@ -282,6 +302,7 @@ impl ListedClients {
             for (history, sums) in listed.history.iter_mut().zip(sums) {
                 history.begin(period, sums);
             }
+            listed.pace.begin(period);
             if period == Period::Hour {
                 listed.handicap -= self.weight(listed) / FORGOTTEN;
             }
@@ -289,7 +310,7 @@ impl ListedClients {
     }
 
     /// The messages of all listed clients, and their largest sizes by direction.
-    pub(super) fn latest(&self) -> Vec<(ClientSums, Peaks)> {
+    pub(super) fn latest(&self) -> Vec<ClientRow> {
         let list = lock(&self.list);
         let clients = list.iter().map(|(client, listed)| {
             let [sent, received] = self.sums(listed);
@@ -303,7 +324,11 @@ impl ListedClients {
                 .counters
                 .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
-            (sums, largest.unwrap_or_default())
+            ClientRow {
+                sums,
+                peaks: largest.unwrap_or_default(),
+                busiest: listed.pace.busiest([sent.messages(), received.messages()]),
+            }
         });
         clients.collect()
     }

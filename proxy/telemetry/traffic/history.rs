@@ -89,6 +89,21 @@ impl<T: Copy> History<T> {
     }
 }
 
+/// A history of the highest value in each period, instead of sums.
+impl History<u64> {
+    /// Records a value of the current periods.
+    pub(super) fn raise(&mut self, value: u64) {
+        let ([hour, ..], [day, ..]) = (&mut self.hour, &mut self.day);
+        *hour = value.max(*hour);
+        *day = value.max(*day);
+    }
+
+    /// The highest value of the last hour and of the last day.
+    pub(super) fn highest(&self) -> [u64; 2] {
+        [&self.hour[..], &self.day[..]].map(|slots| slots.iter().copied().max().unwrap_or(0))
+    }
+}
+
 impl History {
     /// The messages of the last hour and of the last day.
     pub(super) fn latest(&self, now: Sums) -> [Sums; 2] {

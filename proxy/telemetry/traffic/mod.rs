@@ -18,6 +18,7 @@ mod history;
 mod latest;
 mod note;
 mod notes;
+mod pace;
 mod problems;
 mod repeats;
 mod sampler;
@@ -37,10 +38,11 @@ use tokio::time::Instant;
 
 pub(crate) use classes::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
 pub use clients::ClientSums;
-pub(crate) use clients::MOST_CLIENTS;
+pub(crate) use clients::{ClientRow, MOST_CLIENTS};
 pub use history::Sums;
 pub use latest::NotedMessage;
 pub(crate) use note::{Note, Peak, Peaks};
+pub(crate) use pace::Busiest;
 pub(crate) use problems::{ProblemReport, REMOTE_GUEST};
 
 use classes::SizeClasses;
@@ -68,6 +70,7 @@ pub struct Traffic {
     started: Instant,
     /// The number of the current second, from 1.
     second: AtomicU64,
+    second_began: Mutex<Instant>,
     reloads: AtomicU32,
 }
 
@@ -98,6 +101,7 @@ impl Traffic {
             sampling: SharedSampling::default(),
             started: now,
             second: AtomicU64::new(1),
+            second_began: Mutex::new(now),
             reloads: AtomicU32::new(0),
         }
     }
@@ -166,6 +170,10 @@ impl Traffic {
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
         self.sampling.budget.refill();
+        let began = std::mem::replace(&mut *lock(&self.second_began), now);
+        let lasted = now.saturating_duration_since(began);
+        self.clients.end_second(lasted);
+        lock(&self.users).end_second(lasted);
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
@@ -181,7 +189,7 @@ impl Traffic {
     /// Records that earlier verdicts were made under other limits.
     pub(crate) fn limits_reloaded(&self) {
         self.reloads.fetch_add(1, Relaxed);
-        lock(&self.totals).forget_over_default();
+        lock(&self.totals).forget_over_default(Instant::now());
     }
 
     #[inline]
@@ -192,6 +200,11 @@ impl Traffic {
     /// The messages over the default limit in the last hour and the last day, by direction.
     pub(crate) fn over_default(&self) -> [[Sums; 2]; 2] {
         lock(&self.totals).over_default()
+    }
+
+    /// The time since the last reload, from which [`Traffic::over_default`] counts.
+    pub(crate) fn since_reload(&self) -> Option<Duration> {
+        lock(&self.totals).reloaded().map(|at| at.elapsed())
     }
 
     /// The problems other than oversized messages.
@@ -218,11 +231,11 @@ impl Traffic {
 
     /// The clients that send and receive the most, in no order.
     pub fn clients(&self) -> Vec<ClientSums> {
-        Vec::from_iter(self.clients.latest().into_iter().map(|it| it.0))
+        Vec::from_iter(self.clients.latest().into_iter().map(|it| it.sums))
     }
 
-    /// The same with their largest sizes, by direction.
-    pub(crate) fn clients_with_largest(&self) -> Vec<(ClientSums, Peaks)> {
+    /// The same with their largest sizes and their busiest seconds.
+    pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
         self.clients.latest()
     }
 

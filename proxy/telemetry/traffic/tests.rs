@@ -87,6 +87,49 @@ fn messages_leave_the_last_hour_and_then_the_last_day() {
 }
 
 #[test]
+fn the_busiest_second_lasts_as_long_as_its_messages_count() {
+    let mut scene = Scene::new();
+    // The third second ends late, so its 12 messages are 4 a second.
+    for (count, end, expected) in [
+        (2, 1, [2, 2]),
+        (3, 2, [3, 3]),
+        (12, 5, [4, 4]),
+        (1, 20 * MINUTE, [4, 4]),
+        (1, 40 * MINUTE, [4, 4]),
+        (1, 60 * MINUTE, [4, 4]),
+        (1, 80 * MINUTE, [1, 4]),
+    ] {
+        (0..count).for_each(|_| scene.send("pump", "a", 100));
+        scene.wait_until(end);
+        let (clients, users) = (scene.traffic.clients_with_largest(), scene.traffic.users());
+        assert_eq!(
+            [clients[0].busiest, users[0].busiest],
+            [[expected, [0, 0]]; 2],
+            "{end}"
+        );
+    }
+}
+
+#[test]
+fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second() {
+    let traffic = Traffic::new(Instant::now());
+    let others = (0..users::MAX_USERS).map(|at| message(&format!("u{at}"), "a", 9_000));
+    watch(&traffic, &Vec::from_iter(others));
+    let connection = &mut ConnectionTraffic::default();
+    for size in [100, 100, 100, 20_000] {
+        turn(
+            &traffic,
+            connection,
+            fields_of("late"),
+            &[message("late", "a", size)],
+        );
+    }
+    let users = traffic.users();
+    let late = users.iter().find(|it| it.name == "late").unwrap();
+    assert_eq!((late.counts[0][0][0], late.busiest[0]), (4, [0, 0]));
+}
+
+#[test]
 fn the_ten_largest_senders_are_found_among_many_more_than_the_list_holds() {
     let mut scene = Scene::new();
     // Client n sends a share of 1/n of all bytes, in 100,000 messages of 10,000 clients.
@@ -380,7 +423,7 @@ fn a_message_that_ends_in_a_later_turn_is_the_largest_of_its_client() {
     traffic.add(connection, &meter, || fields_of("backup"));
     traffic.add_samples(connection, || fields_of("backup"));
     let clients = traffic.clients_with_largest();
-    assert!(clients.iter().any(|it| it.1.sizes() == [900_000, 0]));
+    assert!(clients.iter().any(|it| it.peaks.sizes() == [900_000, 0]));
 }
 
 #[test]

@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use gate::{Direction, Meter};
 
 use super::history::{History, Period};
+use super::pace::{Busiest, Pace};
 use super::{Note, Peaks};
 use crate::telemetry::sizes::plausible;
 
@@ -16,8 +18,10 @@ type Counts<T = u64> = [[T; 3]; 2];
 /// Where a connection counts the messages of its user.
 #[derive(Debug)]
 pub(super) enum UserCounters {
-    /// The user is not confirmed yet, or is not listed. None before the first message.
+    /// The user is not confirmed yet. None before the first message.
     Own(Option<Box<Counts<AtomicU64>>>),
+    /// The list had no room for the user, so these messages may be old.
+    Unlisted(Box<Counts<AtomicU64>>),
     Shared(Arc<Counts<AtomicU64>>),
 }
 
@@ -33,6 +37,7 @@ impl UserCounters {
     pub(super) fn add(&mut self, meter: &Meter) {
         let counters = match self {
             Self::Own(counters) => &**counters.get_or_insert_default(),
+            Self::Unlisted(counters) => &**counters,
             Self::Shared(counters) => &**counters,
         };
         let seen = meter.messages.iter().zip(&meter.sizes);
@@ -64,6 +69,7 @@ struct ListedUser {
     counters: Arc<Counts<AtomicU64>>,
     peaks: Peaks,
     history: History<Counts>,
+    pace: Pace,
 }
 
 /// The messages of a listed user.
@@ -73,6 +79,7 @@ pub(crate) struct UserSums {
     pub(crate) peaks: Peaks,
     /// For the last hour and the last day.
     pub(crate) counts: [Counts; 2],
+    pub(crate) busiest: Busiest,
 }
 
 impl ListedUser {
@@ -93,6 +100,13 @@ impl ListedUser {
     }
 }
 
+/// The numbers of messages, by direction.
+fn messages(counters: &Counts<AtomicU64>) -> [u64; 2] {
+    counters
+        .each_ref()
+        .map(|[messages, ..]| messages.load(Relaxed))
+}
+
 impl ListedUsers {
     /// Records a message of a connection, and lets it share the counters of its user.
     pub(super) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) {
@@ -102,11 +116,18 @@ impl ListedUsers {
             self.list.insert(name.into(), Box::default());
         }
         let Some(user) = self.list.get_mut(name) else {
+            if let UserCounters::Own(own) = counters {
+                *counters = UserCounters::Unlisted(own.take().unwrap_or_default());
+            }
             return;
         };
         user.peaks.add(note);
         let shared = UserCounters::Shared(Arc::clone(&user.counters));
-        if let UserCounters::Own(Some(own)) = std::mem::replace(counters, shared) {
+        let earlier = std::mem::replace(counters, shared);
+        if let UserCounters::Unlisted(own) = &earlier {
+            user.pace.skip(messages(own));
+        }
+        if let UserCounters::Own(Some(own)) | UserCounters::Unlisted(own) = earlier {
             for (sum, own) in user.counters.iter().flatten().zip(own.iter().flatten()) {
                 sum.fetch_add(own.load(Relaxed), Relaxed);
             }
@@ -127,11 +148,19 @@ impl ListedUsers {
         self.list.len() < MAX_USERS
     }
 
+    /// Records the messages of the second that has ended.
+    pub(super) fn end_second(&mut self, lasted: Duration) {
+        for user in self.list.values_mut() {
+            user.pace.end_second(messages(&user.counters), lasted);
+        }
+    }
+
     /// Keeps the sums at the beginning of a period, and forgets users that left a day ago.
     pub(super) fn begin(&mut self, period: Period) {
         self.smallest = [0; 2];
         self.list.retain(|_, user| {
             user.history.begin(period, user.counts());
+            user.pace.begin(period);
             Arc::strong_count(&user.counters) > 1 || user.latest() != [[[0; 3]; 2]; 2]
         });
     }
@@ -141,6 +170,7 @@ impl ListedUsers {
             name: name.to_string(),
             peaks: user.peaks.clone(),
             counts: user.latest(),
+            busiest: user.pace.busiest(messages(&user.counters)),
         });
         users.collect()
     }

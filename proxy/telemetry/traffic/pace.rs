@@ -1,0 +1,55 @@
+//! The most messages of a client or a user in one second, which is what a rate has to allow.
+//!
+//! The counters are read once a second, so a message costs nothing. An average would hide the bursts that a rate delays.
+
+use std::time::Duration;
+
+use super::history::{History, Period};
+
+/// The most messages in one second: by direction, for the last hour and the last day.
+pub(crate) type Busiest = [[u64; 2]; 2];
+
+/// By direction. Each method gets the messages since the counters began.
+#[derive(Debug, Default)]
+pub(super) struct Pace([DirectionPace; 2]);
+
+#[derive(Debug, Default)]
+struct DirectionPace {
+    /// The messages before the current second.
+    earlier: u64,
+    busiest: History<u64>,
+}
+
+impl Pace {
+    /// Ends a second. On a busy machine, it has `lasted` longer.
+    pub(super) fn end_second(&mut self, messages: [u64; 2], lasted: Duration) {
+        for (pace, messages) in self.0.iter_mut().zip(messages) {
+            let count = messages.saturating_sub(pace.earlier) as f64;
+            pace.busiest
+                .raise((count / lasted.as_secs_f64().max(1.0)).ceil() as u64);
+            pace.earlier = messages;
+        }
+    }
+
+    /// Leaves out messages that were added to the counters now, but have passed earlier.
+    pub(super) fn skip(&mut self, messages: [u64; 2]) {
+        for (pace, messages) in self.0.iter_mut().zip(messages) {
+            pace.earlier = pace.earlier.saturating_add(messages);
+        }
+    }
+
+    pub(super) fn begin(&mut self, period: Period) {
+        for pace in &mut self.0 {
+            pace.busiest.begin(period, 0);
+        }
+    }
+
+    /// The current second counts too.
+    pub(super) fn busiest(&self, [sent, received]: [u64; 2]) -> Busiest {
+        let [to_broker, to_client] = &self.0;
+        [(to_broker, sent), (to_client, received)].map(|(pace, messages)| {
+            let current = messages.saturating_sub(pace.earlier);
+            pace.busiest.highest().map(|most| most.max(current))
+        })
+    }
+}
