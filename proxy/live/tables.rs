@@ -3,6 +3,7 @@
 //! Counters include the messages of a dry run, so their heading is `OVER`: over the limit.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
 use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest, LiveReport};
 use super::text::{TitledTable, age, bytes, count};
@@ -181,7 +182,11 @@ pub(super) fn addresses(full: &FullReport) -> TitledTable {
 }
 
 pub(super) fn rules(full: &FullReport) -> TitledTable {
-    let rows = full.rules.iter().map(|it| {
+    // `--rate user:a=0` is a message rate and a byte rate, whose rows would look the same.
+    let mut seen = HashSet::new();
+    let rules = full.rules.iter();
+    let rules = rules.filter(|it| it.limit > 0 || seen.insert((&it.rule, it.has_applied)));
+    let rows = rules.map(|it| {
         let applied = if it.has_applied { "yes" } else { "never" };
         let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
         let volumes = volumes.filter(|(it, _)| it.messages > 0);

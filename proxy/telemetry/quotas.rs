@@ -69,8 +69,8 @@ impl QuotaEvent {
     /// This concerns the configuration, so it names no client, and has no count.
     fn report_one_address(&self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
         let (message, rule) = ("clients share one address", &*self.rule);
-        let hint = "all clients under this default share one allowance; behind a proxy, add --proxy-protocol-from \
-                    or --forwarded-for-from, or write a rule for user:* or client:*";
+        let hint = "so far, all clients under this default share one allowance; behind a proxy, add \
+                    --proxy-protocol-from or --forwarded-for-from, or write a rule for user:* or client:*";
         let nameless = ConnectionFields {
             identity: Identity::default(),
             group: None,

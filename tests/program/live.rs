@@ -360,7 +360,7 @@ fn a_name_that_cannot_raise_a_limit_gets_a_rule_by_address() {
 #[cfg(target_os = "linux")]
 fn top_agrees_with_the_gate_and_lists_each_rule() {
     let flags = "--max-message-size=4Ki --limit=address:big=1Mi --limit=vhost:/,client:meter=200 \
-                 --rate=client:meter=1msg/h --connections=user:x=3 --dry-run";
+                 --rate=client:meter=1msg/h --connections=user:x=3 --rate=user:x=0 --dry-run";
     let conversation = Conversation::start(&Vec::from_iter(flags.split(' ')));
     for (id, messages) in [
         ("cam", [("big", 20_480), ("big", 20_000), ("t", 1024)]),
@@ -391,6 +391,7 @@ fn top_agrees_with_the_gate_and_lists_each_rule() {
     ] {
         assert!(words.contains(row), "{row}: {text}");
     }
+    assert_eq!(words.matches("--rate user:x=0").count(), 1, "{text}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn libraries_deliver_their_backlog_whether_they_stay_or_close() {
     let mut running = Vec::new();
     for (libraries, broker) in [(&MQTT[..], mosquitto.address), (&AMQP, rabbitmq.address)] {
         for (library, stay, queue) in cases(libraries) {
-            let sidecar = Sidecar::start(broker, &["--rate=peer:127.0.0.1=20kB/s"]);
+            let sidecar = Sidecar::start(broker, &["--rate=20kB/s"]);
             running.push((
                 send(library, sidecar.listen().port(), &queue, stay),
                 sidecar,
