@@ -17,6 +17,7 @@ pub mod websocket;
 /// For the gate only; these items may change.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::amqp10::message::routing_key;
     pub use crate::amqp091::qos::{BASIC_QOS, QosScope, basic_qos};
     pub use crate::mqtt::connack::has_shared_subscriptions;
 }

@@ -24,20 +24,41 @@ use crate::Parsed;
 /// string, if it extends beyond `payload_len` or `ceiling`, or if the payload is not an AMQP 1.0
 /// message but has another message-format.
 pub fn message_to(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
-    message_field(payload, payload_len, ceiling, TO)
+    as_text(message_field(payload, payload_len, ceiling, TO))
 }
 
 /// Reads the `subject` field in the same way.
 pub fn message_subject(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
-    message_field(payload, payload_len, ceiling, SUBJECT)
+    as_text(message_field(payload, payload_len, ceiling, SUBJECT))
 }
 
+/// Reads the `subject` field as RabbitMQ does for a routing key: a missing subject is empty, and RabbitMQ 3 also
+/// accepts a binary one. `None` if the subject cannot be read, so that the message may have any routing key.
+pub fn routing_key(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
+    let field = match message_field(payload, payload_len, ceiling, SUBJECT) {
+        Parsed::Value(field) => field,
+        Parsed::NeedMore(more) => return Parsed::NeedMore(more),
+    };
+    Parsed::Value(field.and_then(|field| match field {
+        [VBIN8, _, key @ ..] | [VBIN32, _, _, _, _, key @ ..] => str::from_utf8(key).ok(),
+        _ => Some(optional(text)(field).ok()?.1.unwrap_or_default()),
+    }))
+}
+
+fn as_text(field: Parsed<Option<&[u8]>>) -> Parsed<Option<&str>> {
+    match field {
+        Parsed::Value(field) => Parsed::Value(field.and_then(|it| optional(text)(it).ok()?.1)),
+        Parsed::NeedMore(more) => Parsed::NeedMore(more),
+    }
+}
+
+/// The encoded field, which is empty if the message does not have it. `None` if it cannot be read.
 fn message_field(
     payload: &[u8],
     payload_len: usize,
     ceiling: usize,
     index: u32,
-) -> Parsed<Option<&str>> {
+) -> Parsed<Option<&[u8]>> {
     let end = payload_len.min(ceiling);
     let payload = payload.get(..end).unwrap_or(payload);
     match walk(payload, index) {
@@ -47,7 +68,7 @@ fn message_field(
     }
 }
 
-fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&str>>, Fault> {
+fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&[u8]>>, Fault> {
     let mut at = 0;
     // Each section may occur once, in this order, so at most three sections are skipped.
     for _ in 0..=BEFORE_PROPERTIES.len() {
@@ -61,7 +82,7 @@ fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&str>>, Fault> {
             return property(payload, value_at, index);
         }
         if !BEFORE_PROPERTIES.contains(&code) {
-            break;
+            return Ok(Parsed::Value(Some(&[])));
         }
         match value_len(payload.get(value_at..).unwrap_or_default())? {
             Parsed::Value(len) => at = value_at + len,
@@ -72,13 +93,13 @@ fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&str>>, Fault> {
 }
 
 /// Reads a field of the properties. Their list starts at `list_at`.
-fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Option<&str>>, Fault> {
+fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Option<&[u8]>>, Fault> {
     let list = match list(payload.get(list_at..).unwrap_or_default())? {
         Parsed::Value(list) => list,
         Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(list_at + more)),
     };
     if list.count <= index {
-        return Ok(Parsed::Value(None));
+        return Ok(Parsed::Value(Some(&[])));
     }
     let end = list_at + list.end;
     let mut at = list_at + list.fields_at;
@@ -93,8 +114,7 @@ fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Option<
         field = rest.get(..len).unwrap_or_default();
         at += len;
     }
-    let text = optional(text)(field).map_or(None, |(_, text)| text);
-    Ok(Parsed::Value(text))
+    Ok(Parsed::Value(Some(field)))
 }
 
 /// The codes of the sections that may precede the properties.
@@ -103,3 +123,6 @@ const PROPERTIES: u8 = 0x73;
 /// The indices of the fields in the properties.
 const TO: u32 = 2;
 const SUBJECT: u32 = 3;
+/// The constructors of a binary value (AMQP 1.0 §1.6.19).
+const VBIN8: u8 = 0xA0;
+const VBIN32: u8 = 0xB0;

@@ -20,7 +20,7 @@ mod flow;
 mod frame_header;
 mod identity;
 mod list;
-mod message;
+pub(crate) mod message;
 mod patch;
 mod performative;
 mod protocol_header;

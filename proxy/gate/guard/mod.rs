@@ -192,6 +192,11 @@ impl Guard {
         }
     }
 
+    /// Whether the AMQP 1.0 broker is RabbitMQ, or has not yet shown that it is not.
+    pub(crate) fn may_face_rabbitmq(&self) -> bool {
+        !self.has_management_nodes
+    }
+
     /// Records the product and the version that the client announces.
     pub(crate) fn set_library(&mut self, product: Option<&[u8]>, version: Option<&[u8]>) {
         self.library = product.map(|product| Box::new(Library::new(product, version)));

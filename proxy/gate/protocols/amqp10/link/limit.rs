@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use parsers::Parsed;
-use parsers::amqp10::{Terminus, message_subject, message_to};
+use parsers::amqp10::{Terminus, message_to};
+use parsers::internal::routing_key;
 
 use super::super::Halt;
 use super::super::head::head;
 use super::super::incoming::IncomingTransfer;
-use crate::contract::{Direction, Limits, Side};
+use crate::contract::{Direction, Limits, Phase, Side};
+use crate::guard::Guard;
 use crate::policy::{ByteSize, Limit};
 
 /// The limit of the messages of a link.
@@ -20,9 +22,9 @@ pub(super) enum LinkLimit {
     One(Limit),
     /// By the address in each message.
     ByMessage,
-    /// By the exchange of the link and the subject of each message, which RabbitMQ uses as the routing
-    /// key.
-    BySubject,
+    /// By the subject of each message, which RabbitMQ uses as the routing key on a link with this address: the
+    /// empty one, `/queue`, `/exchange/NAME` or `/exchange/NAME/`.
+    BySubject(Box<str>),
 }
 
 impl LinkLimit {
@@ -31,36 +33,59 @@ impl LinkLimit {
     pub(super) fn of_message(
         &self,
         incoming: &IncomingTransfer<'_>,
-        limits: &Limits,
+        guard: &Guard,
         address: &mut Option<Arc<str>>,
         ceiling: usize,
         frames: i64,
     ) -> Result<(Option<Limit>, u64), Halt> {
-        if matches!(self, Self::Control) || matches!(self, Self::One(it) if it.size.0 == 0) {
+        let is_unlimited = matches!(
+            self,
+            Self::Control
+                | Self::One(Limit {
+                    size: ByteSize(0),
+                    ..
+                })
+        );
+        let Some(limits) = guard.limits().filter(|_| !is_unlimited) else {
             return Ok((None, 0));
-        }
+        };
         let head = head(incoming, ceiling, frames)?;
         let direction = incoming.from.direction();
         let arrived = |field| match field {
-            Parsed::Value(text) => Ok(Option::unwrap_or(text, "")),
+            Parsed::Value(text) => Ok(text),
             Parsed::NeedMore(octets) => Err(Halt::NeedMore(incoming.transfer.payload_at + octets)),
         };
+        let to =
+            || arrived(message_to(&head.payload, head.len, ceiling)).map(Option::unwrap_or_default);
         let limit = match self {
             Self::One(limit) => limit,
-            Self::BySubject => {
-                let subject = arrived(message_subject(&head.payload, head.len, ceiling))?;
-                let exchange = address.as_deref().unwrap_or_default();
-                limits.apply(direction, format!("{exchange}/{subject}").as_bytes())
-            }
-            Self::ByMessage | Self::Control => {
-                let to = arrived(message_to(&head.payload, head.len, ceiling))?;
-                if address.as_deref() != Some(to) {
-                    *address = Some(to.into());
+            Self::BySubject(link) if link.starts_with(EXCHANGE) || guard.may_face_rabbitmq() => {
+                let key = arrived(routing_key(&head.payload, head.len, ceiling))?;
+                let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
+                let parts = [start.unwrap_or(QUEUE), "/", key.unwrap_or_default()];
+                let limit = limits.apply(direction, replace(address, &parts));
+                // Before its open, the broker may prove to be one that ignores the subject. In an address, `%2F`
+                // stands for a slash, but not in a subject.
+                if guard.phase() == Phase::Accepted && key.is_some_and(|it| !it.contains("%2F")) {
+                    limit
+                } else {
+                    let without_address = limits.limit(direction, b"");
+                    std::cmp::min_by_key(limit, without_address, |it| it.ceiling())
                 }
-                limits.apply(direction, to.as_bytes())
+            }
+            Self::BySubject(link) if !link.is_empty() => {
+                limits.apply(direction, replace(address, &[link]))
+            }
+            Self::BySubject(_) | Self::ByMessage | Self::Control => {
+                limits.apply(direction, replace(address, &[to()?]))
             }
         };
         Ok((Some(limit.clone()), head.size))
+    }
+
+    /// Whether each message may have another address.
+    pub(super) fn is_by_message(&self) -> bool {
+        matches!(self, Self::ByMessage | Self::BySubject(_))
     }
 
     /// The size to advertise to a client that sends.
@@ -68,7 +93,7 @@ impl LinkLimit {
         let ByteSize(size) = match self {
             Self::Control => return None,
             Self::One(limit) => limit.size,
-            Self::ByMessage | Self::BySubject => limits.largest(Direction::ToBroker).size,
+            Self::ByMessage | Self::BySubject(_) => limits.largest(Direction::ToBroker).size,
         };
         (size != 0).then_some(size)
     }
@@ -83,16 +108,18 @@ pub(super) fn link_limit(
     match (terminus, limits) {
         (Terminus::Coordinator, _) | (_, None) => LinkLimit::Control,
         // The anonymous terminus (AMQP 1.0 §2.6.3, "Using the Anonymous Terminus").
-        (Terminus::Node { dynamic, .. }, _)
+        (Terminus::Node { address, dynamic }, _)
             if named_address(terminus).is_none() && !dynamic && sender == Side::Client =>
         {
-            LinkLimit::ByMessage
+            address.map_or(LinkLimit::ByMessage, |empty| {
+                LinkLimit::BySubject(empty.into())
+            })
         }
         (_, Some(limits)) => named_limit(sender, terminus.address().unwrap_or_default(), limits),
     }
 }
 
-/// The address of a terminus. Qpid's routers and Artemis take an empty address for none.
+/// The address of a terminus. Qpid's routers and Artemis take an empty address for none, and RabbitMQ for `/queue`.
 pub(super) fn named_address<'a>(terminus: &Terminus<'a>) -> Option<&'a str> {
     terminus.address().filter(|it| !it.is_empty())
 }
@@ -100,10 +127,32 @@ pub(super) fn named_address<'a>(terminus: &Terminus<'a>) -> Option<&'a str> {
 /// The limit of a link with this address.
 pub(super) fn named_limit(sender: Side, address: &str, limits: &Limits) -> LinkLimit {
     let direction = sender.direction();
-    let exchange = address.strip_prefix("/exchange/");
+    let exchange = address.strip_prefix(EXCHANGE);
+    let exchange = exchange.map(|it| it.strip_suffix('/').unwrap_or(it));
     let has_no_key = exchange.is_some_and(|exchange| !exchange.contains('/'));
-    if has_no_key && sender == Side::Client && limits.heeds_addresses(direction) {
-        return LinkLimit::BySubject;
+    // `/queue` names no destination at all, so `top` and `suggest` need the subject even if no rule does.
+    let needs_subject = address == QUEUE || (has_no_key && limits.heeds_addresses(direction));
+    if needs_subject && sender == Side::Client {
+        return LinkLimit::BySubject(address.into());
     }
     LinkLimit::One(limits.apply(direction, address.as_bytes()).clone())
 }
+
+/// Sets an address to the joined parts, and returns it. Allocates memory only if the address changes.
+fn replace<'a>(address: &'a mut Option<Arc<str>>, parts: &[&str]) -> &'a [u8] {
+    address.take_if(|old| {
+        let rest = parts
+            .iter()
+            .try_fold(&**old, |rest, part| rest.strip_prefix(part));
+        rest != Some("")
+    });
+    let joined = || match parts {
+        [whole] => Arc::from(*whole),
+        _ => parts.concat().into(),
+    };
+    address.get_or_insert_with(joined).as_bytes()
+}
+
+const EXCHANGE: &str = "/exchange/";
+/// RabbitMQ's address for the queue that the subject of each message names.
+const QUEUE: &str = "/queue";

@@ -193,7 +193,7 @@ impl Link {
     /// The address of the current message if each message has its own, cut to the length that is kept.
     pub(super) fn own_address(&self) -> Option<Arc<str>> {
         let address = self.address.as_deref();
-        let address = address.filter(|_| matches!(self.limit, LinkLimit::ByMessage))?;
+        let address = address.filter(|_| self.limit.is_by_message())?;
         Some(cut(address, LONGEST).into())
     }
 

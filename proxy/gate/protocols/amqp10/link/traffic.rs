@@ -65,13 +65,9 @@ impl Link {
         let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
         let mode = incoming.transfer.rcv_settle_mode;
         let second = mode.map_or(self.second, |mode| mode == ReceiverSettleMode::Second);
-        let (limit, announced) = match guard.limits() {
-            Some(limits) => {
-                self.limit
-                    .of_message(incoming, limits, &mut self.address, ceiling, frames)?
-            }
-            None => (None, 0),
-        };
+        let (limit, announced) =
+            self.limit
+                .of_message(incoming, guard, &mut self.address, ceiling, frames)?;
         Ok(Delivery::new(
             id,
             incoming.transfer,

@@ -93,6 +93,71 @@ fn the_subject_is_the_routing_key_on_a_link_to_an_exchange() {
     raw.is_kept(Side::Client, &message(3, "", 71));
 }
 
+/// Whether a message is within its limit on a link to `target`, after the broker has sent these bytes.
+fn is_allowed(broker: &[u8], target: Option<&str>, payload: &[u8]) -> bool {
+    let rules = [
+        "address:/big=200",
+        "address:/tight=50",
+        "address:/a/b=200",
+        "address:x/=200",
+        "address:x/tight=50",
+    ];
+    let mut raw = Raw {
+        gate: under(&rules),
+    };
+    raw.passes(
+        Side::Client,
+        &[hello(None, None), begin(CLIENT, None, 100)].concat(),
+    );
+    raw.passes(Side::Client, &attach(CLIENT, &to(node(target))));
+    raw.passes(Side::Broker, broker);
+    raw.sends(Side::Client, &carries(first(0), payload));
+    raw.refused().is_empty()
+}
+
+#[test]
+fn a_message_gets_the_limit_of_the_address_that_its_broker_uses() {
+    let (rabbitmq, other, unknown) = (&rabbitmq_hello()[..], &hello(None, None)[..], &[][..]);
+    for (broker, target, to, subject, limit) in [
+        (rabbitmq, Some(""), "/queues/big", Some("small"), 100),
+        (rabbitmq, Some(""), "/queues/big", None, 100),
+        (rabbitmq, Some(""), "small", Some("big"), 200),
+        (rabbitmq, Some(""), "", Some("tight"), 50),
+        (rabbitmq, Some("/queue"), "", Some("tight"), 50),
+        (rabbitmq, Some("/queue"), "", Some("a/b"), 200),
+        (rabbitmq, Some("/queue"), "", Some("a%2Fb"), 100),
+        (rabbitmq, Some("/queue"), "", Some("queues/big"), 100),
+        (rabbitmq, Some("/exchange/x/"), "", Some("tight"), 50),
+        (rabbitmq, Some("/exchange/x/"), "", Some("other"), 100),
+        (rabbitmq, Some("/exchange/x/"), "", None, 200),
+        (rabbitmq, Some("/exchanges/x"), "", Some("tight"), 200),
+        (rabbitmq, Some("/reply-queue/tight"), "", Some("big"), 50),
+        (rabbitmq, None, "/queues/big", Some("tight"), 200),
+        (other, Some(""), "small", Some("big"), 100),
+        (other, Some(""), "big", Some("tight"), 200),
+        (other, Some("/queue"), "big", Some("big"), 100),
+        (unknown, Some(""), "small", Some("big"), 100),
+        (unknown, Some(""), "big", Some("tight"), 50),
+    ] {
+        let found = [limit, limit + 1]
+            .map(|size| is_allowed(broker, target, &with_properties(Some(to), subject, size)));
+        assert_eq!(found, [true, false], "{target:?} {to} {subject:?}");
+    }
+}
+
+#[test]
+fn a_binary_subject_is_a_routing_key_and_an_unreadable_one_raises_no_limit() {
+    let subject_at = 9;
+    for (constructor, limit) in [(0xA0, 50), (0xC0, 100)] {
+        let found = [limit, limit + 1].map(|size| {
+            let mut payload = with_properties(None, Some("tight"), size);
+            payload[subject_at] = constructor;
+            is_allowed(&rabbitmq_hello(), Some("/exchange/x"), &payload)
+        });
+        assert_eq!(found, [true, false], "{constructor:X}");
+    }
+}
+
 #[test]
 fn the_hostname_of_the_open_replaces_the_server_name_of_tls() {
     assert_eq!(under(&[]).gate.identity().vhost, Some("sni.example"));
