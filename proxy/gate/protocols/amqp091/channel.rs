@@ -181,7 +181,7 @@ impl ChannelState {
         let ChannelMode::Tx(transaction) = &mut self.mode else {
             return;
         };
-        transaction.record_work();
+        transaction.record_work(method);
         if let ContentMethod::Deliver(deliver) = method
             && self.consumers.is_answered(method)
         {

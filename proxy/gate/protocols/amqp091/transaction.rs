@@ -13,6 +13,7 @@ use parsers::amqp091::Channel;
 
 use super::channel::{ChannelMode, CloseState, Refused};
 use super::connection::Connection;
+use super::incoming::ContentMethod;
 use super::prefetch::{Delivered, Fill};
 use crate::guard::Circumstances;
 use crate::timer::{Timer, earliest};
@@ -26,8 +27,8 @@ pub(super) struct Transaction {
     settled: Vec<u8>,
     /// Whether the client has received or sent a message, and so has a reason of its own to commit.
     has_work: bool,
-    /// Whether it may commit without such a reason, as a timer does. It has done so before, or the refused message has
-    /// come back, perhaps because an earlier channel was closed before its timer.
+    /// Whether it may commit without such a reason, as a timer does. It has done so before, or it publishes, or
+    /// the refused message has come back, perhaps because an earlier channel was closed before its timer.
     may_commit_by_itself: bool,
     /// Why the latest delivery was refused.
     refusal: Option<Refused>,
@@ -70,8 +71,10 @@ impl Transaction {
     }
 
     /// Records a message that is forwarded in either direction.
-    pub(super) fn record_work(&mut self) {
+    pub(super) fn record_work(&mut self, method: &ContentMethod<'_>) {
         (self.has_work, self.timer) = (true, Timer::default());
+        // A client can publish without a delivery, and the commit of that message also frees its consumer.
+        self.may_commit_by_itself |= matches!(method, ContentMethod::Publish(_));
     }
 
     /// Records how a delivery has filled its prefetch.

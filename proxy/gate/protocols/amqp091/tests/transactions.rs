@@ -64,6 +64,8 @@ fn a_channel_is_closed_only_if_a_refused_delivery_blocks_a_consumer_that_holds_n
         ("prefetch:1 a again:a", BATCH),
         ("prefetch:2 a large:a small:a ack", BATCH),
         ("prefetch:1 a large:a publish", BATCH),
+        ("prefetch:1 a publish commit large:a", BATCH),
+        ("prefetch:1 a small:a ack publish commit large:a", BATCH),
         ("prefetch:1 a b large:a small:b ack", BATCH),
         // The next message can still arrive.
         ("a large:a large:a", None),
