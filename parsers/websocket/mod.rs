@@ -8,6 +8,7 @@ mod close;
 mod deframer;
 mod framer;
 mod header;
+mod packets;
 #[cfg(test)]
 mod tests;
 

@@ -187,3 +187,90 @@ fn a_close_waits_for_the_end_of_the_current_frame() {
     assert_eq!(framer.sent_data(4), 3);
     assert_eq!(framer.control(), b"\x88\x02\x03\xE8");
 }
+
+/// What a framer sends for a stream that it gets in pieces of `cut` bytes, to a socket that takes `room` at once.
+/// Also returns the number of writes.
+fn frames_of(stream: &[u8], cut: usize, room: usize) -> (Vec<u8>, usize) {
+    let (mut framer, mut sent, mut writes) = (Framer::default(), Vec::new(), 0);
+    for mut piece in stream.chunks(cut) {
+        while !piece.is_empty() {
+            let taken = framer.write_packets(piece, |slices| {
+                let before = sent.len();
+                sent.extend(slices.iter().flat_map(|it| it.iter()).take(room));
+                writes += 1;
+                Ok::<_, ()>(sent.len() - before)
+            });
+            piece = &piece[taken.unwrap().unwrap()..];
+        }
+    }
+    (sent, writes)
+}
+
+/// A binary frame of a server.
+fn binary(payload: &[u8]) -> Vec<u8> {
+    Framer::default().data(payload).unwrap().concat()
+}
+
+#[test]
+fn each_packet_begins_a_frame_however_the_stream_is_cut() {
+    let sized = |start: &[u8], len| [start, &vec![7; len - start.len()]].concat();
+    let mqtt = [
+        sized(b"\x20\x02", 4),
+        sized(b"\x30\x80\x80\x05", 65_535),
+        vec![7; 16_389],
+        sized(b"\xD0\0", 2),
+        sized(b"\x30\x80\x01", 131),
+    ];
+    // The frame of 65,536 bytes is one byte too long for Netty.
+    let amqp = [
+        sized(b"AMQP", 8),
+        sized(b"\0\x01\0\0", 65_535),
+        vec![7],
+        sized(b"\0\0\0\x08", 8),
+    ];
+    for payloads in [&mqtt[..], &amqp] {
+        let expected = Vec::from_iter(payloads.iter().flat_map(|it| binary(it)));
+        for cut in [1, 2, 3, 5, 1_000, usize::MAX] {
+            for room in [1, 3, 1_000, usize::MAX] {
+                let (sent, _) = frames_of(&payloads.concat(), cut, room);
+                assert!(sent == expected, "pieces of {cut}, room for {room}");
+            }
+        }
+    }
+}
+
+#[test]
+fn many_frames_share_one_write() {
+    let (sent, writes) = frames_of(&b"\x20\x02\0\0".repeat(200), usize::MAX, usize::MAX);
+    assert_eq!((sent, writes), (binary(b"\x20\x02\0\0").repeat(200), 2));
+}
+
+#[test]
+fn a_stream_without_packets_is_not_held_and_has_no_frame_that_is_too_long_for_netty() {
+    // Another protocol, a length that is too short for AMQP, and one that is too long for MQTT.
+    for (first, start) in [
+        (&b""[..], &b"x"[..]),
+        (b"AMQP\0\x01\0\0", b"\0\0\0\x01"),
+        (b"\x20\0", b"\x30\xFF\xFF\xFF\xFF"),
+    ] {
+        let rest = [start, &[7; 70_000]].concat();
+        let payloads = [first, &rest[..65_535], &rest[65_535..]];
+        let expected = payloads
+            .iter()
+            .filter(|it| !it.is_empty())
+            .flat_map(|it| binary(it));
+        let (sent, _) = frames_of(&payloads.concat(), usize::MAX, usize::MAX);
+        assert!(sent.into_iter().eq(expected), "{start:?}");
+    }
+}
+
+#[test]
+fn a_pong_does_not_wait_for_further_packets() {
+    let mut framer = Framer::default();
+    let all =
+        |slices: &[std::io::IoSlice<'_>]| Ok::<usize, ()>(slices.iter().map(|it| it.len()).sum());
+    assert_eq!(framer.write_packets(b"\x20\x02\0", all), Some(Ok(3)));
+    framer.pong(b"");
+    assert_eq!(framer.write_packets(b"\0\x30\x7F", all), Some(Ok(1)));
+    assert_eq!(framer.control(), b"\x8A\0");
+}

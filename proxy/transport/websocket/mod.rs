@@ -4,7 +4,7 @@
 //! once the payload before it has been read. Then a Close is sent and the sending side is shut.
 //! WebSocket has no half-close, so later writes fail, as they do on a socket whose peer has left.
 
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -99,6 +99,8 @@ impl<S: AsyncWrite + Unpin> WebSocket<S> {
         self.framer.close(end);
         let _ = self.poll_replies(cx);
         match end {
+            // The client has asked for the close, whatever its code is. Paho Java sends the text `1000`.
+            End::Failed(Fault::CloseCode(_) | Fault::CloseReason) => Ok(()),
             End::Failed(fault) if !self.has_failed => {
                 self.has_failed = true;
                 Err(io::Error::new(ErrorKind::InvalidData, fault))
@@ -140,7 +142,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for WebSocket<S> {
-    /// Writes the bytes as a binary frame. If the socket takes only a part, the frame continues with the next
+    /// Writes the bytes as binary frames, of which each packet begins one. The last frame may continue with the next
     /// bytes.
     fn poll_write(
         self: Pin<&mut Self>,
@@ -154,16 +156,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WebSocket<S> {
         ready!(this.poll_replies(cx))?;
         loop {
             let inner = Pin::new(&mut this.inner);
-            let written = ready!(match this.framer.data(bytes) {
-                Some([[], payload]) => inner.poll_write(cx, payload),
-                Some(parts) => inner.poll_write_vectored(cx, &parts.map(IoSlice::new)),
-                None => Poll::Ready(Err(ErrorKind::BrokenPipe.into())),
-            })?;
-            if written == 0 {
-                return Poll::Ready(Err(ErrorKind::WriteZero.into()));
-            }
-            if let payload @ 1.. = this.framer.sent_data(written) {
-                return Poll::Ready(Ok(payload));
+            let taken = this.framer.write_packets(bytes, |frames| {
+                match inner.poll_write_vectored(cx, frames) {
+                    Poll::Ready(Ok(0)) => Err(Poll::Ready(Err(ErrorKind::WriteZero.into()))),
+                    Poll::Ready(Ok(written)) => Ok(written),
+                    unsent => Err(unsent),
+                }
+            });
+            match taken {
+                None => return Poll::Ready(Err(ErrorKind::BrokenPipe.into())),
+                Some(Err(unsent)) => return unsent,
+                Some(Ok(0)) => {}
+                Some(Ok(taken)) => return Poll::Ready(Ok(taken)),
             }
         }
     }

@@ -84,6 +84,17 @@ async fn the_last_frame_takes_effect_after_the_payload_and_nothing_follows_the_c
 }
 
 #[tokio::test]
+async fn a_close_with_an_invalid_code_or_reason_is_no_fault() {
+    // Paho Java sends the first.
+    for payload in [&b"1000"[..], b"\x03\xE8\xFF"] {
+        let (mut client, mut server) = pair();
+        client.write_all(&frame(0x88, payload)).await.unwrap();
+        assert_eq!(server.read(&mut [0; 64]).await.unwrap(), 0);
+        assert_eq!(client.read_u8().await.unwrap(), 0x88);
+    }
+}
+
+#[tokio::test]
 async fn a_payload_is_read_before_its_frame_is_complete() {
     let (mut client, mut server) = pair();
     let mut head = vec![0x82, 0x80 | 127];
