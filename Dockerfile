@@ -27,4 +27,6 @@ COPY --from=build /usr/local/bin/sizegate /sizegate
 COPY --from=build /licenses /licenses
 # A number, so that Kubernetes can verify that the user is not root.
 USER 65532:65532
+# Without this line, Docker takes `docker kill --signal HUP` for a stop, and cancels the restart policy.
+STOPSIGNAL SIGTERM
 ENTRYPOINT ["/sizegate"]

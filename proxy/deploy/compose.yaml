@@ -32,6 +32,9 @@ services:
       - ./compose/mosquitto:/mosquitto/config:ro
       - data:/mosquitto/data
     restart: always
+    ulimits:
+      # Each client needs one. Docker 29 gives a container 1,024, and mosquitto does not raise that limit.
+      nofile: 65536
 
 volumes:
   data:

@@ -23,6 +23,7 @@ fn the_home_assistant_recipe_covers_the_bridge_and_cameras() {
     let limits = [
         ("address:zigbee2mqtt/bridge/devices", 8 * MI),
         ("address:zigbee2mqtt/bridge/response/backup", 8 * MI),
+        ("address:zigbee2mqtt_2/bridge/devices", 8 * MI),
         ("address:cameras/yard/image", 4 * MI),
         ("address:zigbee2mqtt/kitchen/lamp", 128 * KI),
         ("address:homeassistant/light/lamp/config", 128 * KI),
@@ -35,8 +36,8 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
     let limits = [
         ("address:spBv1.0/Plant/NBIRTH/Line1", 8 * MI),
         ("address:spBv1.0/Plant.North/DBIRTH/Line1/Oven", 8 * MI),
-        ("address:spBv1.0/Plant/NDATA/Line1", MI),
-        ("address:spBv1.0/Plant/DDATA/Line1/Oven", MI),
+        ("address:spBv1.0/Plant/NDATA/Line1", 8 * MI),
+        ("address:spBv1.0/Plant/DDATA/Line1/Oven", 8 * MI),
         ("address:spBv1.0/Plant/NCMD/Line1", 128 * KI),
         ("address:spBv1.0/STATE/scada", 128 * KI),
     ];

@@ -108,6 +108,7 @@ fn compose_publishes_only_sizegate_and_leads_it_to_the_broker() {
     // The broker asks for no password.
     assert_eq!(published["host_ip"], "127.0.0.1");
     assert_eq!(broker["ports"], Value::Null);
+    assert_eq!(broker["ulimits"]["nofile"], 65_536);
 }
 
 #[test]
