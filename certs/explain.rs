@@ -103,6 +103,9 @@ fn alert_hint(alert: AlertDescription) -> &'static str {
         AlertDescription::HandshakeFailure => {
             "; the peer requires a certificate, or lacks ECDHE with AES-GCM or ChaCha20"
         }
+        AlertDescription::IllegalParameter => {
+            "; a client that refuses session tickets, as wolfSSL does, needs --no-tls-tickets"
+        }
         AlertDescription::RecordOverflow => "; a client with small buffers needs --tls-max-record",
         _ => "",
     }

@@ -46,30 +46,20 @@ pub use {caveat::Caveat, explain::explain, server::ListenerTlsOptions, subject::
 /// For the program only; these items may change.
 #[doc(hidden)]
 pub mod internal {
-    use std::sync::Arc;
-
-    use rustls::ServerConfig;
-
+    pub use crate::server::{ENCRYPTION, Tickets};
     pub use crate::verifier::ClientAuth;
     use crate::{
         BrokerTls, Lifetime, ListenerTls, ListenerTlsFiles, ListenerTlsOptions, TlsFileError,
     };
-
-    /// The most that a record is longer than its data: a header of 5 bytes, and the encryption.
-    pub const RECORD_OVERHEAD: usize = 5 + crate::server::ENCRYPTION;
-
-    /// The configuration for a client that accepts records of at most `size` bytes.
-    pub fn with_max_record(tls: &ListenerTls, size: usize) -> Arc<ServerConfig> {
-        tls.with_max_record(size)
-    }
 
     /// Loads the files of a listener for the first time.
     pub fn load_listener(
         files: ListenerTlsFiles,
         options: ListenerTlsOptions,
         client_auth: ClientAuth,
+        tickets: Tickets,
     ) -> Result<ListenerTls, TlsFileError> {
-        ListenerTls::load_for(files, options, client_auth)
+        ListenerTls::load_for(files, options, client_auth, tickets)
     }
 
     pub fn distrusted_client_cas(tls: &ListenerTls) -> Vec<String> {

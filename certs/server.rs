@@ -57,6 +57,16 @@ struct ListenerSource {
     files: ListenerTlsFiles,
     options: ListenerTlsOptions,
     client_auth: ClientAuth,
+    tickets: Tickets,
+}
+
+/// Whether clients get session tickets, where no client certificate is requested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tickets {
+    /// Clients can resume their sessions.
+    Sent,
+    /// Each connection needs a full handshake.
+    Withheld,
 }
 
 #[derive(Debug)]
@@ -80,18 +90,20 @@ impl ListenerTls {
         files: ListenerTlsFiles,
         options: ListenerTlsOptions,
     ) -> Result<Self, TlsFileError> {
-        Self::load_for(files, options, ClientAuth::Required)
+        Self::load_for(files, options, ClientAuth::Required, Tickets::Sent)
     }
 
     pub(crate) fn load_for(
         files: ListenerTlsFiles,
         options: ListenerTlsOptions,
         client_auth: ClientAuth,
+        tickets: Tickets,
     ) -> Result<Self, TlsFileError> {
         let source = ListenerSource {
             files,
             options,
             client_auth,
+            tickets,
         };
         ReloadableConfig::load(source).map(Self)
     }
@@ -124,16 +136,6 @@ impl ListenerTls {
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.0.current_config().config.tls)
-    }
-
-    /// The same for a client that accepts records of at most `size` bytes, with their header and encryption.
-    pub(crate) fn with_max_record(&self, size: usize) -> Arc<ServerConfig> {
-        let mut config = self.current();
-        let requested = size.saturating_sub(ENCRYPTION);
-        if config.max_fragment_size.is_none_or(|it| it > requested) {
-            Arc::make_mut(&mut config).max_fragment_size = Some(requested);
-        }
-        config
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -210,9 +212,9 @@ impl ConfigSource for ListenerSource {
         // Sessions are stored in tickets, which take no memory here. The ticket keys are part of this
         // configuration, so a reload invalidates the tickets.
         config.session_storage = Arc::new(NoServerSessionStorage {});
-        let ticketer = match client_ca {
-            None => ticketer(),
-            Some(_) => None,
+        let ticketer = match (client_ca, self.tickets) {
+            (None, Tickets::Sent) => ticketer(),
+            _ => None,
         };
         match ticketer {
             Some(ticketer) => config.ticketer = ticketer,
@@ -232,4 +234,4 @@ impl ConfigSource for ListenerSource {
 }
 
 /// The most that encryption adds to a record: the nonce and the tag of AES-GCM in TLS 1.2.
-pub(crate) const ENCRYPTION: usize = 8 + 16;
+pub const ENCRYPTION: usize = 8 + 16;

@@ -33,13 +33,18 @@ pub(crate) struct LaterArgs {
         from_str_fn(values::tls_client_auth)
     )]
     pub(crate) tls_client_auth: ClientAuth,
+
+    /// send no session tickets to clients, for devices that fail on them
+    #[argh(switch)]
+    pub(crate) no_tls_tickets: bool,
 }
 
 /// Each later flag, and the flag that it follows in the help. It belongs to the section of that flag.
-pub(super) const FOLLOWS: [(&str, &str); 3] = [
+pub(super) const FOLLOWS: [(&str, &str); 4] = [
     (ON_OVERSIZE_FOR, "--on-oversize"),
     ("--tcp-keepalive", "--drain-timeout"),
     (TLS_CLIENT_AUTH, "--tls-client-ca"),
+    ("--no-tls-tickets", "--tls-max-record"),
 ];
 
 pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use certs::internal::{ClientAuth, distrusted_broker_cas, distrusted_client_cas, load_listener};
+use certs::internal::{
+    ClientAuth, Tickets, distrusted_broker_cas, distrusted_client_cas, load_listener,
+};
 use certs::{
     BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
     ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
@@ -246,6 +248,11 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
     let Some(identity) = identity(args.tls_cert.as_ref(), args.tls_key.as_ref()) else {
         return;
     };
+    let later = line.later();
+    let tickets = match later.no_tls_tickets {
+        true => Tickets::Withheld,
+        false => Tickets::Sent,
+    };
     let mut loaded: Vec<(Option<PathBuf>, Option<Arc<ListenerTls>>)> = Vec::new();
     for listener in listeners.iter_mut().filter(|it| it.listen.uses_tls) {
         let client_ca = ForListener::of(&args.tls_client_ca, listener.listen.address).next();
@@ -263,7 +270,7 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
             client_crl: client_ca.and(args.tls_client_crl.clone()),
             max_record: args.tls_max_record,
         };
-        listener.tls = match load_listener(files.clone(), options, line.later().tls_client_auth) {
+        listener.tls = match load_listener(files.clone(), options, later.tls_client_auth, tickets) {
             Ok(certificates) => Some(Arc::new(certificates)),
             Err(error) if ListenerTls::load(files.clone()).is_ok() => {
                 let flag = "--tls-client-crl";

@@ -1,65 +1,111 @@
-//! The record size that a client requests in its ClientHello.
+//! What a ClientHello shows about a device: the record size that it requests, and its TLS library.
 //!
-//! Devices with small buffers request one, and rustls neither honours nor exposes the request. So the hello is
+//! Devices with small buffers request a size, and rustls neither honours nor exposes the request. So the hello is
 //! copied while rustls reads it. rustls alone decides whether the hello is valid.
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use certs::internal::ENCRYPTION;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::{Accepted, Acceptor};
 
-/// The largest record that a client accepts, in bytes.
+/// What a client needs from its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RecordLimit {
-    /// The client has not requested small records.
-    None,
-    /// The limit applies to all records.
-    All(usize),
-    /// The limit applies after the handshake.
-    ///
-    /// Before version 3.6.3, Mbed TLS fails if a handshake message is split over two records. rustls splits its
-    /// answer at any byte, so a device whose buffer holds the whole answer must get it in one piece.
-    AfterHandshake(usize),
+pub(super) struct Device {
+    /// The largest record that it accepts, in bytes.
+    max_record: Option<usize>,
+    library: Library,
+}
+
+/// The libraries that fail on something that rustls does and OpenSSL does not. They are known by the order of their
+/// extensions. A client that is mistaken for one of them only gets a handshake in larger records, or no ticket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Library {
+    /// Before version 3.6.3, it fails if a handshake message is split over two records.
+    MbedTls,
+    /// It fails if the header of a handshake message is split over two records. By default it also fails on a ticket
+    /// of TLS 1.3 whose nonce has more than 8 bytes, and that of rustls has 32.
+    WolfSsl,
+    Other,
+}
+
+impl Device {
+    /// Adapts the listener's configuration to the client. Returns the most bytes of data in a record, if rustls cannot
+    /// be given that limit: it would also split its part of the handshake, at any byte.
+    pub(super) fn adapt(self, config: &mut Arc<ServerConfig>) -> Option<usize> {
+        let requested = self.max_record.map(|it| it - ENCRYPTION);
+        let smallest = requested.into_iter().chain(config.max_fragment_size).min();
+        let (for_all, after_handshake) = match self.library {
+            Library::MbedTls | Library::WolfSsl => (None, smallest),
+            Library::Other => (smallest, None),
+        };
+        if config.max_fragment_size != for_all {
+            Arc::make_mut(config).max_fragment_size = for_all;
+        }
+        if self.library == Library::WolfSsl {
+            Arc::make_mut(config).send_tls13_tickets = 0;
+        }
+        after_handshake.map(|it| it.saturating_sub(RECORD_HEADER))
+    }
+
+    /// Reads the first records of a client, which may be incomplete.
+    fn of(records: &[u8]) -> Self {
+        let hello = join_records(records);
+        let mut rest = extensions(&hello).unwrap_or_default();
+        let (mut sizes, mut kinds) = (Vec::new(), Vec::new());
+        while let Some((kind, body)) = take::<2>(&mut rest).zip(take_vector::<2>(&mut rest)) {
+            match (kind, body) {
+                // The codes 1 to 4 stand for 512 to 4,096 bytes (RFC 6066 §4).
+                (MAX_FRAGMENT_LENGTH, &[code @ 1..=4]) => sizes.push(256 << code),
+                (RECORD_SIZE_LIMIT, &[high, low]) => {
+                    sizes.push(u16::from_be_bytes([high, low]).into())
+                }
+                _ => {}
+            }
+            kinds.push(kind);
+        }
+        let small = sizes.into_iter().filter(|it| SMALL_RECORDS.contains(it));
+        Self {
+            max_record: small.min(),
+            library: Library::of(&kinds),
+        }
+    }
+}
+
+impl Library {
+    /// OpenSSL, BearSSL and GnuTLS write none of these sequences.
+    fn of(mut extensions: &[[u8; 2]]) -> Self {
+        loop {
+            match extensions {
+                [
+                    EC_POINT_FORMATS,
+                    MAX_FRAGMENT_LENGTH | ENCRYPT_THEN_MAC | EXTENDED_MASTER_SECRET,
+                    ..,
+                ] => return Self::MbedTls,
+                [SIGNATURE_ALGORITHMS, EC_POINT_FORMATS, SUPPORTED_GROUPS, ..] => {
+                    return Self::WolfSsl;
+                }
+                [_, rest @ ..] => extensions = rest,
+                [] => return Self::Other,
+            }
+        }
+    }
 }
 
 /// Reads the ClientHello. If it is invalid, the client has been sent an alert.
-pub(super) async fn read_hello(client: &mut TcpStream) -> io::Result<(Accepted, RecordLimit)> {
+pub(super) async fn read_hello(client: &mut TcpStream) -> io::Result<(Accepted, Device)> {
     let copying = CopyingStream {
         client,
         copy: Vec::new(),
     };
     let start = LazyConfigAcceptor::new(Acceptor::default(), copying).await?;
-    Ok((start.accepted, record_limit(&start.io.copy)))
-}
-
-/// Finds the request in the first records of a client, which may be incomplete.
-fn record_limit(records: &[u8]) -> RecordLimit {
-    let hello = join_records(records);
-    let mut rest = extensions(&hello).unwrap_or_default();
-    let (mut sizes, mut previous, mut is_mbed_tls) = (Vec::new(), None, false);
-    while let Some((kind, body)) = take::<2>(&mut rest).zip(take_vector::<2>(&mut rest)) {
-        match (kind, body) {
-            // The codes 1 to 4 stand for 512 to 4,096 bytes (RFC 6066 §4).
-            (MAX_FRAGMENT_LENGTH, &[code @ 1..=4]) => {
-                sizes.push(256 << code);
-                // Mbed TLS writes the two in this order. OpenSSL, BearSSL and GnuTLS do not.
-                is_mbed_tls = previous == Some(EC_POINT_FORMATS);
-            }
-            (RECORD_SIZE_LIMIT, &[high, low]) => sizes.push(u16::from_be_bytes([high, low]).into()),
-            _ => {}
-        }
-        previous = Some(kind);
-    }
-    let small = sizes.into_iter().filter(|it| SMALL_RECORDS.contains(it));
-    match small.min() {
-        None => RecordLimit::None,
-        Some(size) if is_mbed_tls => RecordLimit::AfterHandshake(size),
-        Some(size) => RecordLimit::All(size),
-    }
+    Ok((start.accepted, Device::of(&start.io.copy)))
 }
 
 /// The contents of the first handshake records (RFC 8446 §5.1).
@@ -139,8 +185,13 @@ impl AsyncWrite for CopyingStream<'_> {
 
 /// The content type of a handshake record, with which a ClientHello begins (RFC 8446 §5.1).
 pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
+const RECORD_HEADER: usize = 5;
 const MAX_FRAGMENT_LENGTH: [u8; 2] = [0, 1];
+const SUPPORTED_GROUPS: [u8; 2] = [0, 10];
 const EC_POINT_FORMATS: [u8; 2] = [0, 11];
+const SIGNATURE_ALGORITHMS: [u8; 2] = [0, 13];
+const ENCRYPT_THEN_MAC: [u8; 2] = [0, 22];
+const EXTENDED_MASTER_SECRET: [u8; 2] = [0, 23];
 const RECORD_SIZE_LIMIT: [u8; 2] = [0, 28];
 /// Less is invalid (RFC 8449 §4). GnuTLS and Firefox always send a limit, but that of a full record.
 const SMALL_RECORDS: std::ops::Range<usize> = 64..16_384;
@@ -149,7 +200,6 @@ const MAX_COPIED: usize = 4_096;
 
 #[cfg(test)]
 mod tests {
-    use super::RecordLimit::{AfterHandshake, All};
     use super::*;
 
     const FRAGMENTS_OF_512: &[u8] = &[0, 1, 0, 1, 1];
@@ -168,22 +218,38 @@ mod tests {
     #[test]
     fn the_smallest_valid_request_applies_however_the_hello_is_split() {
         let cases: [(&[&[u8]], _); 10] = [
-            (&[POINT_FORMATS], RecordLimit::None),
-            (&[FRAGMENTS_OF_512, POINT_FORMATS], All(512)),
-            (&[POINT_FORMATS, FRAGMENTS_OF_512], AfterHandshake(512)),
-            (&[&[0, 1, 0, 1, 4]], All(4_096)),
-            (&[&[0, 1, 0, 1, 5]], RecordLimit::None),
-            (&[&[0, 28, 0, 2, 0, 64]], All(64)),
-            (&[&[0, 28, 0, 2, 0, 63]], RecordLimit::None),
-            (&[&[0, 28, 0, 2, 0x40, 0]], RecordLimit::None),
-            (&[&[0, 28, 0, 2, 0x40, 1], FRAGMENTS_OF_512], All(512)),
-            (&[&[0, 28, 0, 2, 1, 0], FRAGMENTS_OF_512], All(256)),
+            (&[POINT_FORMATS], None),
+            (&[FRAGMENTS_OF_512, POINT_FORMATS], Some(512)),
+            (&[POINT_FORMATS, FRAGMENTS_OF_512], Some(512)),
+            (&[&[0, 1, 0, 1, 4]], Some(4_096)),
+            (&[&[0, 1, 0, 1, 5]], None),
+            (&[&[0, 28, 0, 2, 0, 64]], Some(64)),
+            (&[&[0, 28, 0, 2, 0, 63]], None),
+            (&[&[0, 28, 0, 2, 0x40, 0]], None),
+            (&[&[0, 28, 0, 2, 0x40, 1], FRAGMENTS_OF_512], Some(512)),
+            (&[&[0, 28, 0, 2, 1, 0], FRAGMENTS_OF_512], Some(256)),
         ];
         for (extensions, expected) in cases {
             for record in [1, 7, 16_384] {
-                let found = record_limit(&hello(extensions, record));
+                let found = Device::of(&hello(extensions, record)).max_record;
                 assert_eq!(found, expected, "{extensions:?} in records of {record}");
             }
+        }
+    }
+
+    #[test]
+    fn a_library_is_known_by_the_order_of_its_extensions() {
+        for (extensions, expected) in [
+            (&[13, 10, 11, 22, 23, 35][..], Library::MbedTls),
+            (&[13, 10, 11, 1, 22, 23, 35], Library::MbedTls),
+            (&[13, 11, 10, 22, 23], Library::WolfSsl),
+            (&[45, 51, 43, 13, 11, 10, 22, 1, 23], Library::WolfSsl),
+            // BearSSL and OpenSSL.
+            (&[65_281, 0, 1, 13, 10, 11], Library::Other),
+            (&[1, 11, 10, 35, 22, 23, 13, 43, 45, 51], Library::Other),
+        ] {
+            let kinds = Vec::from_iter(extensions.iter().copied().map(u16::to_be_bytes));
+            assert_eq!(Library::of(&kinds), expected, "{extensions:?}");
         }
     }
 
@@ -192,7 +258,10 @@ mod tests {
         let hello = hello(&[FRAGMENTS_OF_512, POINT_FORMATS], 16_384);
         for len in 0..hello.len() {
             let is_complete = len >= hello.len() - POINT_FORMATS.len();
-            assert_eq!(record_limit(&hello[..len]) == All(512), is_complete);
+            assert_eq!(
+                Device::of(&hello[..len]).max_record == Some(512),
+                is_complete
+            );
         }
     }
 }

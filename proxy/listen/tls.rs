@@ -7,7 +7,6 @@
 use std::io;
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
 
-use certs::internal::{RECORD_OVERHEAD, with_max_record};
 use certs::{ListenerTls, SubjectError};
 use parsers::proxy_protocol::{ClientCertificate, TlsFields};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -15,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::ProtocolVersion;
 use tokio_rustls::server::{StartHandshake, TlsStream};
 
-use super::client_hello::{HANDSHAKE_RECORD, RecordLimit, read_hello};
+use super::client_hello::{HANDSHAKE_RECORD, read_hello};
 use super::health_check::is_hello_check;
 use super::{Rejection, looks_like};
 use crate::transport::{ClientTls, HandshakeError, SocketStream, TlsSocket};
@@ -54,7 +53,7 @@ pub(super) async fn accept_tls(
     let first = first.get(..len).unwrap_or_default();
     let client = expect_client_hello(client, first).await?;
     match handshake(server, client).await {
-        Ok((stream, limit)) => client_from_handshake(stream, limit, tls),
+        Ok((stream, max_data)) => client_from_handshake(stream, max_data, tls),
         Err(_) if is_hello_check(first) => Err(Rejection::Left),
         Err((error, client)) => Err(match error.into() {
             // Health checks leave as soon as they have seen the server's part of the handshake.
@@ -69,21 +68,20 @@ pub(super) async fn accept_tls(
     }
 }
 
-/// Completes a handshake with the record size that the client requests. An error returns the client.
+/// Completes a handshake that suits the client. Also returns the most bytes of data in further records, unless rustls
+/// enforces that. An error returns the client.
 async fn handshake(
     server: &ListenerTls,
     mut client: TcpStream,
-) -> Result<(TlsStream<TcpStream>, RecordLimit), (io::Error, TcpStream)> {
-    let (hello, limit) = match read_hello(&mut client).await {
+) -> Result<(TlsStream<TcpStream>, Option<usize>), (io::Error, TcpStream)> {
+    let (hello, device) = match read_hello(&mut client).await {
         Ok(read) => read,
         Err(error) => return Err((error, client)),
     };
-    let config = match limit {
-        RecordLimit::All(size) => with_max_record(server, size),
-        RecordLimit::None | RecordLimit::AfterHandshake(_) => server.current(),
-    };
+    let mut config = server.current();
+    let max_data = device.adapt(&mut config);
     let accept = StartHandshake::from_parts(hello, client).into_stream(config);
-    Ok((accept.into_fallible().await?, limit))
+    Ok((accept.into_fallible().await?, max_data))
 }
 
 /// Removes an AMQP header before the ClientHello, and reads no further.
@@ -128,7 +126,7 @@ async fn exchange_amqp_header(mut client: TcpStream) -> Result<TcpStream, Reject
 /// Collects what the handshake revealed about the client.
 fn client_from_handshake(
     stream: TlsStream<TcpStream>,
-    limit: RecordLimit,
+    max_data: Option<usize>,
     tls: &mut ClientTls,
 ) -> Result<NegotiatedTls, Rejection> {
     let (_, connection) = stream.get_ref();
@@ -162,8 +160,8 @@ fn client_from_handshake(
             .with_cipher(&openssl_name(cipher.unwrap_or_default()));
     }
     let mut socket = TlsSocket::server(stream);
-    if let RecordLimit::AfterHandshake(size) = limit {
-        socket.limit_records(size - RECORD_OVERHEAD);
+    if let Some(bytes) = max_data {
+        socket.limit_records(bytes);
     }
     Ok(NegotiatedTls {
         stream: SocketStream::Tls(socket),

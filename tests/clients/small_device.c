@@ -1,9 +1,9 @@
 /* A device with little memory. It sends its standard input over TLS, and prints the first COUNT bytes of the answer.
  *
- * usage: small_device bearssl|mbedtls PORT SIZE COUNT
+ * usage: small_device bearssl|mbedtls|wolfssl12|wolfssl13 PORT SIZE COUNT
  *
- * BearSSL gets buffers of SIZE bytes, from which it derives its maximum fragment length. Mbed TLS has buffers of a
- * fixed size, so it requests fragments of SIZE bytes and fails on a larger one. Neither verifies the server.
+ * BearSSL gets buffers of SIZE bytes, from which it derives its maximum fragment length. The others request fragments
+ * of SIZE bytes, and fail on a larger one. With the SIZE 0, they request nothing. None of them verifies the server.
  */
 #include <arpa/inet.h>
 #include <bearssl.h>
@@ -13,6 +13,8 @@
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
+#include <wolfssl/options.h>
+#include <wolfssl/ssl.h>
 
 static int server;
 static unsigned char request[512], answer[16384];
@@ -73,7 +75,7 @@ static void mbedtls(size_t size, size_t count) {
     mbedtls_ssl_conf_authmode(&config, MBEDTLS_SSL_VERIFY_NONE);
     mbedtls_ssl_conf_rng(&config, fill_randomly, NULL);
     /* The codes 1 to 4 stand for 512 to 4,096 bytes. */
-    mbedtls_ssl_conf_max_frag_len(&config, __builtin_ctz(size / 256));
+    if (size) mbedtls_ssl_conf_max_frag_len(&config, __builtin_ctz(size / 256));
     mbedtls_ssl_init(&client);
     mbedtls_ssl_setup(&client, &config);
     mbedtls_ssl_set_bio(&client, NULL, transmit, receive, NULL);
@@ -82,7 +84,23 @@ static void mbedtls(size_t size, size_t count) {
     for (size_t at = 0; at < count; at += len) {
         /* Each call returns at most one record. */
         len = mbedtls_ssl_read(&client, answer + at, count - at);
-        check(len > 0 && len <= (int)size, "Mbed TLS has read", len);
+        check(len > 0 && (!size || len <= (int)size), "Mbed TLS has read", len);
+    }
+}
+
+static void wolfssl(WOLFSSL_METHOD *version, size_t size, size_t count) {
+    wolfSSL_Init();
+    WOLFSSL_CTX *config = wolfSSL_CTX_new(version);
+    wolfSSL_CTX_set_verify(config, WOLFSSL_VERIFY_NONE, NULL);
+    if (size) wolfSSL_CTX_UseMaxFragment(config, __builtin_ctz(size / 256));
+    WOLFSSL *client = wolfSSL_new(config);
+    wolfSSL_set_fd(client, server);
+    int len = wolfSSL_write(client, request, request_len);
+    check(len == (int)request_len, "wolfSSL cannot write", wolfSSL_get_error(client, len));
+    for (size_t at = 0; at < count; at += len) {
+        len = wolfSSL_read(client, answer + at, count - at);
+        check(len > 0, "wolfSSL cannot read", wolfSSL_get_error(client, len));
+        check(!size || len <= (int)size, "wolfSSL has read", len);
     }
 }
 
@@ -95,7 +113,9 @@ int main(int argc, char **argv) {
     request_len = fread(request, 1, sizeof request, stdin);
     server = socket(AF_INET, SOCK_STREAM, 0);
     check(connect(server, (struct sockaddr *)&address, sizeof address) == 0, "cannot connect", atoi(argv[2]));
-    (strcmp(argv[1], "bearssl") == 0 ? bearssl : mbedtls)(size, count);
+    if (strcmp(argv[1], "bearssl") == 0) bearssl(size, count);
+    else if (strcmp(argv[1], "mbedtls") == 0) mbedtls(size, count);
+    else wolfssl(strcmp(argv[1], "wolfssl12") == 0 ? wolfTLSv1_2_client_method() : wolfTLS_client_method(), size, count);
     fwrite(answer, 1, count, stdout);
     return 0;
 }

@@ -1,8 +1,9 @@
-//! Devices that request small TLS records get them, as they do from mosquitto.
+//! The libraries of small devices receive through sizegate what they receive from mosquitto.
 
 use std::fs::{self, File};
 use std::process::Command;
 
+use crate::generate::Valid;
 use crate::support::mqtt::{Connect, Version, ack, publish, subscribe};
 use crate::support::{Certificates, Mosquitto, Peer, Sidecar, free_port};
 
@@ -24,15 +25,32 @@ fn retain_messages(broker: &Mosquitto) -> usize {
     len
 }
 
-#[test]
-fn bearssl_and_mbed_tls_receive_messages_that_exceed_their_fragments() {
-    let (certificates, direct) = (Certificates::new(), free_port());
-    let [at, device, request] = ["", "device", "request"].map(|it| certificates.file(it));
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/small_device.c");
+/// Compiles a program of `tests/clients` into the folder of the certificates, and returns its path.
+fn compile(certificates: &Certificates, name: &str, libraries: &[&str]) -> String {
+    let source = format!("{}/tests/clients/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let program = certificates.file(name);
     let mut compiler = Command::new("cc");
-    compiler.args([source, "-o", &device, "-lbearssl", "-lmbedtls"]);
+    compiler.args([&source, "-o", &program]).args(libraries);
     assert!(compiler.status().unwrap().success(), "run tests/run tools");
+    program
+}
 
+/// The first `len` bytes that a library receives for the bytes in the file `request`.
+fn receive(device: &str, request: &str, library: &str, [port, size, len]: [usize; 3]) -> Vec<u8> {
+    let mut device = Command::new(device);
+    device
+        .arg(library)
+        .args([port, size, len].map(|it| it.to_string()));
+    let output = device.stdin(File::open(request).unwrap()).output().unwrap();
+    assert!(output.status.success(), "{device:?}: {output:?}");
+    output.stdout
+}
+
+#[test]
+fn small_tls_libraries_receive_messages_that_exceed_their_fragments() {
+    let (certificates, direct) = (Certificates::new(), free_port());
+    let [at, request] = ["", "request"].map(|it| certificates.file(it));
+    let device = compile(&certificates, "small_device", &TLS_LIBRARIES);
     let broker = Mosquitto::start(&format!(
         "user root\nmax_inflight_messages 0\nlistener {direct} 127.0.0.1\n\
          certfile {at}server.crt\nkeyfile {at}server.key"
@@ -44,20 +62,107 @@ fn bearssl_and_mbed_tls_receive_messages_that_exceed_their_fragments() {
     *subscription.last_mut().unwrap() = 1;
     fs::write(&request, [connect, subscription].concat()).unwrap();
 
-    let flags = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
-    let sidecar = Sidecar::start(broker.address, &flags);
     // sizegate's part of the handshake has more than 512 bytes, which Mbed TLS cannot join from two records.
-    for (library, size) in [("bearssl", 1_024), ("mbedtls", 512), ("mbedtls", 1_024)] {
-        let received = [direct, sidecar.listen().port()].map(|port| {
-            let numbers = [port.into(), size, len].map(|it| it.to_string());
-            let mut device = Command::new(&device);
-            device.arg(library).args(numbers);
-            let output = device.stdin(File::open(&request).unwrap()).output();
-            let output = output.unwrap();
-            assert!(output.status.success(), "{device:?}: {output:?}");
-            output.stdout
-        });
-        assert_eq!(received[0], received[1], "{library}");
+    for max_record in ["16Ki", "512"] {
+        let flags = certificates.flags(&[&SERVER[..], &["--tls-max-record", max_record]].concat());
+        let sidecar = Sidecar::start(broker.address, &flags);
+        for (library, size) in [
+            ("bearssl", 1_024),
+            ("mbedtls", 0),
+            ("mbedtls", 512),
+            ("mbedtls", 1_024),
+            ("wolfssl12", 512),
+            ("wolfssl13", 0),
+            ("wolfssl13", 512),
+        ] {
+            let ports = [direct, sidecar.listen().port()];
+            let received =
+                ports.map(|port| receive(&device, &request, library, [port.into(), size, len]));
+            assert_eq!(received[0], received[1], "{library}");
+        }
+    }
+}
+
+#[test]
+fn wolfssl_completes_its_handshake_with_a_certificate_of_any_length() {
+    let (certificates, broker) = (Certificates::new(), Mosquitto::start(""));
+    let device = compile(&certificates, "small_device", &TLS_LIBRARIES);
+    let request = certificates.file("request");
+    fs::write(&request, Connect::new(Version::V311, "device").encode()).unwrap();
+    // wolfSSL fails if a record ends within the header of a handshake message, which has 4 bytes. In records with
+    // 35 bytes of data, one of these lengths would put a header there.
+    for len in (1..=36).step_by(2) {
+        certificates.server("server", &[&"a".repeat(len)], Valid::Now);
+        let flags = certificates.flags(&[&SERVER[..], &["--tls-max-record", "64"]].concat());
+        let sidecar = Sidecar::start(broker.address, &flags);
+        for library in ["wolfssl12", "wolfssl13"] {
+            let connack = receive(
+                &device,
+                &request,
+                library,
+                [sidecar.listen().port().into(), 512, 4],
+            );
+            assert_eq!(connack, b"\x20\x02\0\0");
+        }
+    }
+}
+
+#[test]
+fn no_tls_tickets_leaves_a_client_without_a_session_to_resume() {
+    let (certificates, broker) = (Certificates::new(), Mosquitto::start(""));
+    let request = certificates.file("request");
+    fs::write(
+        &request,
+        [
+            Connect::new(Version::V311, "device").encode(),
+            vec![0xE0, 0],
+        ]
+        .concat(),
+    )
+    .unwrap();
+    for (flags, has_ticket) in [(&[][..], true), (&["--no-tls-tickets"], false)] {
+        let sidecar = Sidecar::start(
+            broker.address,
+            &certificates.flags(&[&SERVER[..], flags].concat()),
+        );
+        for version in ["-tls1_2", "-tls1_3"] {
+            let mut client = Command::new("openssl");
+            client.args([
+                "s_client",
+                "-quiet",
+                "-msg",
+                version,
+                "-connect",
+                &sidecar.listen().to_string(),
+            ]);
+            let output = client.stdin(File::open(&request).unwrap()).output();
+            let trace = String::from_utf8_lossy(&output.unwrap().stdout).into_owned();
+            assert!(trace.contains("Finished"), "{trace}");
+            assert_eq!(trace.contains("NewSessionTicket"), has_ticket, "{trace}");
+        }
+    }
+}
+
+#[test]
+fn paho_c_receives_each_packet_over_websocket() {
+    let (certificates, broker) = (Certificates::new(), Mosquitto::start(""));
+    let client = compile(&certificates, "paho_c_client", &["-lpaho-mqtt3cs"]);
+    retain_messages(&broker);
+    let echoes = ["4000", "1", "1000000"];
+    for (scheme, flags) in [("ws", &[][..]), ("wss", &SERVER)] {
+        let listen = format!("{scheme}://127.0.0.1:0").leak();
+        let flags =
+            certificates.flags(&[flags, &["--listen", listen, "--max-message-size=1Mi"]].concat());
+        let sidecar = Sidecar::start(broker.address, &flags);
+        let url = format!("{scheme}://{}", sidecar.listen());
+        let output = Command::new(&client)
+            .args([&url, "21"])
+            .args(echoes)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let sizes = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(Vec::from_iter(sizes.lines().skip(21)), echoes);
     }
 }
 
@@ -75,8 +180,7 @@ fn no_record_exceeds_the_fragment_length_that_openssl_requests() {
         ("-tls1_3", "1024", "16Ki", 1_024),
         ("-tls1_2", "1024", "256", 256),
     ] {
-        let files = ["--tls-cert", "@server.crt", "--tls-key", "@server.key"];
-        let flags = certificates.flags(&[&files[..], &["--tls-max-record", flag]].concat());
+        let flags = certificates.flags(&[&SERVER[..], &["--tls-max-record", flag]].concat());
         let sidecar = Sidecar::start(broker.address, &flags);
         let mut client = Command::new("openssl");
         client.args(["s_client", "-quiet", "-msg", version]);
@@ -98,3 +202,5 @@ fn no_record_exceeds_the_fragment_length_that_openssl_requests() {
 }
 
 const RETAIN: u8 = 0x01;
+const SERVER: [&str; 4] = ["--tls-cert", "@server.crt", "--tls-key", "@server.key"];
+const TLS_LIBRARIES: [&str; 3] = ["-lbearssl", "-lmbedtls", "-lwolfssl"];
