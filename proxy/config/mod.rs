@@ -10,6 +10,7 @@ mod explain;
 mod limits;
 mod limits_file;
 mod merge;
+mod optional_certificates;
 mod problem;
 mod quotas;
 mod report;

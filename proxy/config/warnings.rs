@@ -90,6 +90,7 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());
+    warnings.extend(super::optional_certificates::warnings(line, rules));
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
         warnings.extend(review.delivery_limit(rules));

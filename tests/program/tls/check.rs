@@ -173,3 +173,30 @@ fn optional_certificates_need_a_ca_and_warn_of_a_shared_certificate() {
         "{report:#?}"
     );
 }
+
+#[test]
+fn optional_certificates_warn_of_a_pattern_that_a_typed_name_can_match() {
+    let certificates = Certificates::new();
+    let rules = "--tls-client-ca @ca.crt --limit user:*O=Acme=1Mi --limit user:O=Acme*=2Mi --limit user:a*=1Mi \
+                 --group v/g=*OU=cameras --rate user:*O=Acme=5msg/s --tls-client-auth";
+    let open = [
+        "--group v/g=*OU=cameras",
+        "--limit user:*O=Acme=1Mi",
+        "--rate user:*O=Acme=5msg/s",
+    ];
+    for (mode, expected) in [("optional", &open[..]), ("required", &[])] {
+        let flags = [
+            &super::SERVER[..],
+            &Vec::from_iter(rules.split(' ')),
+            &[mode],
+        ]
+        .concat();
+        let (code, report) = check(&certificates, &flags);
+        let warned = report.iter().filter_map(|it| {
+            it.strip_prefix("warning: ")?
+                .split_once(": with --tls-client-auth")
+        });
+        let warned = Vec::from_iter(warned.map(|(flag, _)| flag));
+        assert_eq!((code, &warned[..]), (Some(0), expected), "{report:#?}");
+    }
+}
