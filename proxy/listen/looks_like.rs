@@ -18,6 +18,16 @@ pub fn looks_like(bytes: &[u8]) -> &'static str {
     }
 }
 
+/// Whether the first bytes of a client request a WebSocket that may carry MQTT or AMQP.
+pub(crate) fn requests_websocket(bytes: &[u8]) -> bool {
+    let has = |word: &[u8]| {
+        bytes
+            .windows(word.len())
+            .any(|it| it.eq_ignore_ascii_case(word))
+    };
+    bytes.starts_with(b"GET ") && has(b"websocket") && !has(b".stomp")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

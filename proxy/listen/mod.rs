@@ -30,6 +30,7 @@ pub(crate) use incoming::Negotiation;
 pub use incoming::{IncomingClient, ListenerSettings, Rejection, negotiate_client};
 pub(crate) use keepalive::keep_alive;
 pub use looks_like::looks_like;
+pub(crate) use looks_like::requests_websocket;
 pub(crate) use proxy_header::read as read_proxy_header;
 pub use proxy_header::{ProxyHeaderMatch, match_proxy_header};
 pub use redirect::Redirect;

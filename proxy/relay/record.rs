@@ -12,8 +12,8 @@ use gate::{
 use tokio::time::Instant;
 
 use crate::telemetry::{
-    self, AcceptedClient, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic,
-    Incident, Metrics, ProtocolMetrics, QuotaEvent, RefusalRemarks,
+    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
+    Metrics, ProtocolMetrics, QuotaEvent, RefusalRemarks,
 };
 use crate::transport;
 use crate::upstream::BrokerLeg;
@@ -54,7 +54,7 @@ pub(super) struct ConnectionRecord {
 enum BrokerAnswer {
     Unknown,
     Awaited(Box<BrokerLeg>),
-    Accepted { _counted: AcceptedClient },
+    Accepted,
     Missing,
 }
 
@@ -182,10 +182,8 @@ impl ConnectionRecord {
         let Some(mismatch) = leg.mismatch(first, ending) else {
             return;
         };
-        // The flags fit a broker that serves other clients of this protocol.
-        if !mismatch.may_concern_one_client()
-            || !self.metrics.brokers().serves(&leg.broker, protocol)
-        {
+        let served = self.metrics.brokers().served(&leg.broker);
+        if let Some(mismatch) = mismatch.after_serving(&served, protocol) {
             self.incident(Incident::Mismatch(leg, mismatch), Some(gate));
         }
         self.answer = BrokerAnswer::Missing;
@@ -203,8 +201,8 @@ impl ConnectionRecord {
                 (&mut self.answer, self.details.protocol)
         {
             let broker = std::mem::take(&mut leg.broker);
-            let _counted = self.metrics.brokers().accepted(broker, protocol);
-            self.answer = BrokerAnswer::Accepted { _counted };
+            self.metrics.brokers().accepted(broker, protocol);
+            self.answer = BrokerAnswer::Accepted;
         }
         let fields = self.details.fields(Some(gate));
         match outcome {

@@ -23,7 +23,10 @@ use super::handshake::{Handshake, HandshakeMemory, SMALL};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, Needs, RelayContext, broker_lost, dial};
-use crate::listen::{Negotiation, Rejection, answer_http_check, is_http_check, looks_like};
+use crate::listen::{
+    Negotiation, Rejection, answer_http_check, is_http_check, looks_like, requests_websocket,
+};
+use crate::telemetry::Incident;
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
 use crate::upstream::{BrokerLeg, ConnectError, Route};
 
@@ -184,6 +187,9 @@ pub(super) async fn start_relay<'a, S: Socket>(
     };
     match protocol {
         Some(protocol) => record.set_protocol(protocol),
+        None if requests_websocket(source.input()) => {
+            record.incident(Incident::UncheckedWebSocket, None)
+        }
         None if shared.on_unknown == OnUnknown::Close && !is_http_check(source.input()) => {
             log_unknown(&record, source.input());
         }

@@ -3,8 +3,8 @@
 //! Configured brokers are known from the start. Original destinations are learned from clients, so
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use prometheus::IntGauge;
@@ -18,14 +18,8 @@ pub(crate) struct BrokerStates {
     states: Mutex<BTreeMap<String, BrokerState>>,
     /// 0 while any broker is unreachable.
     gauge: IntGauge,
-    /// The connected clients that a broker has accepted, by broker and protocol. Each client holds a strong reference.
-    accepted: Mutex<BTreeMap<(String, &'static str), Weak<()>>>,
-}
-
-/// Shows that a broker serves a protocol, until this is dropped.
-#[derive(Debug)]
-pub(crate) struct AcceptedClient {
-    _reference: Arc<()>,
+    /// The brokers and protocols with which a client has been accepted since the start; at most [`MAX_SERVED`].
+    served: Mutex<BTreeSet<(String, &'static str)>>,
 }
 
 /// The state of one broker.
@@ -43,31 +37,24 @@ impl BrokerStates {
         Self {
             states: Mutex::default(),
             gauge,
-            accepted: Mutex::default(),
+            served: Mutex::default(),
         }
     }
 
     /// Records that a broker has accepted a client.
-    pub(crate) fn accepted(&self, broker: String, protocol: &'static str) -> AcceptedClient {
-        let (key, mut accepted) = ((broker, protocol), lock(&self.accepted));
-        let _reference = accepted
-            .get(&key)
-            .and_then(Weak::upgrade)
-            .unwrap_or_else(|| {
-                // So the table grows only with the connections, whatever original destinations they name.
-                accepted.retain(|_, clients| clients.strong_count() > 0);
-                let first = Arc::new(());
-                accepted.insert(key, Arc::downgrade(&first));
-                first
-            });
-        AcceptedClient { _reference }
+    pub(crate) fn accepted(&self, broker: String, protocol: &'static str) {
+        let mut served = lock(&self.served);
+        served.insert((broker, protocol));
+        if served.len() > MAX_SERVED {
+            served.pop_first();
+        }
     }
 
-    /// Whether a client of this protocol is connected that the broker has accepted.
-    pub(crate) fn serves(&self, broker: &str, protocol: &'static str) -> bool {
-        let accepted = lock(&self.accepted);
-        let clients = accepted.get(&(broker.to_owned(), protocol));
-        clients.is_some_and(|it| it.strong_count() > 0)
+    /// The protocols in which a broker has accepted a client since the start.
+    pub(crate) fn served(&self, broker: &str) -> Vec<&'static str> {
+        let served = lock(&self.served);
+        let protocols = served.iter().filter(|(known, _)| known == broker);
+        protocols.map(|&(_, protocol)| protocol).collect()
     }
 
     /// Adds a broker that is never forgotten.
@@ -141,6 +128,8 @@ impl BrokerState {
 
 /// The maximum number of original destinations.
 const MAX_LEARNED: usize = 64;
+/// Room for all protocols of the original destinations, and for the configured brokers.
+const MAX_SERVED: usize = 4 * MAX_LEARNED;
 /// The time without a client after which an unreachable original destination is forgotten, if another
 /// broker is reachable.
 const ABANDONED: Duration = Duration::from_secs(600);
@@ -170,6 +159,13 @@ mod tests {
         assert_eq!(brokers.gauge.get(), 0);
         brokers.probed("configured", UP);
         assert_eq!(brokers.gauge.get(), 1);
+    }
+
+    #[test]
+    fn the_brokers_that_have_served_a_client_are_limited() {
+        let brokers = brokers();
+        (0..2 * MAX_SERVED).for_each(|it| brokers.accepted(it.to_string(), "mqtt"));
+        assert_eq!(lock(&brokers.served).len(), MAX_SERVED);
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub(crate) enum Incident<'a> {
     Evicted,
     /// The broker has not answered in the client's protocol.
     Mismatch(&'a BrokerLeg, Mismatch),
+    /// A WebSocket client of a listener without WebSocket is forwarded as an unknown protocol.
+    UncheckedWebSocket,
 }
 
 impl Incident<'_> {
@@ -89,6 +91,13 @@ impl Incident<'_> {
                 let (error, looks_like) = (mismatch.error(), mismatch.looks_like());
                 connection_line!(warn, fields, broker, looks_like, error, hint, "{kind}");
                 (kind, format!("{broker}: {hint}"))
+            }
+            Self::UncheckedWebSocket => {
+                let kind = "WebSocket not checked";
+                let hint = "no limit applies inside a forwarded WebSocket; use a ws:// or wss:// listener, and change \
+                    --upstream from the broker's WebSocket listener to its MQTT or AMQP port";
+                connection_line!(warn, fields, hint, "{kind}");
+                (kind, hint.to_owned())
             }
             Self::Login(why) => {
                 let (kind, error) = ("login refused", why.to_string());

@@ -22,7 +22,6 @@ pub(crate) mod traffic;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
 pub use crate::deprecated::telemetry::*;
-pub(crate) use brokers::AcceptedClient;
 pub use client::ClientKey;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};

@@ -23,8 +23,12 @@ pub(crate) struct BrokerLeg {
 pub(crate) enum Mismatch {
     /// It closed the connection without a byte.
     Silence,
+    /// The same after a CONNECT of MQTT 5.0, to which RabbitMQ before 3.13 has no answer.
+    SilenceAfterMqtt5,
     /// It sent only an AMQP header, its answer to first bytes that it does not accept (AMQP 1.0 §2.2).
     HeaderOnly,
+    /// It did one of the above, although it has accepted clients of another protocol under the same flags.
+    Unserved,
     Tls,
     /// It answered in this other protocol.
     Foreign(&'static str),
@@ -46,6 +50,7 @@ impl BrokerLeg {
             && matches!(ending.reason, Reason::Closed | Reason::Reset);
         let is_amqp = first.client.starts_with(b"AMQP");
         match first.broker {
+            [] if is_mqtt_5(first.client) => has_broker_left.then_some(Mismatch::SilenceAfterMqtt5),
             [] => has_broker_left.then_some(Mismatch::Silence),
             // CONNACK, DISCONNECT and AUTH.
             [0x20 | 0xE0 | 0xF0, ..] if !is_amqp => None,
@@ -69,9 +74,12 @@ impl BrokerLeg {
             // Health checks send an invalid header on purpose, to get the broker's.
             return false;
         };
-        // A client of the broker's version has only left out SASL, or has used it needlessly.
-        broker.len() == HEADER_LEN
-            && (self.sends_proxy_header || amqp_version(broker) != Some(version))
+        match amqp_version(broker) {
+            // A client of the broker's version with another header has only left out SASL, or has used it needlessly.
+            // If the header is the same, the broker has refused something else.
+            Some(own) if own == version => self.sends_proxy_header && client.starts_with(broker),
+            _ => broker.len() == HEADER_LEN,
+        }
     }
 
     /// The likely cause, and the flag to change.
@@ -89,7 +97,14 @@ impl BrokerLeg {
                     causes.push("a PROXY header (add --send-proxy-protocol)");
                 }
                 let causes = causes.join(", ");
-                format!("the broker may expect {causes} or another protocol (check --upstream)")
+                format!("the broker may expect {causes} or another protocol, such as WebSocket (check --upstream)")
+            }
+            Mismatch::SilenceAfterMqtt5 => {
+                let otherwise = self.hint(Mismatch::Silence);
+                format!("the broker may not support MQTT 5.0; if clients of MQTT 3.1.1 fail too, {otherwise}")
+            }
+            Mismatch::Unserved => {
+                "check --upstream: this port has so far served only clients of another protocol".into()
             }
             Mismatch::HeaderOnly if self.sends_proxy_header => {
                 "remove --send-proxy-protocol, or enable the PROXY protocol in the broker".into()
@@ -109,15 +124,26 @@ impl BrokerLeg {
 }
 
 impl Mismatch {
-    /// Whether one client can also cause this. Some brokers close without a CONNACK after a wrong password.
-    pub(crate) fn may_concern_one_client(self) -> bool {
-        matches!(self, Self::Silence | Self::HeaderOnly)
+    /// What remains to be reported for a client of `protocol`, if its broker has accepted clients of the `served` ones.
+    ///
+    /// Flags that have worked are not suspects. A broker also closes in silence after a wrong password, and so does a
+    /// load balancer while its broker restarts.
+    pub(crate) fn after_serving(self, served: &[&str], protocol: &str) -> Option<Self> {
+        match self {
+            Self::Tls | Self::Foreign(_) => Some(self),
+            _ if served.is_empty() => Some(self),
+            _ if served.contains(&protocol) => None,
+            _ => Some(Self::Unserved),
+        }
     }
 
     /// What the broker did.
     pub(crate) fn error(self) -> &'static str {
         match self {
-            Self::Silence => "the broker closed the connection without an answer",
+            Self::Unserved => "the broker has not answered in the client's protocol",
+            Self::Silence | Self::SilenceAfterMqtt5 => {
+                "the broker closed the connection without an answer"
+            }
             Self::HeaderOnly => "the broker refused the first bytes with an AMQP header",
             Self::Tls | Self::Foreign(_) => "the broker answered in another protocol",
         }
@@ -126,11 +152,16 @@ impl Mismatch {
     /// The protocol of the broker's answer, if it is not the client's.
     pub(crate) fn looks_like(self) -> Option<&'static str> {
         match self {
-            Self::Silence | Self::HeaderOnly => None,
+            Self::Silence | Self::SilenceAfterMqtt5 | Self::HeaderOnly | Self::Unserved => None,
             Self::Tls => Some("TLS"),
             Self::Foreign(protocol) => Some(protocol),
         }
     }
+}
+
+/// Whether the first bytes are those of a CONNECT with the protocol version 5 (MQTT 5.0 §3.1.2).
+fn is_mqtt_5(first: &[u8]) -> bool {
+    first.windows(MQTT_5.len()).any(|it| it == MQTT_5)
 }
 
 /// The version of a header that clients of today send.
@@ -143,12 +174,13 @@ fn amqp_version(header: &[u8]) -> Option<&'static str> {
 }
 
 const HEADER_LEN: usize = 8;
-/// Enough bytes for an AMQP header, and to see whether anything follows it.
-pub(crate) const FIRST_BYTES: usize = HEADER_LEN + 1;
+const MQTT_5: &[u8] = b"\0\x04MQTT\x05";
+/// Enough bytes for MQTT's version after the longest fixed header, and to see whether anything follows an AMQP header.
+pub(crate) const FIRST_BYTES: usize = 5 + MQTT_5.len();
 
 #[cfg(test)]
 mod tests {
-    use super::Mismatch::{Foreign, HeaderOnly, Silence, Tls};
+    use super::Mismatch::{Foreign, HeaderOnly, Silence, SilenceAfterMqtt5, Tls, Unserved};
     use super::*;
 
     const CONNECT: &[u8] = b"\x10\x0C\0\x04MQTT\x04";
@@ -162,6 +194,13 @@ mod tests {
         let (plain, proxied) = (false, true);
         for (sends_proxy_header, client, broker, closed_by, expected) in [
             (plain, CONNECT, &b""[..], Broker, Some(Silence)),
+            (
+                plain,
+                b"\x10\x80\x01\0\x04MQTT\x05",
+                b"",
+                Broker,
+                Some(SilenceAfterMqtt5),
+            ),
             (plain, V091, b"\x15\x03\x01\0\x02", Client, Some(Tls)),
             (plain, CONNECT, b"HTTP/1.0 ", Client, Some(Foreign("HTTP"))),
             (plain, CONNECT, SASL, Broker, Some(Foreign("AMQP"))),
@@ -174,6 +213,7 @@ mod tests {
             (proxied, V091, b"\x01\0\0\0\0\x01\xFD\0\n", Broker, None),
             (proxied, SASL, b"AMQP\x03\x01\0\0\0", Broker, None),
             (plain, V10, SASL, Broker, None),
+            (proxied, V10, SASL, Broker, None),
             // Health checks.
             (proxied, CONNECT, b"", Client, None),
             (proxied, V10, V10, Client, None),
@@ -187,6 +227,18 @@ mod tests {
             let ending = Ending::by(closed_by, Reason::Closed);
             let found = leg.mismatch(&PerSide { client, broker }, ending);
             assert_eq!(found, expected, "{client:?} {broker:?}");
+        }
+    }
+
+    #[test]
+    fn flags_that_have_worked_are_not_suspects() {
+        for (mismatch, served, expected) in [
+            (Silence, &[][..], Some(Silence)),
+            (Silence, &["amqp091", "amqp10"], None),
+            (HeaderOnly, &["amqp091"], Some(Unserved)),
+            (Tls, &["amqp10"], Some(Tls)),
+        ] {
+            assert_eq!(mismatch.after_serving(served, "amqp10"), expected);
         }
     }
 }

@@ -118,7 +118,7 @@ fn tcp_keepalive_probes_clients_with_and_without_heartbeats() {
 }
 
 #[test]
-fn a_broker_that_closes_in_silence_is_a_problem_unless_it_serves_other_clients() {
+fn a_broker_that_closes_in_silence_is_a_problem_until_it_has_served_a_client() {
     let conversation = Conversation::start(&[]);
     let sidecar = &conversation.sidecar;
     let is_warning = |line: &serde_json::Value| field(line, "message") == "broker handshake failed";
@@ -129,24 +129,23 @@ fn a_broker_that_closes_in_silence_is_a_problem_unless_it_serves_other_clients()
         drop(client);
         sidecar.nth_line("connection closed", closed);
     };
-    let served = conversation.client(Version::V311, "served");
     reject_next(1);
-    assert!(!sidecar.log_lines().iter().any(is_warning));
-    drop(served);
-    sidecar.nth_line("connection closed", 2);
-    // The line is written just before the connection is forgotten, by the thread that serves the next client.
-    reject_next(3);
     let warning = sidecar.log_line(is_warning);
     assert_eq!(
         field(&warning, "broker"),
         conversation.broker.address.to_string()
     );
+    drop(conversation.client(Version::V311, "served"));
+    sidecar.nth_line("connection closed", 2);
+    // A load balancer does this while its broker restarts.
+    reject_next(3);
     #[cfg(target_os = "linux")]
     {
         let listen = sidecar.listen().to_string();
         let top = program().args(["top", "--json", &listen]).output().unwrap();
         let top: serde_json::Value = serde_json::from_slice(&top.stdout).unwrap();
         assert_eq!(top["problems"][0]["kind"], "broker handshake failed");
+        assert_eq!(top["problems"][0]["count"], 1);
         assert!(field(&top["problems"][0], "text").contains("add --upstream-tls"));
     }
 }

@@ -177,6 +177,26 @@ fn a_client_with_the_wrong_scheme_is_logged_with_a_hint() {
 }
 
 #[test]
+fn a_websocket_that_is_forwarded_as_an_unknown_protocol_is_a_problem() {
+    for flag in ["--on-unknown=forward", "--dry-run"] {
+        let conversation = Conversation::start(&["--max-message-size=100", flag]);
+        let sidecar = &conversation.sidecar;
+        // sizegate cannot read STOMP on any listener.
+        let _clients = ["v12.stomp", "mqtt"].map(|protocol| {
+            let request = handshake(&format!("Sec-WebSocket-Protocol: {protocol}\r\n"));
+            let mut client = conversation.connect();
+            client.send(request.as_bytes());
+            let mut broker = conversation.broker.accept();
+            broker.expect(request.as_bytes(), "the handshake");
+            (client, broker)
+        });
+        let warning = sidecar.nth_line("WebSocket not checked", 1);
+        assert_eq!(warning["connection"], 2);
+        assert!(field(&warning, "hint").contains("--upstream"));
+    }
+}
+
+#[test]
 fn a_frame_that_is_not_allowed_is_logged() {
     let conversation = Conversation::start(&WEBSOCKET);
     let sidecar = &conversation.sidecar;

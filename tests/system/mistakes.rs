@@ -59,6 +59,13 @@ fn the_warning_names_the_flag_that_does_not_fit_the_broker() {
             ),
         ]);
     }
+    let version_5 = Connect::new(Version::V5, "c").encode();
+    cases.push((
+        RabbitMq::shared(Release::V3).mqtt,
+        limited,
+        &version_5,
+        "MQTT 5.0",
+    ));
     for (broker, flags, first, expected) in cases {
         let hint = hint(broker, &flags, first);
         assert!(hint.contains(expected), "{flags:?} {first:?}: {hint}");
