@@ -29,7 +29,7 @@ pub(super) struct Device {
 enum Library {
     /// Before version 3.6.3, it fails if a handshake message is split over two records.
     MbedTls,
-    /// It fails if the header of a handshake message is split over two records. By default it also fails on a ticket
+    /// It fails if the header of a handshake message is split over two records. Some builds also fail on a ticket
     /// of TLS 1.3 whose nonce has more than 8 bytes, and that of rustls has 32.
     WolfSsl,
     Other,
