@@ -24,9 +24,13 @@ pub(super) fn hints<'a, R: AnyRule, V>(
     rules: &'a [R],
     syntaxes: &[AddressSyntax],
 ) -> BTreeMap<RuleId, (&'a R, String)> {
-    let has_rules_for = |name: &str| rules.iter().any(|rule| highest(rule) == Some(name));
+    // Most files need no search. Several networks can cover all addresses, but only a wildcard covers all names.
+    let may_cover = |name: &str| {
+        let mut of_rank = rules.iter().filter(|&rule| highest(rule) == Some(name));
+        of_rank.any(|rule| name == "peer" || is_catch_all(rule))
+    };
     let outranked = |assumed, name| {
-        let found = has_rules_for(name).then(|| find_assuming(assumed, set, rules, syntaxes));
+        let found = may_cover(name).then(|| find_assuming(assumed, set, rules, syntaxes));
         found
             .into_iter()
             .flatten()

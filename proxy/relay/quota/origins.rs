@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(warnings(Connections, &fleet, 1), [3]);
         assert_eq!(warnings(Messages, &fleet, WARNING_INTERVAL / 2), [5, 7]);
         assert_eq!(warnings(Connections, &[(1, 1); 7], 1), [0; 0]);
-        let with_another = [&[(2, 0)], &fleet[..]].concat();
+        let with_another = [&[(1, 1), (2, 0)], &fleet[..]].concat();
         assert_eq!(warnings(Connections, &with_another, 1), [0; 0]);
     }
 }

@@ -113,7 +113,7 @@ fn the_busiest_second_lasts_as_long_as_its_messages_count() {
 #[test]
 fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second() {
     let traffic = Traffic::new(Instant::now());
-    let others = (0..users::MAX_USERS).map(|at| message(&format!("u{at}"), "a", 9_000));
+    let others = (0..users::MAX_USERS).map(|at| message(format!("u{at}"), "a", 9_000));
     watch(&traffic, &Vec::from_iter(others));
     let connection = &mut ConnectionTraffic::default();
     for size in [100, 100, 100, 20_000] {
