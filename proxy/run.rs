@@ -108,7 +108,11 @@ impl Sidecar {
             handshake_timeout: config.handshake_timeout,
             connect_timeout: config.connect_timeout,
             linger: config.linger,
-            metrics: Arc::new(metrics.with_budget(memory.budget().clone())),
+            metrics: Arc::new(
+                metrics
+                    .with_budget(memory.budget().clone())
+                    .with_listeners(listen.clone()),
+            ),
             lifecycle: Arc::new(Lifecycle::new()),
             client_counts: Arc::new(ClientCounts::within(memory)),
         });

@@ -14,6 +14,7 @@ mod fault;
 mod fields;
 mod frame_header;
 mod identity;
+pub(crate) mod mark;
 mod message;
 mod method;
 mod protocol_header;

@@ -47,6 +47,17 @@ impl<'a> Table<'a> {
             .flat_map(|(_, elements)| strings(elements))
     }
 
+    /// The name and all bytes of each field, up to the first one of an unknown type.
+    pub(super) fn whole_fields(self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        let mut rest = self.0;
+        std::iter::from_fn(move || {
+            let (value, (name, kind)) = field_head(rest).ok()?;
+            let field;
+            (field, rest) = rest.split_at(rest.len() - skip(kind, value)?.len());
+            Some((name, field))
+        })
+    }
+
     /// Finds a field by its name and type. Returns the rest of the table, starting with the value.
     fn find(&self, is_it: impl Fn(&[u8], u8) -> bool) -> Option<&'a [u8]> {
         let mut found = self.fields().filter(|(name, kind, _)| is_it(name, *kind));

@@ -180,13 +180,18 @@ impl<'a> Annotations<'a> {
 
 /// Returns the text with this key if `value` is an encoded map that contains one.
 pub(super) fn text_in<'a>(value: &'a [u8], key: &str) -> Option<&'a str> {
+    let (_, text) = text(value_in(value, key)?).ok()?;
+    Some(text)
+}
+
+/// The same for an encoded value of any type.
+pub(super) fn value_in<'a>(value: &'a [u8], key: &str) -> Option<&'a [u8]> {
     let entries = Annotations {
         message: value,
         at: 0,
         map: Some(map(value, 0, value.len()).ok()?),
     };
-    let (_, text) = text(entries.value(key)?).ok()?;
-    Some(text)
+    entries.value(key)
 }
 
 /// Reads the map from `at` to `end`, and checks that its count matches its contents.

@@ -109,7 +109,7 @@ fn open(fields: &[u8]) -> Field<'_, Open<'_>> {
 }
 
 /// Finds the properties of an open, which follow nine other fields.
-fn properties(fields: &[u8]) -> Field<'_, Option<&[u8]>> {
+pub(super) fn properties(fields: &[u8]) -> Field<'_, Option<&[u8]>> {
     let mut rest = fields;
     for _ in 0..9 {
         (rest, _) = optional(any)(rest)?;

@@ -24,10 +24,11 @@ pub(crate) mod message;
 mod patch;
 mod performative;
 mod protocol_header;
+pub(crate) mod redirect;
 mod sasl;
 mod scalar;
-mod size;
-mod state;
+pub(crate) mod size;
+pub(crate) mod state;
 mod terminus;
 #[cfg(test)]
 mod tests;

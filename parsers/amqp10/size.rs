@@ -19,16 +19,23 @@ use crate::Parsed;
 /// `NeedMore` counts bytes of payload, and may ask for more bytes than a message without a body
 /// has. `None` if the payload is not a readable message: its size is then known only at its end.
 pub fn message_size(payload: &[u8]) -> Parsed<Option<u64>> {
-    match walk(payload) {
+    match walk(payload, &mut 0) {
         Ok(Parsed::Value(size)) => Parsed::Value(Some(size as u64)),
         Ok(Parsed::NeedMore(bytes)) => Parsed::NeedMore(bytes),
         Err(_) => Parsed::Value(None),
     }
 }
 
-fn walk(payload: &[u8]) -> Result<Parsed<usize>, Fault> {
-    let mut at = 0_usize;
+/// The size that a message has at least, by the sections before its body whose lengths are in `payload`.
+pub fn size_before_body(payload: &[u8]) -> u64 {
+    let mut end = 0;
+    walk(payload, &mut end).map_or(0, |_| end as u64)
+}
+
+/// `before_body` is set to the end of each section before the body.
+fn walk(payload: &[u8], before_body: &mut usize) -> Result<Parsed<usize>, Fault> {
     for _ in 0..MOST_SECTIONS {
+        let at = *before_body;
         let section = payload.get(at..).unwrap_or_default();
         let (code, value_at) = match descriptor(section)? {
             Parsed::Value(Described::Known { code, value_at }) => (code, at + value_at),
@@ -42,7 +49,7 @@ fn walk(payload: &[u8]) -> Result<Parsed<usize>, Fault> {
         };
         match code {
             BODY_FIRST..=BODY_LAST => return Ok(Parsed::Value(end)),
-            HEADER..BODY_FIRST | FOOTER => at = end,
+            HEADER..BODY_FIRST | FOOTER => *before_body = end,
             _ => break,
         }
     }

@@ -58,11 +58,24 @@ pub fn delivery_state(raw: &[u8]) -> DeliveryState<'_> {
 /// Appends an outcome as a delivery state. If the delivery belongs to a transaction, the outcome is
 /// wrapped in a transactional-state (AMQP 1.0 §4.4.2).
 pub fn state(out: &mut Vec<u8>, outcome: &Outcome<'_>, txn_id: Option<&[u8]>) {
+    within(out, txn_id, |out| encode_outcome(out, outcome));
+}
+
+/// The same for `modified` with delivery-failed and undeliverable-here (AMQP 1.0 §3.4.5).
+pub fn undeliverable_state(out: &mut Vec<u8>, txn_id: Option<&[u8]>) {
+    within(out, txn_id, |out| {
+        ListWriter::described(out, 0x27, |list| {
+            list.value(Some(scalar::boolean(true)))
+                .value(Some(scalar::boolean(true)));
+        });
+    });
+}
+
+fn within(out: &mut Vec<u8>, txn_id: Option<&[u8]>, outcome: impl FnOnce(&mut Vec<u8>)) {
     match txn_id {
-        None => encode_outcome(out, outcome),
+        None => outcome(out),
         Some(txn_id) => ListWriter::described(out, 0x34, |list| {
-            list.field(|out| scalar::binary(out, txn_id))
-                .field(|out| encode_outcome(out, outcome));
+            list.field(|out| scalar::binary(out, txn_id)).field(outcome);
         }),
     }
 }

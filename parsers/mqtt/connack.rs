@@ -2,10 +2,10 @@
 
 use super::encode::{LONGEST, integer};
 use super::fields::block;
-use super::fixed_header::FixedHeader;
+use super::fixed_header::{FixedHeader, PacketType};
 use super::properties::{
     ASSIGNED_CLIENT_IDENTIFIER, MAXIMUM_PACKET_SIZE, Properties, Property, SERVER_KEEP_ALIVE,
-    SHARED_SUBSCRIPTION_AVAILABLE,
+    SERVER_REFERENCE, SHARED_SUBSCRIPTION_AVAILABLE,
 };
 
 /// Reads the Maximum Packet Size (MQTT 5.0 §3.2.2.3.6) from a complete CONNACK. `None` if it has
@@ -33,12 +33,23 @@ pub fn has_shared_subscriptions(header: &FixedHeader, packet: &[u8]) -> bool {
     number(header, packet, SHARED_SUBSCRIPTION_AVAILABLE) != Some(0)
 }
 
+/// Reads the Server Reference (MQTT 5.0 §4.11) from a complete CONNACK or DISCONNECT.
+pub fn server_reference<'a>(header: &FixedHeader, packet: &'a [u8]) -> Option<&'a [u8]> {
+    property(header, packet, SERVER_REFERENCE)?.value.get(2..)
+}
+
 fn number(header: &FixedHeader, packet: &[u8], identifier: usize) -> Option<u32> {
     property(header, packet, identifier).map(|it| it.number())
 }
 
 fn property<'a>(header: &FixedHeader, packet: &'a [u8], identifier: usize) -> Option<Property<'a>> {
-    let (_, rest) = block(packet.get(header.len + 2..)?).ok()?;
+    // Both packets have a reason code before their properties, and a CONNACK also has flags.
+    let before = if header.packet_type == PacketType::Disconnect {
+        1
+    } else {
+        2
+    };
+    let (_, rest) = block(packet.get(header.len + before..)?).ok()?;
     Properties { rest }
         .filter(|property| property.identifier == identifier)
         .last()

@@ -62,3 +62,4 @@ pub(super) const MAXIMUM_PACKET_SIZE: usize = 0x27;
 pub(super) const SERVER_KEEP_ALIVE: usize = 0x13;
 pub(super) const ASSIGNED_CLIENT_IDENTIFIER: usize = 0x12;
 pub(super) const SHARED_SUBSCRIPTION_AVAILABLE: usize = 0x2A;
+pub(super) const SERVER_REFERENCE: usize = 0x1C;

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use certs::internal::ClientAuth;
+use gate::internal::AmqpSize;
 
 use super::derived::{check, parse_valid};
 use super::flags::{Holder, definition};
@@ -15,6 +16,16 @@ use super::{CommandLine, TypedFlag, values};
 /// The values of the later flags.
 #[derive(Debug, PartialEq, Eq, FromArgs, ArgsInfo)]
 pub(crate) struct LaterArgs {
+    /// which bytes of an AMQP 0-9-1 message count as its size: the body with its properties, or only the body
+    /// [default: message]
+    #[argh(
+        option,
+        arg_name = "message|body",
+        default = "AmqpSize::Message",
+        from_str_fn(values::amqp_size)
+    )]
+    pub(crate) amqp_size: AmqpSize,
+
     /// the same for certain clients, such as user:celery=detach. Repeatable
     #[argh(option, arg_name = "SELECTORS=MODE")]
     pub(crate) on_oversize_for: Vec<String>,
@@ -40,7 +51,8 @@ pub(crate) struct LaterArgs {
 }
 
 /// Each later flag, and the flag that it follows in the help. It belongs to the section of that flag.
-pub(super) const FOLLOWS: [(&str, &str); 4] = [
+pub(super) const FOLLOWS: [(&str, &str); 5] = [
+    ("--amqp-size", "--mqtt-size"),
     (ON_OVERSIZE_FOR, "--on-oversize"),
     ("--tcp-keepalive", "--drain-timeout"),
     (TLS_CLIENT_AUTH, "--tls-client-ca"),

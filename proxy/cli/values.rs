@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use certs::MinVersion;
 use certs::internal::ClientAuth;
+use gate::internal::AmqpSize;
 use gate::policy;
 use gate::policy::{ByteSize, OnOversize};
 use gate::protocols::amqp10::Presettled;
@@ -84,6 +85,13 @@ pub(super) fn mqtt_size(word: &str) -> Result<MessageSize, String> {
             ("remaining-length", MessageSize::RemainingLength),
             ("payload", MessageSize::Payload),
         ],
+        word,
+    )
+}
+
+pub(super) fn amqp_size(word: &str) -> Result<AmqpSize, String> {
+    one_of(
+        &[("message", AmqpSize::Message), ("body", AmqpSize::Body)],
         word,
     )
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use certs::internal::ClientAuth;
 use gate::internal::{
-    ClientRule, with_actions, with_optional_certificates, with_source_path, with_unadvertised,
+    ClientRule, tolerating_unknown, with_actions, with_amqp_size, with_optional_certificates,
+    with_source_path, with_unadvertised,
 };
 use gate::policy::{
     Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
@@ -108,6 +109,10 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
     }
     if line.later().tls_client_auth == ClientAuth::Optional {
         policy = with_optional_certificates(policy);
+    }
+    policy = with_amqp_size(policy, line.later().amqp_size);
+    if line.lines_of("--on-unknown").next().is_none() && args.local_user.is_empty() {
+        policy = tolerating_unknown(policy);
     }
     if line.has_auto_control_size() {
         policy = policy.with_auto_control_size();

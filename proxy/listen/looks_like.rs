@@ -14,6 +14,9 @@ pub fn looks_like(bytes: &[u8]) -> &'static str {
         | [b'H', b'E', b'A', b'D', ..]
         | [b'P', b'O', b'S', b'T', ..] => "HTTP",
         [b'S', b'S', b'H', b'-', ..] => "SSH",
+        [b'A', b'R', ..] if b"ARTEMIS".starts_with(bytes) || bytes.starts_with(b"ARTEMIS") => {
+            "Artemis CORE"
+        }
         _ => "nothing known",
     }
 }
@@ -46,6 +49,7 @@ mod tests {
             (b"HEAD / HTTP/1.1", "HTTP"),
             (b"POST / HTTP/1.1", "HTTP"),
             (b"SSH-2.0-", "SSH"),
+            (b"ARTEMIS\0\0", "Artemis CORE"),
             (b"AM", "nothing known"),
             (b"", "nothing known"),
         ] {

@@ -41,6 +41,11 @@ pub(super) fn detect(bytes: &[u8], only: Option<&str>) -> Detection {
     answer
 }
 
+/// Whether bytes that are [`Detection::Unknown`] are no protocol that `--protocol` has excluded.
+pub(super) fn is_unknown_to_all(bytes: &[u8]) -> bool {
+    matches!(detect(bytes, None), Detection::Unknown)
+}
+
 /// Whether uncounted messages could follow bytes that are [`Detection::Unknown`]. The broker may accept
 /// AMQP or MQTT although this listener does not, or either of them inside TLS.
 pub(super) fn may_carry_messages(bytes: &[u8]) -> bool {

@@ -146,6 +146,7 @@ impl<S: Socket> Pump<S> {
         let event = self.poll_turn(cx, &mut meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.take(&mut meter, carried, &*self.gate);
+        self.record.take_notice(&mut *self.gate);
         // The failure of TLS is logged even if it has ended the connection.
         if event.is_ready() || !self.closing.is_over() {
             return event;
@@ -177,6 +178,8 @@ impl<S: Socket> Pump<S> {
         if self.closing.is_draining() && !is_whole {
             self.shared.lifecycle.record_cut();
         }
+        self.gate.ended(ending);
+        self.record.take_notice(&mut *self.gate);
         let mut meter = self.record.meter();
         self.gate
             .finish_observed(&mut Recorder::new(&mut meter, &mut self.record));

@@ -153,6 +153,14 @@ impl ConnectionRecord {
         }
     }
 
+    /// Logs the gate's notice, if it has one.
+    #[inline]
+    pub(super) fn take_notice(&self, gate: &mut dyn Gate) {
+        if let Some(notice) = gate.take_notice() {
+            telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
+        }
+    }
+
     /// The connection number and the client's address.
     pub(super) fn client(&self) -> (u64, SocketAddr) {
         (self.details.connection, self.details.peer)
@@ -223,8 +231,13 @@ impl ConnectionRecord {
 
     /// Lists a rejected client in `sizegate top`.
     pub(super) fn list_rejected(&self, text: &str) {
+        self.list("client rejected", text);
+    }
+
+    /// Lists a problem of a client without names in `sizegate top`.
+    pub(super) fn list(&self, kind: &'static str, text: &str) {
         let problems = self.metrics.traffic().problems();
-        problems.add("client rejected", &self.details.fields(None), text);
+        problems.add(kind, &self.details.fields(None), text);
     }
 
     /// Counts and logs what quotas have done to the client.
@@ -310,17 +323,23 @@ impl ConnectionRecord {
                         .denied(refusal.direction, refusal.action, vhost, group);
                 }
                 let missed = gate.missed_answer(position, &refusal);
-                let hint = missed.map(|it| it.hint(&telemetry::selector_for(&fields)));
+                let missed = missed.map(|it| it.hint(&telemetry::selector_for(&fields)));
+                if let Some(hint) = &missed {
+                    traffic
+                        .problems()
+                        .add("sender may miss refusals", &fields, hint);
+                }
+                let remedy = gate.remedy(position, &refusal);
+                let remedy = remedy.map(|it| it.hint(&telemetry::verified_selector_for(&fields)));
+                let hint = remedy
+                    .into_iter()
+                    .chain(missed)
+                    .reduce(|one, other| format!("{one}; {other}"));
                 let remarks = RefusalRemarks {
                     is_lower_bound: gate.is_lower_bound(position),
                     library: gate.library(),
                     hint: hint.as_deref(),
                 };
-                if let Some(hint) = remarks.hint {
-                    traffic
-                        .problems()
-                        .add("sender may miss refusals", &fields, hint);
-                }
                 log.refused_with(Instant::now(), &fields, refusal, remarks);
             }
             // The gate shows large messages to its observer instead.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use gate::internal::tolerates_unknown;
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
 use gate::{Ending, Gate, PerSide, Reason, Side};
@@ -16,7 +17,8 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::detect::{
-    Detection, detect, may_be_amqp, may_carry_messages, may_stay_unread, policy_address,
+    Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, may_stay_unread,
+    policy_address,
 };
 use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL};
@@ -165,7 +167,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {
-                Reason::UnknownProtocol => log_unknown(&record, source.input()),
+                Reason::UnknownProtocol => log_unknown(&record, source.input(), OnUnknown::Close),
                 Reason::WebSocket => {
                     let (connection, peer) = record.client();
                     let error = "malformed WebSocket frame, or a text frame";
@@ -191,7 +193,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
             record.incident(Incident::UncheckedWebSocket, None)
         }
         None if shared.on_unknown == OnUnknown::Close && !is_http_check(source.input()) => {
-            log_unknown(&record, source.input());
+            log_unknown(&record, source.input(), OnUnknown::Forward);
         }
         None => {}
     }
@@ -207,18 +209,35 @@ pub(super) async fn start_relay<'a, S: Socket>(
     })
 }
 
-/// Logs a client with an unknown protocol, and a hint at the right kind of listener.
-fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8]) {
+/// Logs a client with an unknown protocol that is closed, or forwarded only because no limit is enforced.
+fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnknown) {
     let (connection, peer) = record.client();
     let looks_like = looks_like(first_bytes);
-    let hint = match looks_like {
+    let remedy = match looks_like {
         "HTTP" => Some("WebSocket clients need a ws:// or wss:// listener"),
         "TLS" | "AMQP in TLS" => Some("TLS clients need a tls:// or wss:// listener"),
-        _ => None,
+        // No flag forwards these under a limit.
+        _ if may_carry_messages(first_bytes) => None,
+        _ => Some("--on-unknown forward lets it pass, without any limit"),
     };
-    warn!(connection, %peer, looks_like, hint, "unknown protocol");
-    let text = format!("unknown protocol: {}", hint.unwrap_or(looks_like));
-    record.list_rejected(&text);
+    let (action, hint) = match treatment {
+        OnUnknown::Close => ("close", remedy.map(str::to_owned)),
+        OnUnknown::Forward => {
+            let warning = "an enforced limit will close such a client";
+            (
+                "forward",
+                Some(remedy.map_or(warning.to_owned(), |remedy| format!("{warning}; {remedy}"))),
+            )
+        }
+    };
+    warn!(connection, %peer, looks_like, action, hint = hint.as_deref(), "unknown protocol");
+    let text = hint.map_or(looks_like.to_owned(), |hint| {
+        format!("{looks_like}: {hint}")
+    });
+    match treatment {
+        OnUnknown::Close => record.list_rejected(&format!("unknown protocol: {text}")),
+        OnUnknown::Forward => record.list("unknown protocol forwarded", &text),
+    }
 }
 
 /// Waits until the broker sends a greeting or cannot be reached (`--on-unknown forward`).
@@ -285,6 +304,7 @@ async fn detect_protocol<S: Socket>(
         ProtocolChoice::Auto => None,
         ProtocolChoice::Only(name) => Some(name),
     };
+    let connected = Instant::now();
     loop {
         read(source, client).await.map_err(|reason| match reason {
             // The reason `tls` is for handshakes.
@@ -293,7 +313,11 @@ async fn detect_protocol<S: Socket>(
         })?;
         let reason = match (detect(source.input(), only), shared.on_unknown) {
             (Detection::Known(protocol), _) => {
-                return Ok((Some(protocol.name), (protocol.open)(opening)));
+                let mut gate = (protocol.open)(opening);
+                if has_paused(client, connected.elapsed()) {
+                    gate.client_paused();
+                }
+                return Ok((Some(protocol.name), gate));
             }
             (Detection::NeedMore, _) => continue,
             (Detection::ProxyHeader, _) => Reason::ProxyProtocol,
@@ -308,10 +332,11 @@ async fn detect_protocol<S: Socket>(
             (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
                 return Ok((None, Box::new(Opaque::default())));
             }
-            // A dry run closes no connection.
+            // Observing closes no connection.
             (Detection::Unknown, on_unknown)
                 if policy.mode() == Mode::DryRun
-                    || on_unknown == OnUnknown::Forward && policy.only_observes() =>
+                    || on_unknown == OnUnknown::Forward && policy.only_observes()
+                    || tolerates_unknown(policy) && is_unknown_to_all(source.input()) =>
             {
                 return Ok((None, Box::new(Opaque::observing(opening.settings))));
             }
@@ -321,6 +346,16 @@ async fn detect_protocol<S: Socket>(
     }
 }
 
+/// Whether a client has paused before its first bytes. Neither the network's delay counts, nor sizegate's own.
+fn has_paused(client: &impl Socket, waited: Duration) -> bool {
+    waited >= MIN_PAUSE && {
+        let status = client.status();
+        waited >= MIN_PAUSE + status.round_trip + status.since_data
+    }
+}
+
+/// Paho Java sleeps for 100 ms up to three times. Other libraries send at once.
+const MIN_PAUSE: Duration = Duration::from_millis(180);
 /// How long a client may be silent before its broker is dialled. Most MQTT and AMQP clients send their
 /// first bytes earlier.
 const SILENCE: Duration = Duration::from_millis(500);

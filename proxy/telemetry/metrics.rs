@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::RefusalLog;
 use super::brokers::BrokerStates;
+use super::notices::NamedAddresses;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
 use super::traffic::{Sums, Traffic};
@@ -51,6 +52,7 @@ pub struct Metrics {
     pub(crate) certificates_usable: IntGauge,
     /// Repeated refusals that are not logged yet.
     refusals: RefusalLog,
+    pub(super) named_addresses: NamedAddresses,
     /// Who sends what.
     traffic: Traffic,
 }
@@ -119,6 +121,7 @@ impl Metrics {
             limits_usable: LIMITS_USABLE.gauge_at(&registry, 1)?,
             certificates_usable: CERTIFICATES_USABLE.gauge_at(&registry, 1)?,
             refusals: RefusalLog::default(),
+            named_addresses: NamedAddresses::default(),
             traffic: Traffic::new(Instant::now()),
             registry,
         };
@@ -287,6 +290,15 @@ impl Metrics {
     /// Records that the shutdown has begun.
     pub fn draining(&self) {
         self.draining.set(1);
+    }
+
+    /// The same for a program that listens on these addresses.
+    pub(crate) fn with_listeners(self, listeners: Vec<std::net::SocketAddr>) -> Self {
+        let named_addresses = NamedAddresses::beside(listeners);
+        Self {
+            named_addresses,
+            ..self
+        }
     }
 
     /// The same metrics, which report on this budget.

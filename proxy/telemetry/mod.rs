@@ -9,6 +9,7 @@ mod client;
 mod incident;
 mod log;
 mod metrics;
+mod notices;
 mod panics;
 mod protocol;
 mod queue;
@@ -26,6 +27,7 @@ pub use client::ClientKey;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};
 pub use metrics::{Metrics, UPSTREAM_REASONS};
+pub(crate) use notices::report_notice;
 #[cfg(all(target_os = "linux", not(portable)))]
 pub(crate) use panics::catch_expected_panic;
 pub(crate) use panics::contain_turn;
@@ -37,7 +39,7 @@ pub(crate) use refusals::RefusalRemarks;
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};
-pub(crate) use selector::selector_for;
+pub(crate) use selector::{selector_for, verified_selector_for};
 pub(crate) use shortage::MemoryLimit;
 pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 

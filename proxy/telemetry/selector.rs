@@ -21,6 +21,13 @@ pub(crate) fn selector_for(fields: &ConnectionFields<'_>) -> String {
     }
 }
 
+/// The same without the client's id, for a rule that raises a limit. Any other client could claim that id.
+pub(crate) fn verified_selector_for(fields: &ConnectionFields<'_>) -> String {
+    let mut fields = *fields;
+    fields.identity.client = None;
+    selector_for(&fields)
+}
+
 fn is_plain(name: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./@=".contains(c);
     (1..=MAX_NAME).contains(&name.len()) && name.chars().all(is_plain)

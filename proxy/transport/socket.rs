@@ -107,4 +107,6 @@ pub(crate) struct TcpStatus {
     pub(crate) received: u64,
     /// The peer's segments with bytes, also those that were dropped. This count wraps around.
     pub(crate) data_segments: u32,
+    /// The time since the peer's last bytes arrived.
+    pub(crate) since_data: Duration,
 }

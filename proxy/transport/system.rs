@@ -101,10 +101,17 @@ mod calls {
         SockRef::from(socket).set_tcp_keepalive(&probes.with_retries(127))
     }
 
-    /// The fields are the last ones of `struct tcp_info` in linux/tcp.h of Linux 4.6.
+    /// The fields are those of `struct tcp_info` in linux/tcp.h of Linux 4.6.
     pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
         let Some(
             [
+                _,
+                _,
+                _,
+                _,
+                _,
+                _,
+                last_ack_and_data,
                 ..,
                 acknowledged,
                 received,
@@ -118,6 +125,7 @@ mod calls {
         };
         let [unsent, shortest_round_trip] = halves(unsent_and_round_trip);
         let [data_segments, _sent] = halves(data_segments);
+        let [_, since_data] = halves(last_ack_and_data);
         let round_trip = match shortest_round_trip {
             // The kernel has not measured one yet.
             u32::MAX => Duration::ZERO,
@@ -129,6 +137,7 @@ mod calls {
             unsent: unsent.into(),
             received,
             data_segments,
+            since_data: Duration::from_millis(since_data.into()),
         }
     }
 

@@ -66,7 +66,7 @@ fn a_new_client_replaces_a_silent_one() {
 
 #[test]
 fn an_unknown_protocol_is_logged_with_its_likely_name() {
-    let conversation = Conversation::start(&["--protocol", "amqp10"]);
+    let conversation = Conversation::start(&["--protocol=amqp10", "--max-message-size=1Mi"]);
     for (bytes, looks_like) in [
         (&b"GET / HTTP/1.1\r\n\r\n"[..], "HTTP"),
         (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS"),
@@ -86,6 +86,38 @@ fn an_unknown_protocol_is_logged_with_its_likely_name() {
     let labels = [("reason", "unknown-protocol")];
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes("sizegate_connections_closed_total", &labels, 4.0);
+}
+
+#[test]
+fn an_unknown_protocol_passes_until_a_limit_or_a_flag_forbids_that() {
+    let (core, mqtt) = (
+        b"ARTEMIS\0\0\0\x16",
+        Connect::new(Version::V5, "c").encode(),
+    );
+    for (flag, bytes, passes) in [
+        ("--max-message-size=0", &core[..], true),
+        ("--dry-run", core, true),
+        ("--max-receive-size=1Mi", core, false),
+        ("--on-unknown=close", core, false),
+        ("--local-user=guest", core, false),
+        ("--protocol=amqp10", &mqtt, false),
+    ] {
+        let conversation = Conversation::start(&[flag]);
+        let mut client = conversation.connect();
+        client.send(bytes);
+        match passes {
+            true => conversation.broker.accept().expect(bytes, flag),
+            false => client.expect_gone(flag),
+        }
+        let line = conversation.sidecar.nth_line("unknown protocol", 1);
+        let hint = field(&line, "hint");
+        assert_eq!(hint.contains("limit will close"), passes, "{line}");
+        assert_eq!(
+            hint.contains("--on-unknown forward"),
+            bytes == core,
+            "{line}"
+        );
+    }
 }
 
 /// The time until the next keepalive probe of sizegate's socket for a client, in hundredths of a second; none while

@@ -30,7 +30,7 @@ fn the_size_of_a_message_does_not_affect_memory_use() {
         });
         let labels = [("protocol", protocol), ("verdict", verdict)];
         sidecar.metric_becomes("sizegate_messages_total", &labels, 1.0);
-        let grown = sidecar.peak_rss_kib() - before;
+        let grown = sidecar.peak_rss_kib().saturating_sub(before);
         assert!(grown < 16 * 1024, "{protocol} {mode}: {grown} KiB");
     };
     thread::scope(|scope| {

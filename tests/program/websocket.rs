@@ -141,7 +141,8 @@ fn a_refused_handshake_gets_an_http_status_and_a_helpful_text() {
 
 #[test]
 fn a_client_with_the_wrong_scheme_is_logged_with_a_hint() {
-    let both = [&WEBSOCKET[..], &["--listen", "127.0.0.1:0"]].concat();
+    let second = ["--listen", "127.0.0.1:0", "--max-message-size=1Mi"];
+    let both = [&WEBSOCKET[..], &second].concat();
     let conversation = Conversation::start(&both);
     let sidecar = &conversation.sidecar;
     let mut client = Peer::connect(sidecar.listen());

@@ -77,6 +77,15 @@ impl Harness {
         self.stream(from).ending = Some(ending);
     }
 
+    /// Moves the time by less than the gate's next tick.
+    pub(crate) fn wait(&mut self, time: Duration) {
+        assert!(
+            self.next_tick().is_none_or(|due| due > time),
+            "a tick is due earlier"
+        );
+        self.now += time;
+    }
+
     /// The time until the gate's next tick, if it asks for one.
     pub(crate) fn next_tick(&mut self) -> Option<Duration> {
         let due = self.gate.next_tick(self.now);

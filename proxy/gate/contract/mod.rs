@@ -12,6 +12,7 @@ pub(crate) mod harness;
 mod login;
 mod meter;
 pub(crate) mod missed_answer;
+pub(crate) mod notice;
 mod paced;
 pub(crate) mod recorder;
 mod step;
@@ -35,6 +36,7 @@ pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
 use self::missed_answer::MissedAnswer;
+use self::notice::{Notice, Remedy};
 pub use crate::policy::{Direction, Identity, Limits};
 
 /// Decides on each byte between the two sides of one connection.
@@ -191,6 +193,26 @@ pub trait Gate: Send {
     fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
         None
     }
+
+    /// How the operator can avoid a [`Report::Refused`], with its index in the reports of the latest meter.
+    #[doc(hidden)]
+    fn remedy(&self, _position: usize, _refusal: &Refusal) -> Option<Remedy> {
+        None
+    }
+
+    /// Removes and returns the latest notice. Called after each turn.
+    #[doc(hidden)]
+    fn take_notice(&mut self) -> Option<Box<Notice>> {
+        None
+    }
+
+    /// The connection has ended in this way. Called once, before [`Gate::finish`].
+    #[doc(hidden)]
+    fn ended(&mut self, _ending: Ending) {}
+
+    /// The client has paused between connecting and its first bytes.
+    #[doc(hidden)]
+    fn client_paused(&mut self) {}
 
     /// The product and the version that the client has announced.
     #[doc(hidden)]

@@ -17,6 +17,8 @@ pub(crate) struct KeepAlive {
     divisor: u8,
     /// Whether bytes for this side were dropped, and nothing was sent to it since.
     is_owed: bool,
+    /// Whether bytes were sent to this side since the last call of [`KeepAlive::take_sent`].
+    has_sent: bool,
     timer: Timer,
 }
 
@@ -47,7 +49,11 @@ impl KeepAlive {
     /// Records that bytes were sent to this side.
     #[inline]
     pub(crate) fn sent(&mut self) {
-        self.is_owed = false;
+        (self.is_owed, self.has_sent) = (false, true);
+    }
+
+    pub(crate) fn take_sent(&mut self) -> bool {
+        std::mem::take(&mut self.has_sent)
     }
 
     /// When the next sign of life is due.

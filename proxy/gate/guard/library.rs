@@ -10,6 +10,18 @@ pub(crate) struct Library {
     /// Both for the log, such as `py-amqp 5.3.1`.
     name: Box<str>,
     nack_handling: NackHandling,
+    workers: Workers,
+}
+
+/// How the workers of an AMQP 0-9-1 library share a channel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Workers {
+    /// Several may share it, and each may or may not wait for its confirms.
+    Unknown,
+    /// The library hands out the jobs of a channel one after the other: RabbitMQ's Java client, pika and php-amqplib.
+    OneAtATime,
+    /// Each publish waits for its confirm: aiormq, below aio-pika and FastStream.
+    AwaitConfirms,
 }
 
 /// What an AMQP 0-9-1 library does with basic.nack, if that is not to report it to the application.
@@ -36,10 +48,18 @@ impl Library {
             "AMQPLib" | "php-amqplib" => NackHandling::Ignores,
             _ => NackHandling::Reports,
         };
+        let workers = match &*product {
+            "RabbitMQ" | "Pika Python Client Library" | "AMQPLib" | "php-amqplib" => {
+                Workers::OneAtATime
+            }
+            "aiormq" => Workers::AwaitConfirms,
+            _ => Workers::Unknown,
+        };
         let name = format!("{} {}", cut(&product, MAX_PART), cut(&version, MAX_PART));
         Self {
             name: name.trim_end().into(),
             nack_handling,
+            workers,
         }
     }
 
@@ -49,6 +69,16 @@ impl Library {
 
     pub(crate) fn nack_handling(&self) -> NackHandling {
         self.nack_handling
+    }
+
+    pub(crate) fn workers(&self) -> Workers {
+        self.workers
+    }
+
+    /// Qpid JMS reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with any
+    /// other condition as rolled back.
+    pub(crate) fn doubts_rollbacks(&self) -> bool {
+        self.name.split(' ').next() == Some("QpidJMS")
     }
 }
 

@@ -14,11 +14,11 @@
 mod admission;
 mod escalation;
 mod excess;
-mod jobs;
 mod keep_alive;
 mod library;
 mod login;
 mod names;
+mod open_numbers;
 mod token;
 
 use std::sync::Arc;
@@ -27,13 +27,14 @@ use self::admission::Admission;
 pub(crate) use self::admission::observe_control;
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
-pub(crate) use self::jobs::Jobs;
 pub(crate) use self::keep_alive::KeepAlive;
 use self::library::Library;
-pub(crate) use self::library::NackHandling;
+pub(crate) use self::library::{NackHandling, Workers};
 pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
+pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
+use crate::contract::notice::Notice;
 use crate::contract::{
     Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason, Report,
     Side, Standing, VerdictKind,
@@ -64,6 +65,8 @@ pub(crate) struct Guard {
     exceeded: Option<Box<Ceiling>>,
     /// The first close that a peer has sent.
     closed_by: Option<Box<PeerClose>>,
+    /// The latest notice that the relay has not taken.
+    notice: Option<Box<Notice>>,
 }
 
 /// The properties of a protocol that the shared rules depend on.
@@ -115,6 +118,7 @@ impl Guard {
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,
+            notice: None,
         }
     }
 
@@ -212,6 +216,18 @@ impl Guard {
         library.map_or(NackHandling::Reports, Library::nack_handling)
     }
 
+    pub(crate) fn workers(&self) -> Workers {
+        let library = self.library.as_deref();
+        library.map_or(Workers::Unknown, Library::workers)
+    }
+
+    /// Whether the client's library takes `amqp:transaction:rollback` for an unknown result.
+    pub(crate) fn doubts_rollbacks(&self) -> bool {
+        self.library
+            .as_deref()
+            .is_some_and(Library::doubts_rollbacks)
+    }
+
     /// The configured action on a message over its limit, for this client.
     #[inline]
     pub(crate) fn on_oversize(&self) -> OnOversize {
@@ -236,6 +252,18 @@ impl Guard {
         let names = self.names.all(self.grammar.addresses);
         let is_exempt = self.settings.policy.is_unadvertised(&names);
         self.limits().filter(|_| advertises && !is_exempt)
+    }
+
+    /// Whether an earlier connection of the client has called [`Guard::stop_advertising`].
+    pub(crate) fn has_stopped_advertising(&self) -> bool {
+        self.settings
+            .unadvertised()
+            .contains(&self.names.verified().0)
+    }
+
+    /// Remembers that the client mishandles an advertised limit.
+    pub(crate) fn stop_advertising(&self) {
+        self.settings.unadvertised().add(&self.names.verified().0);
     }
 
     /// Whether a message from a side can be over its limit.
@@ -345,6 +373,18 @@ impl Guard {
     /// See [`Gate::closed_by`](crate::Gate::closed_by).
     pub(crate) fn closed_by(&self) -> Option<&PeerClose> {
         self.closed_by.as_deref()
+    }
+
+    /// Records a notice for the operator.
+    #[cold]
+    pub(crate) fn notify(&mut self, notice: Notice) {
+        self.notice = Some(Box::new(notice));
+    }
+
+    /// See [`Gate::take_notice`](crate::Gate::take_notice).
+    #[inline]
+    pub(crate) fn take_notice(&mut self) -> Option<Box<Notice>> {
+        self.notice.take()
     }
 
     fn may_stop_reading(&self) -> bool {

@@ -22,6 +22,7 @@ use super::{
     AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, QuotaKind, Rule,
     shadows,
 };
+pub use crate::settings::amqp091::AmqpSize;
 
 /// The same policy with the rules of `--on-oversize-for`.
 pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[Group]) -> Policy {
@@ -46,6 +47,27 @@ pub fn with_optional_certificates(policy: Policy) -> Policy {
         has_optional_certificates: true,
         ..policy
     }
+}
+
+/// The same policy for `--amqp-size`.
+pub fn with_amqp_size(policy: Policy, amqp_size: AmqpSize) -> Policy {
+    Policy {
+        amqp_size,
+        ..policy
+    }
+}
+
+/// The same policy for an operator who has not chosen how unknown protocols are treated.
+pub fn tolerating_unknown(policy: Policy) -> Policy {
+    Policy {
+        tolerates_unknown: true,
+        ..policy
+    }
+}
+
+/// Whether an unknown protocol is forwarded although `--on-unknown` is `close`, because it could evade no limit.
+pub fn tolerates_unknown(policy: &Policy) -> bool {
+    policy.tolerates_unknown && policy.only_observes()
 }
 
 /// The same policy with the name of the limits file from which it was made.

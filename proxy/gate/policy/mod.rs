@@ -64,6 +64,7 @@ pub use usage::{RuleUsage, Volume};
 
 pub(crate) use client_rules::ClientNames;
 
+use crate::settings::amqp091::AmqpSize;
 use client_rules::ClientRule;
 use clients::{Clients, Reading};
 use limits::OTHER;
@@ -100,6 +101,10 @@ pub struct Policy {
     management: Option<Limit>,
     /// Whether control data that is only streamed may be as large as the messages of its client.
     has_auto_control_size: bool,
+    /// Which bytes of an AMQP 0-9-1 message are its size.
+    amqp_size: AmqpSize,
+    /// Whether unknown protocols are forwarded for as long as no limit is set.
+    tolerates_unknown: bool,
     /// The rules for rates and connections.
     quotas: Option<Quotas>,
     /// The limits for sending on the command line, one a line, and the text of the limits file.
@@ -139,6 +144,8 @@ impl Policy {
             actions_as_sizes: OnceLock::new(),
             management: None,
             has_auto_control_size: false,
+            amqp_size: AmqpSize::default(),
+            tolerates_unknown: false,
             quotas: None,
             source: Default::default(),
             source_path: None,
@@ -173,6 +180,12 @@ impl Policy {
     /// Whether control data that is only streamed may be as large as the messages of its client.
     pub(crate) fn has_auto_control_size(&self) -> bool {
         self.has_auto_control_size
+    }
+
+    /// Which bytes of an AMQP 0-9-1 message are its size.
+    #[inline]
+    pub(crate) fn amqp_size(&self) -> AmqpSize {
+        self.amqp_size
     }
 
     /// The same policy for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.

@@ -7,7 +7,7 @@ use super::mqtt::{self, MessageSize, VhostSource};
 use super::{Advertise, Opening, PROTOCOLS, Settings};
 use crate::contract::harness::Harness;
 use crate::contract::{Ending, Report, Side};
-use crate::internal::{ClientRule, with_actions};
+use crate::internal::{AmqpSize, ClientRule, Remedy, with_actions, with_amqp_size};
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
@@ -32,6 +32,7 @@ pub(super) struct Terms {
     pub(super) advertise: Advertise,
     pub(super) unadvertised: &'static [&'static str],
     pub(super) message_size: MessageSize,
+    pub(super) amqp_size: AmqpSize,
     pub(super) vhost: VhostSource,
     pub(super) server_name: Option<&'static str>,
     pub(super) subject: Option<&'static str>,
@@ -64,6 +65,7 @@ impl Terms {
         advertise: Advertise,
         unadvertised: &'static [&'static str],
         message_size: MessageSize,
+        amqp_size: AmqpSize,
         vhost: VhostSource,
         subject: Option<&'static str>,
         peer: &'static str,
@@ -85,6 +87,7 @@ impl Terms {
         advertise: Advertise::Nothing,
         unadvertised: &[],
         message_size: MessageSize::Packet,
+        amqp_size: AmqpSize::Message,
         vhost: VhostSource::Nowhere,
         server_name: None,
         subject: None,
@@ -125,6 +128,7 @@ impl Terms {
             ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
         });
         let policy = with_actions(policy, &Vec::from_iter(actions), &[]);
+        let policy = with_amqp_size(policy, self.amqp_size);
         let policy = match self.is_control_auto {
             true => policy.with_auto_control_size(),
             false => policy,
@@ -241,6 +245,16 @@ impl TestGate {
         self.gate.hang_up();
         self.run_steps();
     }
+}
+
+/// The remedy for each refusal so far.
+pub(super) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
+    let reports = harness.meter.reports.iter().enumerate();
+    let remedies = reports.filter_map(|(position, report)| match report {
+        Report::Refused(refusal) => Some(harness.gate.remedy(position, refusal)),
+        _ => None,
+    });
+    remedies.collect()
 }
 
 impl Deref for TestGate {

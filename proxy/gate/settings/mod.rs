@@ -1,14 +1,17 @@
 //! The settings of gates. They can be replaced while connections are open.
 
+pub(crate) mod amqp091;
 pub(crate) mod amqp10;
 pub(crate) mod mqtt;
 pub(crate) mod repeats;
+pub(crate) mod unadvertised;
 
 use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use self::unadvertised::UnadvertisedClients;
 use crate::policy::{ByteSize, Policy};
 
 /// The settings for all connections, whatever their protocol.
@@ -50,6 +53,8 @@ struct LatestSettings {
     number: AtomicU64,
     /// None while the first settings are in force.
     settings: Mutex<Option<Arc<Settings>>>,
+    /// This outlasts each reload.
+    unadvertised: UnadvertisedClients,
 }
 
 impl Settings {
@@ -94,6 +99,11 @@ impl Settings {
             return None;
         }
         latest.lock().clone()
+    }
+
+    /// The clients that have shown that they mishandle an advertised limit.
+    pub(crate) fn unadvertised(&self) -> &UnadvertisedClients {
+        &self.version.latest.unadvertised
     }
 }
 

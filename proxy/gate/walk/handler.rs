@@ -7,6 +7,7 @@ use parsers::Parsed;
 use super::Unfinished;
 use super::leftovers::{Leftover, Leftovers};
 use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::notice::Remedy;
 use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Refusal, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive};
 
@@ -165,6 +166,14 @@ pub(crate) trait FrameHandler {
     fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
         None
     }
+
+    fn remedy(&self, _position: usize, _refusal: &Refusal) -> Option<Remedy> {
+        None
+    }
+
+    fn ended(&mut self, _ending: Ending) {}
+
+    fn client_paused(&mut self) {}
 }
 
 /// The walker's state for one side.
@@ -224,6 +233,11 @@ impl<T> Stream<T> {
         self.decision = None;
         self.dropping = 0;
         self.unfinished.abandon();
+    }
+
+    /// The bytes that are missing from a frame that is being dropped.
+    pub(crate) fn left_to_drop(&self) -> u64 {
+        self.dropping
     }
 
     /// Whether its dropped bytes are checked for losses. That begins between two steps.

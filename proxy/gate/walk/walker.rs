@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
 use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::notice::{Notice, Remedy};
 use crate::contract::{
     Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase,
     Recorder, Refusal, SIDES, Side, Step,
@@ -124,6 +125,22 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         // An operator who has chosen a mode for this client needs no advice.
         let missed = self.0.missed_answer(position, refusal);
         missed.filter(|_| !self.0.guard().is_action_chosen())
+    }
+
+    fn remedy(&self, position: usize, refusal: &Refusal) -> Option<Remedy> {
+        self.0.remedy(position, refusal)
+    }
+
+    fn take_notice(&mut self) -> Option<Box<Notice>> {
+        self.0.guard_mut().take_notice()
+    }
+
+    fn ended(&mut self, ending: Ending) {
+        self.0.ended(ending);
+    }
+
+    fn client_paused(&mut self) {
+        self.0.client_paused();
     }
 
     fn library(&self) -> Option<&str> {

@@ -75,6 +75,12 @@ impl StrictBroker {
         true
     }
 
+    /// Acks all unconfirmed publishes in one frame.
+    pub fn confirm_all(&mut self, channel: u16) {
+        let count = self.usable(channel).map_or(0, |its| its.unconfirmed.len());
+        self.confirm(channel, count.saturating_sub(1), true, Outcome::Acked);
+    }
+
     /// Delivers a message to a consumer.
     pub fn deliver(&mut self, channel: u16, pick: usize, size: usize, pieces: usize) {
         let Some(its) = self.usable(channel) else {

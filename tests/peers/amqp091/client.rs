@@ -16,6 +16,8 @@ pub struct StrictClient {
     pub sent: BTreeMap<u32, Sent>,
     /// The outcomes of each publish.
     pub outcomes: BTreeMap<u32, Vec<Outcome>>,
+    /// The nacked publishes that a later ack with `multiple` has covered. amqp091-go reports them as a success.
+    pub overwritten: Vec<u32>,
     /// The numbers of the messages that it was sent.
     pub received: Vec<u32>,
     /// The code and the text of connection.close, and of each channel.close.
@@ -35,6 +37,8 @@ struct ClientChannel {
     published: u64,
     /// The publishes without a confirm, by tag.
     outstanding: BTreeMap<u64, u32>,
+    /// The nacked publishes, by tag.
+    nacked: BTreeMap<u64, u32>,
     /// The deliveries without an acknowledgement.
     unacked: BTreeSet<u64>,
 }
@@ -189,10 +193,9 @@ impl StrictClient {
                     "a return without a publish"
                 );
                 if returned.reply_code == 311 {
-                    assert_eq!(
-                        (&item.properties, &*item.body),
-                        (&Some(properties(number)), &[][..])
-                    );
+                    let headers = long(&mark(self.sent[&number].size));
+                    let marked = [b"\x24\0", &headers[..], &properties(number)[2..]].concat();
+                    assert_eq!((&item.properties, &*item.body), (&Some(marked), &[][..]));
                 }
                 let outcome = Outcome::Returned(returned.reply_code);
                 self.outcomes.entry(number).or_default().push(outcome);
@@ -231,9 +234,18 @@ impl StrictClient {
             its.outstanding.contains_key(&tag),
             "{tag} is not outstanding: {its:?}"
         );
+        if let (Some(&oldest), true, Outcome::Acked) =
+            (its.outstanding.keys().next(), multiple, outcome)
+        {
+            self.overwritten
+                .extend(its.nacked.range(oldest..tag).map(|(_, number)| number));
+        }
         let confirmed = |other: &u64| *other == tag || multiple && *other < tag;
-        for (_, number) in its.outstanding.iter().filter(|(tag, _)| confirmed(tag)) {
+        for (tag, number) in its.outstanding.iter().filter(|(tag, _)| confirmed(tag)) {
             self.outcomes.entry(*number).or_default().push(outcome);
+            if outcome == Outcome::Nacked {
+                its.nacked.insert(*tag, *number);
+            }
         }
         its.outstanding.retain(|tag, _| !confirmed(tag));
     }

@@ -303,7 +303,21 @@ pub fn reason(size: usize) -> String {
 
 /// The basic.return for a refused publish on channel 1.
 pub fn returned(size: usize) -> Vec<u8> {
-    Message::on(1, size).returned(&reason(size), b"\0\0")
+    Message::on(1, size).returned(&reason(size), &only_mark(size))
+}
+
+/// The properties of a returned message that had none.
+pub fn only_mark(size: usize) -> Vec<u8> {
+    [&b"\x20\0"[..], &long(&mark(size))].concat()
+}
+
+/// The header with which sizegate marks a returned message of this size.
+pub fn mark(size: usize) -> Vec<u8> {
+    [
+        &b"\x12x-sizegate-refusedS"[..],
+        &long(size.to_string().as_bytes()),
+    ]
+    .concat()
 }
 
 /// The text of a close because of a publish.

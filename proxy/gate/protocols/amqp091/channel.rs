@@ -1,14 +1,18 @@
 //! One channel: its contents, its closing, and everything that waits on it.
 
-use parsers::amqp091::{Method, MethodId};
+use std::ops::RangeInclusive;
+
+use parsers::amqp091::{Ack, Method, MethodId};
 
 use super::confirms::Confirms;
 use super::consumers::{Consumers, DroppedGet};
+use super::held_nack::{HeldNack, Nack};
 use super::incoming::ContentMethod;
 use super::prefetch::Delivered;
 use super::transaction::{RefusedDelivery, Transaction};
 use crate::contract::{PerSide, Side};
 use crate::guard::Jobs;
+use crate::timer::Timer;
 
 /// The state of a channel.
 #[derive(Debug, Default)]
@@ -26,6 +30,14 @@ pub(super) struct ChannelState {
     pub(super) awaited: u32,
     /// The client's number of the last publish that was nacked.
     pub(super) last_nacked: u64,
+    /// The nack that waits, to find out whether the client waits for it too.
+    pub(super) held_nack: Option<Box<HeldNack>>,
+    /// Whether the client has waited for such a nack.
+    pub(super) awaits_nacks: bool,
+    /// Whether sizegate's close is parked until the broker has confirmed the earlier publishes.
+    pub(super) close_awaits_confirms: bool,
+    /// Ends both of these waits.
+    pub(super) timer: Timer,
     /// The deliveries that the client has not acknowledged, by their tags.
     pub(super) jobs: Jobs,
     /// Which deliveries are acknowledged.
@@ -128,6 +140,8 @@ pub(super) enum Fate {
 pub(super) struct Replies {
     /// To the client.
     pub(super) client: Vec<u8>,
+    /// To the client, on a channel with confirms.
+    pub(super) nack: Option<Nack>,
     /// To the broker: settles the delivery on the client's behalf.
     pub(super) settles: Vec<u8>,
     /// The basic.get that the content answered. It is sent again.
@@ -140,7 +154,16 @@ impl ChannelState {
     /// Whether nothing can be sent to a side on this channel now: a content is on its way to it, which
     /// no other frame may interrupt (AMQP 0-9-1 §4.2.6), or an answer of the broker has to come first.
     pub(super) fn must_wait(&self, to: Side) -> bool {
-        self.contents.of(to.other()).passes() || (to == Side::Client && self.awaited > 0)
+        let awaits_broker = match to {
+            Side::Client => self.awaited > 0,
+            Side::Broker => self.close_awaits_confirms,
+        };
+        self.contents.of(to.other()).passes() || awaits_broker
+    }
+
+    /// Whether the broker has not confirmed all forwarded publishes.
+    pub(super) fn has_unconfirmed(&self) -> bool {
+        matches!(&self.mode, ChannelMode::Confirm(confirms) if !confirms.are_complete())
     }
 
     /// Whether the frames of a side are dropped, because sizegate has closed the channel towards the
@@ -193,14 +216,7 @@ impl ChannelState {
     /// Records a method of the client, which may end jobs.
     pub(super) fn finish_jobs(&mut self, method: &Method<'_>) {
         let tags = match *method {
-            Method::BasicAck(ack) | Method::BasicNack(ack) => {
-                match (ack.multiple, ack.delivery_tag) {
-                    (false, tag) => tag..=tag,
-                    // With `multiple`, the tag 0 stands for all deliveries (AMQP 0-9-1, basic.ack).
-                    (true, 0) => 0..=u64::MAX,
-                    (true, tag) => 0..=tag,
-                }
-            }
+            Method::BasicAck(ack) | Method::BasicNack(ack) => acknowledged(ack),
             Method::BasicReject(reject) => reject.delivery_tag..=reject.delivery_tag,
             Method::Other(id) if BASIC_RECOVER.contains(&id) => 0..=u64::MAX,
             _ => return,
@@ -248,11 +264,22 @@ impl Content {
             Self::Header(Fate::Dropped(replies)) | Self::Body(Fate::Dropped(replies), _) => {
                 let delivery = replies.in_transaction.as_ref();
                 replies.client.len()
+                    + replies.nack.as_ref().map_or(0, |it| it.why.text.len())
                     + replies.settles.len()
                     + delivery.map_or(0, |it| it.consumer.len() + it.why.text.len())
             }
             _ => 0,
         }
+    }
+}
+
+/// The tags of the deliveries that a client's ack or nack is for.
+pub(super) fn acknowledged(ack: Ack) -> RangeInclusive<u64> {
+    match (ack.multiple, ack.delivery_tag) {
+        (false, tag) => tag..=tag,
+        // With `multiple`, the tag 0 stands for all deliveries (AMQP 0-9-1, basic.ack).
+        (true, 0) => 0..=u64::MAX,
+        (true, tag) => 0..=tag,
     }
 }
 

@@ -3,7 +3,7 @@
 //! After a refusal, sizegate closes the channel towards the broker first, and waits for close-ok before
 //! it closes the channel towards the client. Otherwise the client could open the same number again too
 //! early, and the broker would close the connection. Until close-ok, the broker's frames are forwarded,
-//! so no confirm is lost.
+//! and the close itself waits for outstanding confirms (see `waits`).
 
 use parsers::amqp091::{Channel, Method, encode};
 
@@ -14,6 +14,7 @@ use super::connection::Connection;
 use super::refuse::{PRECONDITION_FAILED, close};
 use crate::contract::{Ceiling, PerSide, Side};
 use crate::guard::NackHandling;
+use crate::timer::Timer;
 
 impl Connection {
     /// The client opens a channel. If its number is in use, the broker refuses it.
@@ -48,6 +49,14 @@ impl Connection {
         channel: Channel,
         len: usize,
     ) -> Result<usize, Halt> {
+        // The broker confirms nothing after its own close.
+        if self
+            .channels
+            .get(&channel)
+            .is_some_and(|it| it.close_awaits_confirms)
+        {
+            self.release_close(channel);
+        }
         let Some(state) = self.channels.get_mut(&channel) else {
             return Ok(len);
         };
@@ -68,6 +77,7 @@ impl Connection {
             }
         }
         state.parked = PerSide::default();
+        state.held_nack = None;
         Ok(len)
     }
 
@@ -111,15 +121,20 @@ impl Connection {
         let why = close(PRECONDITION_FAILED, &refused.text, (0, 0));
         let mut frame = Vec::new();
         encode::channel_close(&mut frame, channel, &why);
-        self.send(Side::Broker, channel, &frame);
+        self.release_nack(channel);
         if let Some(state) = self.channels.get_mut(&channel) {
             state.close_state = CloseState::Refused(refused);
+            if state.has_unconfirmed() {
+                (state.close_awaits_confirms, state.timer) = (true, Timer::default());
+                self.waiting.insert(channel);
+            }
             let forgets_confirms =
                 self.guard.nack_handling() == NackHandling::RetriesAndForgetsConfirms;
             if forgets_confirms && matches!(state.mode, ChannelMode::Confirm(_)) {
                 self.lost_confirms.insert(channel);
             }
         }
+        self.send(Side::Broker, channel, &frame);
     }
 
     /// Handles a client's method on a channel that is closed towards the broker. Returns whether it is forwarded.
@@ -134,6 +149,7 @@ impl Connection {
         match (&state.close_state, method) {
             (CloseState::Refused(refused), Method::ChannelClose(_)) => {
                 state.close_state = CloseState::Left(refused.clone());
+                self.release_close(channel);
             }
             (CloseState::AwaitingCloseOk, Method::ChannelClose(_)) => {
                 if let Some(to_send) = self.sides.client.outgoing() {

@@ -9,8 +9,17 @@
 //!     broker  1     2        3  4
 //! That makes three stretches, with the offsets 0, 1 and 3.
 //! ```
+//!
+//! No confirm with `multiple` may cover a nacked number, because amqp091-go would report that publish as a success. So
+//! the broker's "all up to 3" becomes three confirms for the client: up to 1, up to 3, and up to 6. Each names a publish
+//! that is still unconfirmed, because aiormq and php-amqplib reject any other number.
 
 use std::collections::VecDeque;
+
+use parsers::amqp091::Ack;
+
+use super::refuse::single;
+use crate::guard::OpenNumbers;
 
 /// The publishes of a channel in confirm mode.
 #[derive(Debug, Default)]
@@ -19,6 +28,8 @@ pub(super) struct Confirms {
     latest: Forwarded,
     /// Earlier stretches that may have unconfirmed publishes, in order.
     earlier: VecDeque<Forwarded>,
+    /// By the broker's numbers. A fast queue beside a slow one confirms far out of order.
+    unconfirmed: OpenNumbers<(), 1_024>,
 }
 
 /// A stretch of publishes that were forwarded without a refusal between them.
@@ -30,8 +41,6 @@ struct Forwarded {
     last: u64,
     /// What is added to the broker's numbers.
     offset: u64,
-    /// At least the number of unconfirmed ones. It can be too high after a confirm with `multiple`, until the next.
-    open: u64,
 }
 
 impl Confirms {
@@ -39,8 +48,7 @@ impl Confirms {
     #[inline]
     pub(super) fn forward(&mut self) {
         self.latest.last += 1;
-        self.latest.open += 1;
-        self.latest.debug_check();
+        self.unconfirmed.add(self.latest.last, ());
     }
 
     /// Counts a publish that is refused. Returns its number.
@@ -51,12 +59,11 @@ impl Confirms {
                 .is_none_or(|it| it.last <= self.latest.after && it.offset < self.latest.offset),
             "the stretches are in order, each with a larger offset"
         );
-        if self.latest.open > 0 {
+        if self.unconfirmed_of(&self.latest).next().is_some() {
             self.earlier.push_back(self.latest);
         }
         self.latest.after = self.latest.last;
         self.latest.offset += 1;
-        self.latest.open = 0;
         self.published()
     }
 
@@ -65,10 +72,18 @@ impl Confirms {
         self.latest.last + self.latest.offset
     }
 
-    /// Records a confirm for a publish, or for all publishes up to it with `multiple`. Returns the
-    /// client's number. Tag 0 stands for all outstanding publishes.
+    /// Whether the broker has confirmed all forwarded publishes.
+    pub(super) fn are_complete(&self) -> bool {
+        self.unconfirmed.is_empty()
+    }
+
+    /// Records a confirm of the broker. Returns the confirms for the client: those for earlier publishes, and the one
+    /// for the named publish. Tag 0 stands for all outstanding publishes.
+    ///
+    /// `unanswered` is the number of a refused publish whose nack is held back. Later ones are confirmed one by one.
     #[inline]
-    pub(super) fn confirm(&mut self, tag: u64, multiple: bool) -> u64 {
+    pub(super) fn confirm(&mut self, ack: Ack, unanswered: Option<u64>) -> (Vec<Ack>, Ack) {
+        let tag = ack.delivery_tag;
         let at = match tag > self.latest.after {
             true => Some(self.earlier.len()),
             false => self
@@ -77,35 +92,64 @@ impl Confirms {
                 .checked_sub(1),
         };
         let Some(at) = at else {
-            return tag;
+            return (Vec::new(), ack);
         };
-        let stretch = self.earlier.get_mut(at).unwrap_or(&mut self.latest);
-        stretch.open = match multiple {
-            true => stretch.open.min(stretch.last.saturating_sub(tag)),
-            false => stretch.open.saturating_sub((tag <= stretch.last).into()),
+        let stretch = *self.earlier.get(at).unwrap_or(&self.latest);
+        let delivery_tag = tag.saturating_add(stretch.offset);
+        let is_past_nack = unanswered.is_some_and(|nacked| nacked < delivery_tag);
+        let earlier = match ack.multiple && (at > 0 || is_past_nack) {
+            true => self.split(tag, unanswered),
+            false => Vec::new(),
         };
-        stretch.debug_check();
-        let number = tag.saturating_add(stretch.offset);
-        if stretch.open == 0 {
+        self.unconfirmed
+            .finish(if ack.multiple { 0 } else { tag }..=tag);
+        if at < self.earlier.len() && self.unconfirmed_of(&stretch).next().is_none() {
             self.earlier.remove(at);
         }
-        if multiple {
+        if ack.multiple {
             self.earlier.drain(..at);
         }
-        number
+        let multiple = ack.multiple && !is_past_nack;
+        (
+            earlier,
+            Ack {
+                delivery_tag,
+                multiple,
+            },
+        )
+    }
+
+    /// The client's confirms for the publishes before the broker's number `tag`, as far as the confirm for that publish
+    /// may not cover them.
+    #[cold]
+    fn split(&self, tag: u64, unanswered: Option<u64>) -> Vec<Ack> {
+        let mut parts = Vec::new();
+        let stretches = self.earlier.iter().chain([&self.latest]);
+        for stretch in stretches.take_while(|stretch| stretch.after < tag) {
+            let before = self
+                .unconfirmed
+                .within(stretch.after + 1..=stretch.last.min(tag - 1));
+            let mut numbers = before.map(|number| number + stretch.offset);
+            if unanswered.is_some_and(|nacked| nacked <= stretch.after + stretch.offset) {
+                parts.extend(numbers.map(single));
+            } else if stretch.last < tag {
+                let up_to = |delivery_tag| Ack {
+                    delivery_tag,
+                    multiple: true,
+                };
+                parts.extend(numbers.next_back().map(up_to));
+            }
+        }
+        parts
+    }
+
+    fn unconfirmed_of(&self, stretch: &Forwarded) -> impl Iterator<Item = u64> {
+        self.unconfirmed.within(stretch.after + 1..=stretch.last)
     }
 
     /// The memory in bytes that grows with unconfirmed publishes.
     pub(super) fn weight(&self) -> usize {
-        self.earlier.len() * size_of::<Forwarded>()
-    }
-}
-
-impl Forwarded {
-    #[inline]
-    fn debug_check(&self) {
-        debug_assert!(self.after <= self.last, "{self:?}");
-        debug_assert!(self.open <= self.last - self.after, "{self:?}");
+        self.earlier.len() * size_of::<Forwarded>() + self.unconfirmed.weight()
     }
 }
 
@@ -118,12 +162,27 @@ mod tests {
 
     use super::*;
 
+    impl Confirms {
+        /// The client's number for a confirm of the broker.
+        fn number(&mut self, delivery_tag: u64, multiple: bool) -> u64 {
+            self.confirm(
+                Ack {
+                    delivery_tag,
+                    multiple,
+                },
+                None,
+            )
+            .1
+            .delivery_tag
+        }
+    }
+
     #[test]
     fn numbers_are_the_same_until_a_publish_is_refused() {
         let mut confirms = Confirms::default();
         for tag in 1..=1_000 {
             confirms.forward();
-            assert_eq!(confirms.confirm(tag, tag % 3 == 0), tag);
+            assert_eq!(confirms.number(tag, tag % 3 == 0), tag);
         }
         assert_eq!(confirms.weight(), 0);
     }
@@ -136,10 +195,10 @@ mod tests {
         confirms.forward();
         assert_eq!([confirms.refuse(), confirms.refuse()], [4, 5]);
         confirms.forward();
-        assert_eq!(confirms.confirm(3, false), 6);
-        assert_eq!(confirms.confirm(1, false), 1);
-        assert_eq!(confirms.confirm(2, false), 3);
-        assert_eq!(confirms.confirm(0, true), 0, "all of them");
+        assert_eq!(confirms.number(3, false), 6);
+        assert_eq!(confirms.number(1, false), 1);
+        assert_eq!(confirms.number(2, false), 3);
+        assert_eq!(confirms.number(0, true), 0, "all of them");
     }
 
     #[test]
@@ -150,8 +209,8 @@ mod tests {
             confirms.forward();
             confirms.forward();
             let last = 2 * round + 2;
-            assert_eq!(confirms.confirm(last, false), 3 * round + 3);
-            assert_eq!(confirms.confirm(last - 1, false), 3 * round + 2);
+            assert_eq!(confirms.number(last, false), 3 * round + 3);
+            assert_eq!(confirms.number(last - 1, false), 3 * round + 2);
             assert!(confirms.weight() <= 64, "{}", confirms.weight());
         }
     }
@@ -163,18 +222,18 @@ mod tests {
         confirms.forward();
         for tag in 2..=500_000 {
             confirms.forward();
-            assert_eq!(confirms.confirm(tag, false), tag + 1);
+            assert_eq!(confirms.number(tag, false), tag + 1);
         }
-        assert_eq!(confirms.weight(), 0);
+        assert!(confirms.weight() <= 64, "{}", confirms.weight());
         for tag in 500_001..=1_000_000 {
             let refused = confirms.refuse();
             confirms.forward();
-            assert_eq!(confirms.confirm(tag, false), refused + 1);
+            assert_eq!(confirms.number(tag, false), refused + 1);
         }
         assert!(confirms.weight() <= 64, "{}", confirms.weight());
-        assert_eq!(confirms.confirm(1, false), 2);
+        assert_eq!(confirms.number(1, false), 2);
         confirms.forward();
-        assert_eq!(confirms.confirm(1_000_001, true), 1_500_002);
+        assert_eq!(confirms.number(1_000_001, true), 1_500_002);
         assert!(confirms.weight() <= 64, "{}", confirms.weight());
     }
 
@@ -185,9 +244,9 @@ mod tests {
             confirms.forward();
             confirms.refuse();
         }
-        assert_eq!(confirms.confirm(2, false), 3);
-        assert!((1..=3).contains(&confirms.confirm(2, true)));
-        assert_eq!(confirms.confirm(3, false), 5);
+        assert_eq!(confirms.number(2, false), 3);
+        assert!((1..=3).contains(&confirms.number(2, true)));
+        assert_eq!(confirms.number(3, false), 5);
         assert_eq!(confirms.weight(), 0);
     }
 
@@ -231,7 +290,7 @@ mod tests {
             {
                 let which = which.index(outstanding.len());
                 let (&tag, &number) = outstanding.iter().nth(which).expect("one of them");
-                assert_eq!(confirms.confirm(tag, multiple), number);
+                assert_eq!(confirms.number(tag, multiple), number);
                 if multiple {
                     outstanding = outstanding.split_off(&(tag + 1));
                 } else {
@@ -240,7 +299,7 @@ mod tests {
             }
         }
         while let Some((tag, number)) = outstanding.pop_last() {
-            assert_eq!(confirms.confirm(tag, false), number);
+            assert_eq!(confirms.number(tag, false), number);
         }
         assert!(confirms.earlier.len() <= 1, "{confirms:?}");
     }

@@ -11,9 +11,12 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ChannelState;
 use super::leftovers::RefusedContents;
+use super::oversize::Remarks;
 use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
+use super::waits::PendingClose;
 use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::notice::Remedy;
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
@@ -45,16 +48,18 @@ pub(super) struct Connection {
     /// The channels that sizegate has closed, and that the client will reopen without selecting confirms again. At
     /// most one entry for each channel number.
     pub(super) lost_confirms: BTreeSet<Channel>,
-    /// The refusals that the client may miss, with their positions in the current meter, in ascending order.
-    pub(super) missed_answers: Vec<(usize, MissedAnswer)>,
+    /// The remarks on the refusals in the current meter, in their order.
+    pub(super) remarks: Vec<Remarks>,
+    /// The channels on which a nack or a close may wait.
+    pub(super) waiting: BTreeSet<Channel>,
     /// The channels whose transactions hold a refused delivery.
     pub(super) uncommitted: BTreeSet<Channel>,
     /// The nacks since the last forwarded publish.
     pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
     pub(super) address: Vec<u8>,
-    /// The end of the connection, if it has to wait until the broker accepts the client.
-    pub(super) pending_close: Option<(Ending, CloseReason)>,
+    /// The end of the connection, if it has to wait for the broker.
+    pub(super) pending_close: Option<Box<PendingClose>>,
     /// How the connection ends, once that is decided.
     pub(super) ending: Option<Ending>,
     /// Whether the client's open had to wait for a place.
@@ -137,7 +142,8 @@ impl Connection {
             answers_broker: false,
             watches_jobs: false,
             lost_confirms: BTreeSet::new(),
-            missed_answers: Vec::new(),
+            remarks: Vec::new(),
+            waiting: BTreeSet::new(),
             uncommitted: BTreeSet::new(),
             streak: Streak::default(),
             address: Vec::new(),
@@ -150,6 +156,18 @@ impl Connection {
     /// Whether the broker has accepted the client.
     pub(super) fn is_accepted(&self) -> bool {
         self.sides.broker.layer >= Layer::Opened
+    }
+
+    /// Whether the client has sent connection.open.
+    pub(super) fn is_client_open(&self) -> bool {
+        self.sides.client.layer >= Layer::Opened
+    }
+
+    fn remarks_at(&self, position: usize) -> Option<&Remarks> {
+        let at = self
+            .remarks
+            .binary_search_by_key(&position, |it| it.position);
+        self.remarks.get(at.ok()?)
     }
 
     /// Sends frames to a side on an open channel, now or as soon as possible.
@@ -241,10 +259,11 @@ impl FrameHandler for Connection {
     }
 
     fn missed_answer(&self, position: usize, _: &Refusal) -> Option<MissedAnswer> {
-        let at = self
-            .missed_answers
-            .binary_search_by_key(&position, |it| it.0);
-        Some(self.missed_answers.get(at.ok()?)?.1)
+        self.remarks_at(position)?.missed
+    }
+
+    fn remedy(&self, position: usize, _: &Refusal) -> Option<Remedy> {
+        self.remarks_at(position)?.remedy
     }
 
     fn stop_writing(&mut self) {
@@ -328,6 +347,7 @@ impl FrameHandler for Connection {
             return false;
         }
         self.sides.client.stream.abandon_frame();
+        self.release_closes();
         let ending = Ending::by(Side::Client, Reason::Closed);
         self.leave(ending, "The client has left");
         self.sides.broker.owes_close_ok
@@ -345,16 +365,20 @@ impl FrameHandler for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let streak = self.streak.next_tick(&self.guard, now);
-        if self.uncommitted.is_empty() {
-            return streak;
+        let mut next = self.streak.next_tick(&self.guard, now);
+        if !self.uncommitted.is_empty() {
+            next = earliest(next, self.next_blocked_tick(now));
         }
-        earliest(streak, self.next_blocked_tick(now))
+        if !self.waiting.is_empty() || self.pending_close.is_some() {
+            next = earliest(next, self.next_wait_tick(now));
+        }
+        next
     }
 
     fn tick(&mut self, now: Instant) {
         self.streak.tick(now);
         self.close_blocked(now);
+        self.end_waits(now);
     }
 }
 

@@ -13,10 +13,13 @@ use super::channel::{ChannelMode, CloseState, Content, Fate};
 use super::connection::Connection;
 use super::frames::fault;
 use super::handshake::unexpected;
-use super::incoming::{ContentMethod, IncomingContent, look_ahead};
+use super::incoming::{ContentMethod, IncomingContent, body_size, counted_size, look_ahead};
+use super::returned::marked_size;
+use crate::contract::notice::Remedy;
 use crate::contract::{Direction, Meter, Recorder, Side, VerdictKind};
 use crate::guard::{Excess, observe_control};
 use crate::policy::Verdict;
+use crate::settings::amqp091::AmqpSize;
 use crate::walk::{Decision, arrived};
 
 impl Connection {
@@ -50,7 +53,10 @@ impl Connection {
         if !is_free || control > self.guard.ceiling() {
             return false;
         }
-        let size = common.message_size();
+        if common.body_size == 0 && marked_size(common.properties).is_some() {
+            return false;
+        }
+        let size = counted_size(&self.guard, common.message_size(), common.body_size as u64);
         let (consumers, address) = (&state.consumers, &mut self.address);
         if !limits.allow_anywhere(direction, size)
             && method.judge(limits, consumers, common.properties, size, address) != Verdict::Allowed
@@ -86,7 +92,7 @@ impl Connection {
             return self.content_is_due(from, channel, Fate::Passes { uncounted: None }, len);
         }
         let behind = input.get(len..).unwrap_or_default();
-        let (next, size) = match look_ahead(channel, behind) {
+        let (next, content) = match look_ahead(channel, behind) {
             Ok(Some(found)) => found,
             Err(Halt::NeedMore(octets)) if self.guard.may_refuse(from) => {
                 return Err(Halt::NeedMore(len + octets));
@@ -97,7 +103,8 @@ impl Connection {
             from,
             channel,
             method,
-            size,
+            size: counted_size(&self.guard, content.message_size(), content.body_size),
+            body_size: content.body_size,
             header: next,
             octets: behind,
             before: len,
@@ -186,7 +193,8 @@ impl Connection {
                 from,
                 channel,
                 method: ContentMethod::of(&method).ok_or_else(unexpected)?,
-                size: content.message_size(),
+                size: counted_size(&self.guard, content.message_size(), content.body_size),
+                body_size: content.body_size,
                 header: *header,
                 octets: input,
                 before: 0,
@@ -272,6 +280,9 @@ impl Connection {
         self.send_parked(from.other(), channel);
         if is_awaited && let Content::Body(Fate::Dropped(replies), _) = content {
             self.send(Side::Client, channel, &replies.client);
+            if let Some(nack) = replies.nack {
+                self.send_or_hold_nack(channel, nack);
+            }
             if is_open {
                 self.settle(channel, &replies.settles);
                 if let Some(delivery) = replies.in_transaction {
@@ -292,6 +303,11 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
         let (from, method, size) = (incoming.from, incoming.method, incoming.size);
+        if incoming.body_size == 0
+            && let Some(excess) = self.resent_return(incoming)?
+        {
+            return self.refuse(incoming, &excess, Some(Remedy::StopResending), recorder);
+        }
         let (Some(limits), Some(state)) =
             (self.guard.limits(), self.channels.get(&incoming.channel))
         else {
@@ -317,9 +333,15 @@ impl Connection {
         let excess = Excess::of(verdict, size);
         let uncounted = excess.is_none().then_some(size);
         match excess {
-            Some(excess) if excess.is_denied() => return self.refuse(incoming, &excess, recorder),
             Some(excess) => {
-                let refusal = self.report(incoming, &excess, recorder);
+                let by_body = body_size(&self.guard, size, incoming.body_size);
+                let counts_all = self.guard.settings().policy.amqp_size() == AmqpSize::Message;
+                let remedy =
+                    (counts_all && excess.limit.allows(by_body)).then_some(Remedy::CountBody);
+                if excess.is_denied() {
+                    return self.refuse(incoming, &excess, remedy, recorder);
+                }
+                let refusal = self.report(incoming, &excess, remedy, recorder);
                 recorder.over_limit(self.guard.limits(), size, refusal);
             }
             None => {

@@ -35,7 +35,7 @@ impl Connection {
                     "FRAME_ERROR - frame size {size} is larger than configured max size {limit}, set by \
                      --max-control-size"
                 );
-                self.end_if_accepted(side, ending.reason, fault(FRAME_ERROR, text));
+                self.end_for_oversize(side, fault(FRAME_ERROR, text));
             }
             Breach::Login(why) => {
                 // RabbitMQ also answers a refused login with a close, although the connection is not open.
@@ -47,17 +47,6 @@ impl Connection {
                 self.set_ending(ending);
             }
             Breach::Unread => self.set_ending(ending),
-        }
-    }
-
-    /// Ends the connection because of a side. If the broker has not accepted the client yet, the end
-    /// waits until it does.
-    pub(super) fn end_if_accepted(&mut self, side: Side, reason: Reason, why: CloseReason) {
-        let ending = Ending::by(side, reason);
-        if self.sides.client.layer >= Layer::Opened && !self.is_accepted() && side == Side::Client {
-            self.pending_close.get_or_insert((ending, why));
-        } else {
-            self.end(ending, &why);
         }
     }
 
@@ -106,6 +95,7 @@ impl Connection {
 
     fn set_ending(&mut self, ending: Ending) {
         self.ending = Some(ending);
+        self.pending_close = None;
         if !self.is_half_closed() {
             // The contents on all channels are dropped. Only those that were not refused are a loss.
             for side in SIDES {

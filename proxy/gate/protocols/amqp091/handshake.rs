@@ -45,6 +45,12 @@ impl Connection {
     ) -> Result<(), Halt> {
         use Layer as L;
         use Method as M;
+        if from == Side::Client && matches!(method, M::ConnectionClose(_)) {
+            self.release_closes();
+            if !self.sides.broker.stream.to_send.is_empty() {
+                return Err(Halt::Wait);
+            }
+        }
         let layer = match (from, self.sides.of(from).layer, method) {
             (_, _, M::ConnectionClose(close)) => {
                 self.guard.record_close(from, reason(close));
@@ -88,11 +94,8 @@ impl Connection {
         if from == Side::Broker && layer > L::Opened {
             self.guard.end_handshake();
         }
-        if layer == L::Opened
-            && from == Side::Broker
-            && let Some((ending, why)) = self.pending_close.take()
-        {
-            self.end(ending, &why);
+        if layer == L::Opened && from == Side::Broker {
+            self.close_if_confirmed();
         }
         Ok(())
     }

@@ -8,7 +8,9 @@ use parsers::amqp091::{
 use super::Halt;
 use super::consumers::Consumers;
 use crate::contract::{Limits, Side};
+use crate::guard::Guard;
 use crate::policy::{Limit, Verdict};
+use crate::settings::amqp091::AmqpSize;
 use crate::walk::arrived;
 
 /// A method with a content.
@@ -32,6 +34,7 @@ pub(super) struct IncomingContent<'a> {
     pub(super) method: ContentMethod<'a>,
     /// The size of the message in bytes.
     pub(super) size: u64,
+    pub(super) body_size: u64,
     /// The frame of the content header, and the bytes of it that have arrived.
     pub(super) header: FrameHeader,
     pub(super) octets: &'a [u8],
@@ -145,16 +148,31 @@ fn write_address(exchange: &[u8], routing_key: &[u8], address: &mut Vec<u8>) {
     address.extend_from_slice(routing_key);
 }
 
-/// The content header at the front of `input`, and the size of its message. None for another frame: if it is not
+/// The size of a message by `--amqp-size`, from its size with the properties and that of its body.
+#[inline]
+pub(super) fn counted_size(guard: &Guard, whole: u64, body: u64) -> u64 {
+    match guard.settings().policy.amqp_size() {
+        AmqpSize::Message => whole,
+        AmqpSize::Body => body_size(guard, whole, body),
+    }
+}
+
+/// The same for `--amqp-size body`. Properties beyond `--max-control-size` count, or a client could evade the limit by
+/// putting its data into the headers.
+pub(super) fn body_size(guard: &Guard, whole: u64, body: u64) -> u64 {
+    body.max(whole.saturating_sub(guard.ceiling() as u64))
+}
+
+/// The content header at the front of `input`, with its frame. None for another frame: if it is not
 /// allowed there, that is reported when it is read.
 pub(super) fn look_ahead(
     channel: Channel,
     input: &[u8],
-) -> Result<Option<(FrameHeader, u64)>, Halt> {
+) -> Result<Option<(FrameHeader, ContentHeader)>, Halt> {
     let header = arrived(frame_header(input)?)?;
     if header.channel != channel || header.frame_type != FrameType::Header {
         return Ok(None);
     }
     let content = arrived(content_header(&header, input)?)?;
-    Ok(Some((header, content.message_size())))
+    Ok(Some((header, content)))
 }

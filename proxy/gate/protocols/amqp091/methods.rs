@@ -58,6 +58,12 @@ impl Connection {
             state.consumers.request();
         }
         if from == Side::Client {
+            if let (M::BasicAck(ack), Some(held)) = (method, &state.held_nack)
+                && held.is_overtaken_by(*ack)
+            {
+                self.keep_job(channel);
+                return Err(Halt::drop(len));
+            }
             state.finish_jobs(method);
         }
         if let ChannelMode::Tx(transaction) = &mut state.mode
@@ -80,12 +86,8 @@ impl Connection {
                 }
                 state.awaited = state.awaited.saturating_add(u32::from(!no_wait));
             }
-            (Side::Broker, M::BasicAck(ack) | M::BasicNack(ack), Mode::Confirm(confirms)) => {
-                let tag = confirms.confirm(ack.delivery_tag, ack.multiple);
-                self.weigh(channel)?;
-                if tag != ack.delivery_tag {
-                    return Err(self.renumber(input.get(..len).unwrap_or_default(), tag));
-                }
+            (Side::Broker, M::BasicAck(ack) | M::BasicNack(ack), Mode::Confirm(_)) => {
+                self.confirm(channel, *ack, input.get(..len).unwrap_or_default())?;
             }
             (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Box::default()),
             (Side::Client, M::TxCommit, Mode::Tx(transaction)) => transaction.commit(),
@@ -104,15 +106,40 @@ impl Connection {
         Ok(len)
     }
 
-    /// Replaces a confirm by one with the client's number of the publish.
-    fn renumber(&mut self, confirm: &[u8], tag: u64) -> Halt {
-        let stream = &mut self.sides.client.stream;
-        let at = stream.to_send.len() + Ack::DELIVERY_TAG_AT;
-        stream.release(confirm);
-        if let Some(target) = stream.to_send.get_mut(at..at + 8) {
-            target.copy_from_slice(&tag.to_be_bytes());
+    /// Reads an ack or a nack of the broker, and replaces its frame if the client needs other numbers.
+    fn confirm(&mut self, channel: Channel, ack: Ack, frame: &[u8]) -> Result<(), Halt> {
+        let Some(state) = self.channels.get_mut(&channel) else {
+            return Ok(());
+        };
+        let ChannelMode::Confirm(confirms) = &mut state.mode else {
+            return Ok(());
+        };
+        let held = state.held_nack.as_ref().map(|held| held.number());
+        if ack.multiple && held.is_some_and(|held| confirms.published() - held > MAX_PAST_HELD_NACK)
+        {
+            self.release_nack(channel);
+            return self.confirm(channel, ack, frame);
         }
-        Halt::drop(confirm.len())
+        let (earlier, last) = confirms.confirm(ack, held);
+        let is_replaced = !earlier.is_empty() || last != ack;
+        if is_replaced {
+            let stream = &mut self.sides.client.stream;
+            for part in earlier {
+                stream.to_send.extend_from_slice(frame);
+                set_last_confirm(&mut stream.to_send, frame.len(), part);
+            }
+            stream.release(frame);
+            set_last_confirm(&mut stream.to_send, frame.len(), last);
+        }
+        if state.close_awaits_confirms && !state.has_unconfirmed() {
+            self.release_close(channel);
+        }
+        self.weigh(channel)?;
+        self.close_if_confirmed();
+        match is_replaced {
+            true => Err(Halt::drop(frame.len())),
+            false => Ok(()),
+        }
     }
 
     /// Settles a delivery on the client's behalf. In a transaction the frame is kept, because a rollback
@@ -191,3 +218,15 @@ impl Connection {
         self.weigh(channel)
     }
 }
+
+/// Changes the ack or nack of `len` bytes at the end of `out`. All its other bits are kept.
+fn set_last_confirm(out: &mut [u8], len: usize, ack: Ack) {
+    let at = out.len() - len + Ack::DELIVERY_TAG_AT;
+    if let Some([tag @ .., bits]) = out.get_mut(at..at + 9) {
+        tag.copy_from_slice(&ack.delivery_tag.to_be_bytes());
+        *bits = *bits & !1 | u8::from(ack.multiple);
+    }
+}
+
+/// Behind a held nack, each publish is confirmed in a frame of its own. With more of them, the nack is sent instead.
+const MAX_PAST_HELD_NACK: u64 = 1_024;

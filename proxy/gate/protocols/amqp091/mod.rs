@@ -13,6 +13,7 @@ mod content;
 mod ending;
 mod frames;
 mod handshake;
+mod held_nack;
 mod incoming;
 mod leftovers;
 mod methods;
@@ -20,10 +21,12 @@ mod oversize;
 mod paced;
 mod prefetch;
 mod refuse;
+mod returned;
 mod streak;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod waits;
 
 pub use crate::settings::repeats::Repeats;
 

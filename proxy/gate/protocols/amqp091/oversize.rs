@@ -1,38 +1,90 @@
 //! Refuses messages over their limit.
 
-use parsers::amqp091::{Ack, Channel, MethodId, Reject, Return, encode, headers};
+use parsers::amqp091::{Channel, MethodId, Reject, encode, headers};
 
 use super::Halt;
 use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Replies};
 use super::connection::Connection;
+use super::held_nack::Nack;
 use super::incoming::{ContentMethod, IncomingContent};
-use super::refuse::{CONTENT_TOO_LARGE, CloseReason, NOT_ALLOWED, text};
+use super::refuse::{CloseReason, NOT_ALLOWED, single, text};
+use super::returned::{Returned, marked_size};
 use super::transaction::RefusedDelivery;
 use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::{Meter, Reason, Recorder, Refusal, Side};
+use crate::contract::notice::Remedy;
+use crate::contract::{Meter, Recorder, Refusal, Side};
 use crate::guard::{Circumstances, Excess, NackHandling};
 use crate::policy::{Action, OnOversize};
 use crate::settings::repeats::{Attempt, PublisherKey};
 use crate::walk::MAX_TO_SEND;
 
+/// What the log adds to a refusal.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Remarks {
+    /// The position of the refusal in the current meter.
+    pub(super) position: usize,
+    pub(super) missed: Option<MissedAnswer>,
+    pub(super) remedy: Option<Remedy>,
+}
+
 impl Connection {
+    /// The excess of the message that an empty publish stands for, if sizegate has returned it.
+    pub(super) fn resent_return(
+        &mut self,
+        incoming: &IncomingContent<'_>,
+    ) -> Result<Option<Excess>, Halt> {
+        let is_read = incoming.from == Side::Client
+            && self.guard.refuses(Side::Client)
+            && incoming.header.frame_len() <= self.guard.ceiling();
+        let (true, Some(limits), Some(state)) = (
+            is_read,
+            self.guard.limits(),
+            self.channels.get(&incoming.channel),
+        ) else {
+            return Ok(None);
+        };
+        Ok(marked_size(incoming.properties()?).map(|size| {
+            let (_, limit) =
+                incoming
+                    .method
+                    .address_and_limit(limits, &state.consumers, &mut self.address);
+            let excess = Excess {
+                verdict: self.guard.verdict_on_excess(),
+                size,
+                limit: limit.clone(),
+            };
+            // The buffer ends with the slash before the name of a consumer's queue.
+            self.address.pop();
+            excess
+        }))
+    }
+
     /// Refuses a message and drops it.
     #[cold]
     pub(super) fn refuse(
         &mut self,
         incoming: &IncomingContent<'_>,
         excess: &Excess,
+        remedy: Option<Remedy>,
         recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
-        let action = self.action(incoming);
+        let action = self.action(incoming, remedy);
         let properties = match action {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        let refusal = self.report(incoming, excess, recorder);
+        let refusal = self.report(incoming, excess, remedy, recorder);
         recorder.over_limit(self.guard.limits(), incoming.size, refusal);
-        let text = text(incoming.size, &excess.limit);
+        let text = text(excess.size, &excess.limit);
         let close_text = || format!("PRECONDITION_FAILED - {text}");
+        let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
+        let why = || Refused {
+            text: close_text(),
+            failed: match incoming.method {
+                ContentMethod::Publish(_) => (class, id),
+                _ => (0, 0),
+            },
+        };
         let (channel, mut replies) = (incoming.channel, Replies::default());
         match (action, incoming.method) {
             (Action::Close, _) => {
@@ -42,31 +94,28 @@ impl Connection {
                     _ => refused.add_with_method(channel),
                 }
                 let why = CloseReason::new(NOT_ALLOWED, close_text());
-                self.end_if_accepted(incoming.from, Reason::Oversize, why);
+                self.end_for_oversize(incoming.from, why);
                 return Err(Halt::Over);
             }
-            (Action::Detach, method) => {
-                let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
-                let failed = match method {
-                    ContentMethod::Publish(_) => (class, id),
-                    _ => (0, 0),
-                };
-                let text = close_text();
-                self.refuse_channel(channel, Refused { text, failed });
+            (Action::Detach, _) => {
+                self.refuse_channel(channel, why());
             }
             (Action::Reject, ContentMethod::Publish(publish)) => {
                 // Some clients never read a return. Their permitted messages must not wait for that.
                 let owed = &self.sides.client.stream;
                 let is_omitted = owed.is_stalled && owed.to_send.len() > MAX_TO_SEND;
-                if !self.nack(incoming, &mut replies) && !is_omitted {
-                    let returned = Return {
-                        reply_code: CONTENT_TOO_LARGE,
-                        reply_text: text.as_bytes(),
-                        exchange: publish.exchange,
-                        routing_key: publish.routing_key,
+                if let Some(number) = self.count_nack(incoming) {
+                    // There is no basic.return, because aio-pika takes a returned message for a delivered one.
+                    replies.nack = Some(Nack { number, why: why() });
+                } else if !is_omitted {
+                    let (size, reason) = (excess.size, &*text);
+                    let returned = Returned {
+                        publish,
+                        properties,
+                        size,
+                        reason,
                     };
-                    encode::basic_return(&mut replies.client, channel, &returned);
-                    encode::content_header(&mut replies.client, channel, 0, properties);
+                    returned.write(&mut replies.client, channel, self.frame_max);
                 }
             }
             (Action::Reject, ContentMethod::Deliver(deliver)) => {
@@ -82,10 +131,9 @@ impl Connection {
                 }
                 let mode = self.channels.get(&channel).map(|state| &state.mode);
                 if matches!(mode, Some(ChannelMode::Tx(_))) {
-                    let (text, failed) = (close_text(), (0, 0));
                     replies.in_transaction = Some(RefusedDelivery {
                         consumer: deliver.consumer_tag.into(),
-                        why: Refused { text, failed },
+                        why: why(),
                         is_redelivered: deliver.redelivered,
                     });
                 }
@@ -110,9 +158,10 @@ impl Connection {
         &mut self,
         incoming: &IncomingContent<'_>,
         excess: &Excess,
+        remedy: Option<Remedy>,
         meter: &Meter,
     ) -> Refusal {
-        let (action, position) = (self.action(incoming), meter.reports.len());
+        let (action, position) = (self.action(incoming, remedy), meter.reports.len());
         let mode = self
             .channels
             .get(&incoming.channel)
@@ -126,31 +175,30 @@ impl Connection {
             _ => None,
         };
         // Later positions are from an earlier meter.
-        let earlier = self.missed_answers.partition_point(|it| it.0 < position);
-        self.missed_answers.truncate(earlier);
-        self.missed_answers
-            .extend(missed.map(|missed| (position, missed)));
+        let earlier = self.remarks.partition_point(|it| it.position < position);
+        self.remarks.truncate(earlier);
+        if missed.is_some() || remedy.is_some() {
+            self.remarks.push(Remarks {
+                position,
+                missed,
+                remedy,
+            });
+        }
         excess.report(incoming.from, action, Some(&self.address))
     }
 
-    /// Nacks a refused publish. Returns `false` if its channel has no confirms.
-    ///
-    /// There is no basic.return, because aio-pika takes a returned message for a delivered one.
-    fn nack(&mut self, incoming: &IncomingContent<'_>, replies: &mut Replies) -> bool {
+    /// Counts a refused publish, and returns the number for its nack. `None` if its channel has no confirms.
+    fn count_nack(&mut self, incoming: &IncomingContent<'_>) -> Option<u64> {
         if let Some(attempt) = self.attempt(incoming) {
             self.guard.settings().amqp091.note(attempt);
             self.streak = self.streak.with(attempt);
         }
-        let Some(state) = self.channels.get_mut(&incoming.channel) else {
-            return false;
-        };
+        let state = self.channels.get_mut(&incoming.channel)?;
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
-            return false;
+            return None;
         };
         state.last_nacked = confirms.refuse();
-        let nack = single(state.last_nacked);
-        encode::basic_nack(&mut replies.client, incoming.channel, &nack);
-        true
+        Some(state.last_nacked)
     }
 
     /// The details of a refused publish on a channel with confirms. Its publisher may send it again in
@@ -160,7 +208,9 @@ impl Connection {
         let ChannelMode::Confirm(confirms) = &state.mode else {
             return None;
         };
-        let knows = self.sides.client.stream.to_send.is_empty() && state.parked.client.is_empty();
+        let knows = self.sides.client.stream.to_send.is_empty()
+            && state.parked.client.is_empty()
+            && state.held_nack.is_none();
         Some(Attempt {
             client: PublisherKey::of(&self.guard.identity()),
             address: &self.address,
@@ -175,12 +225,12 @@ impl Connection {
     fn properties<'a>(&self, incoming: &IncomingContent<'a>) -> Result<&'a [u8], Halt> {
         let state = self.channels.get(&incoming.channel);
         let is_confirmed = state.is_some_and(|state| matches!(state.mode, ChannelMode::Confirm(_)));
-        let most = match incoming.method {
-            ContentMethod::Publish(_) if !is_confirmed => MOST_RETURNED,
-            ContentMethod::Deliver(_) => self.guard.ceiling(),
-            _ => 0,
+        let is_needed = match incoming.method {
+            ContentMethod::Publish(_) => !is_confirmed,
+            ContentMethod::Deliver(_) => true,
+            ContentMethod::GetOk(_) | ContentMethod::Return => false,
         };
-        if incoming.header.size as usize > most {
+        if !is_needed || incoming.header.size as usize > self.guard.ceiling() {
             return Ok(NONE);
         }
         incoming.properties()
@@ -210,7 +260,7 @@ impl Connection {
     }
 
     /// The action on a message over its limit.
-    pub(super) fn action(&self, incoming: &IncomingContent<'_>) -> Action {
+    fn action(&self, incoming: &IncomingContent<'_>, remedy: Option<Remedy>) -> Action {
         let Some(state) = self.channels.get(&incoming.channel) else {
             return Action::Drop;
         };
@@ -223,6 +273,12 @@ impl Connection {
             OnOversize::Detach => Action::Detach,
             _ if incoming.from == Side::Client && self.needs_close(incoming, state) => {
                 Action::Detach
+            }
+            // The client would publish a second return again too.
+            _ if remedy == Some(Remedy::StopResending)
+                && matches!(state.mode, ChannelMode::Plain) =>
+            {
+                Action::Drop
             }
             _ if state.consumers.is_answered(&incoming.method) => Action::Reject,
             OnOversize::Reject => Action::Drop,
@@ -242,17 +298,7 @@ fn reject(out: &mut Vec<u8>, channel: Channel, delivery_tag: u64) {
     );
 }
 
-/// The fields of an ack or a nack for one message.
-fn single(delivery_tag: u64) -> Ack {
-    Ack {
-        delivery_tag,
-        multiple: false,
-    }
-}
-
 /// The property flags of a content without properties.
 const NONE: &[u8] = &[0, 0];
-/// The maximum length of a content header for which the properties are returned, in bytes.
-const MOST_RETURNED: usize = 4 * 1_024;
 /// The header that RabbitMQ adds to each message of a stream.
 const STREAM_OFFSET: &[u8] = b"x-stream-offset";

@@ -1,6 +1,6 @@
 //! The texts of refusals, and the closes that sizegate sends.
 
-use parsers::amqp091::{Close, Version, encode};
+use parsers::amqp091::{Ack, Close, Version, encode};
 
 use crate::contract::Side;
 use crate::guard::cut;
@@ -19,6 +19,14 @@ pub(super) fn close(reply_code: u16, text: &str, failed: (u16, u16)) -> Close<'_
         reply_code,
         reply_text: text.as_bytes(),
         failed,
+    }
+}
+
+/// The fields of an ack or a nack for one message.
+pub(super) fn single(delivery_tag: u64) -> Ack {
+    Ack {
+        delivery_tag,
+        multiple: false,
     }
 }
 

@@ -2,9 +2,11 @@
 
 use parsers::amqp10::{Edit, Transfer};
 
+use super::answer::Answer;
+use super::head::Announced;
 use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
-use super::refuse::{Cause, OwnFrame, close_for};
+use super::refuse::{Cause, OwnFrame, OwnOutcome, close_for};
 use super::reports::Precision;
 use crate::contract::{Meter, Side};
 use crate::guard::{Circumstances, Escalation, Excess, Guard};
@@ -22,8 +24,8 @@ pub(super) struct Delivery {
     octets: u64,
     /// Payload bytes of the latest frame.
     latest: u32,
-    /// The size that the message announces; 0 if it announces none.
-    announced: u64,
+    /// The size that the message announces.
+    announced: Announced,
     /// Whether the sender has settled it. Once settled, it stays settled (AMQP 1.0 §2.7.5).
     settled: bool,
     /// Whether the sender has aborted it. Some brokers ignore that and process the message, so it is
@@ -43,6 +45,8 @@ pub(super) struct Delivery {
     shortening: u64,
     /// Whether its frames are dropped.
     is_refused: bool,
+    /// Its outcome if it is refused.
+    answer: Answer,
 }
 
 /// Whether the sender of a delivery has deliveries of the same session to settle.
@@ -59,7 +63,7 @@ impl Delivery {
         transfer: &Transfer<'_>,
         second: bool,
         limit: Option<Limit>,
-        announced: u64,
+        announced: Announced,
     ) -> Self {
         Self {
             id,
@@ -81,19 +85,38 @@ impl Delivery {
         self.settled |= self.unsettles();
     }
 
+    /// Whether it is over its limit, or may turn out to be in a later frame than this first one.
+    #[inline]
+    pub(super) fn may_exceed(&self, first: &IncomingTransfer<'_>) -> bool {
+        let is_over = |limit: &Limit| !limit.allows(first.payload_len() as u64);
+        self.limit
+            .as_ref()
+            .is_some_and(|limit| !first.is_last() || is_over(limit))
+    }
+
+    pub(super) fn set_answer(&mut self, answer: Answer) {
+        self.answer = answer;
+    }
+
+    /// Whether its sender must get its outcome before its link or connection is closed, or would send it again.
+    pub(super) fn needs_outcome_first(&self, on_oversize: OnOversize) -> bool {
+        !self.settled && (on_oversize != OnOversize::Detach || self.answer == Answer::Accepted)
+    }
+
     /// The size for the limit: the announced size, or the received size if that is larger. Bytes that
     /// sizegate removes are not counted, and neither is the mark that it adds.
     pub(super) fn size(&self) -> u64 {
         self.octets
-            .max(self.announced)
+            .max(self.announced.size())
             .saturating_sub(self.shortening)
     }
 
     /// The reason for its refusal after this frame, if it is over its limit.
     pub(super) fn cause(&self, transfer: &Transfer<'_>) -> Option<Cause> {
-        let precision = match transfer.more && self.octets >= self.announced {
-            true => Precision::LowerBound,
-            false => Precision::Exact,
+        let precision = match self.announced {
+            _ if !transfer.more => Precision::Exact,
+            Announced::Whole(size) if self.octets < size => Precision::Exact,
+            Announced::Whole(_) | Announced::AtLeast(_) => Precision::LowerBound,
         };
         Some(Cause::too_large(self.size(), precision, self.exceeded()?))
     }
@@ -128,7 +151,7 @@ impl Delivery {
             (_, Some(Escalation::Detach | Escalation::ReturnJobs)) => Action::Detach,
             // The rollback follows at the commit. Until then, the receiver must not keep a part.
             (_, Some(Escalation::RollBack)) if self.received_id.is_some() => Action::Detach,
-            _ if self.settled => Action::Drop,
+            _ if self.settled || self.answer == Answer::Accepted => Action::Drop,
             _ => Action::Reject,
         };
         self.action = Some(action);
@@ -164,7 +187,7 @@ impl Delivery {
 
     /// The announced bytes of a refused delivery that this many further frames will bring.
     pub(super) fn refused_within(&self, frames: u64) -> u64 {
-        let missing = self.announced.saturating_sub(self.octets);
+        let missing = self.announced.size().saturating_sub(self.octets);
         match self.is_refused && !self.is_aborted {
             true => missing.min(frames.saturating_mul(self.latest.into())),
             false => 0,
@@ -182,22 +205,29 @@ impl Delivery {
     pub(super) fn rejection(&self, sender: Side, cause: &Cause) -> Option<OwnFrame> {
         // Without an outcome, the broker keeps the message when the connection closes.
         let stays_queued = sender == Side::Broker && self.action == Some(Action::Close);
-        let outcome = || self.outcome(self.txn_id.clone(), Some(cause.clone()));
+        let outcome = || {
+            let outcome = match self.answer {
+                Answer::Rejected => OwnOutcome::Rejected(cause.clone()),
+                Answer::Undeliverable => OwnOutcome::Undeliverable,
+                Answer::Accepted => OwnOutcome::Accepted,
+            };
+            self.outcome(self.txn_id.clone(), outcome)
+        };
         (!(self.settled || self.is_aborted || stays_queued)).then(outcome)
     }
 
     /// The outcome for the broker, if the client receives the delivery settled.
     pub(super) fn acceptance(&self) -> Option<OwnFrame> {
         let is_due = self.is(How::Restored) && !self.settled && !self.is_aborted;
-        is_due.then(|| self.outcome(None, None))
+        is_due.then(|| self.outcome(None, OwnOutcome::Accepted))
     }
 
-    fn outcome(&self, txn_id: Option<Box<[u8]>>, cause: Option<Cause>) -> OwnFrame {
+    fn outcome(&self, txn_id: Option<Box<[u8]>>, outcome: OwnOutcome) -> OwnFrame {
         OwnFrame::Outcome {
             id: self.id,
             settled: !self.second,
             txn_id,
-            cause,
+            outcome,
         }
     }
 
@@ -214,7 +244,7 @@ impl Delivery {
             edit: Some(edit),
             address: None,
         })));
-        self.outcome(None, Some(cause))
+        self.outcome(None, OwnOutcome::Rejected(cause))
     }
 
     /// The changes to the current frame.

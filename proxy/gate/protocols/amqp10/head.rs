@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use parsers::Parsed;
 use parsers::amqp10::{Descriptor, FrameHeader, frame_header, message_size, performative};
+use parsers::internal::size_before_body;
 
 use super::Halt;
 use super::incoming::IncomingTransfer;
@@ -17,44 +18,72 @@ pub(super) struct MessageHead<'a> {
     pub(super) payload: Cow<'a, [u8]>,
     /// Payload bytes in the frames that were read.
     pub(super) len: usize,
-    /// The announced size; 0 if there is none.
-    pub(super) size: u64,
+    pub(super) size: Announced,
+}
+
+/// The size that the first sections of a message announce.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Announced {
+    /// Up to the end of its first body section.
+    Whole(u64),
+    /// The body begins beyond the bytes that were read, for example behind a huge property.
+    AtLeast(u64),
+}
+
+impl Default for Announced {
+    fn default() -> Self {
+        Self::AtLeast(0)
+    }
+}
+
+impl Announced {
+    pub(super) fn size(self) -> u64 {
+        let (Self::Whole(size) | Self::AtLeast(size)) = self;
+        size
+    }
 }
 
 /// Reads the first sections of a delivery, up to `ceiling` bytes and as many frames as the sender may
-/// send now. The size is 0 if these do not contain it.
+/// send now.
 pub(super) fn head<'a>(
     incoming: &IncomingTransfer<'a>,
     ceiling: usize,
     frames: i64,
 ) -> Result<MessageHead<'a>, Halt> {
-    let (payload, len) = (incoming.payload(), incoming.payload_len());
-    let known = |size| {
-        let payload = Cow::Borrowed(payload);
-        Ok(MessageHead { payload, len, size })
-    };
+    let (mut payload, mut len) = (Cow::Borrowed(incoming.payload()), incoming.payload_len());
     // Messages of another format are not AMQP 1.0 messages (§3.2.16).
     if incoming.is_last() || incoming.transfer.message_format.unwrap_or(0) != 0 {
-        return known(0);
+        let size = Announced::default();
+        return Ok(MessageHead { payload, len, size });
     }
-    match message_size(payload) {
-        Parsed::Value(size) => known(size.unwrap_or(0)),
-        Parsed::NeedMore(octets) if octets > ceiling => known(0),
+    let whole = match message_size(&payload) {
+        Parsed::Value(size) => size,
+        Parsed::NeedMore(octets) if octets > ceiling => None,
         Parsed::NeedMore(octets) if octets <= len => {
-            Err(Halt::NeedMore(incoming.transfer.payload_at + octets))
+            return Err(Halt::NeedMore(incoming.transfer.payload_at + octets));
         }
-        Parsed::NeedMore(_) if payload.len() < len => Err(Halt::NeedMore(incoming.len())),
-        Parsed::NeedMore(_) => spread(incoming, ceiling, frames)?.map_or_else(|| known(0), Ok),
-    }
+        Parsed::NeedMore(_) if payload.len() < len => return Err(Halt::NeedMore(incoming.len())),
+        Parsed::NeedMore(_) => {
+            let size = spread(incoming, payload.to_mut(), ceiling, frames)?;
+            len = payload.len();
+            size
+        }
+    };
+    let size = whole.map_or_else(
+        || Announced::AtLeast(size_before_body(&payload)),
+        Announced::Whole,
+    );
+    Ok(MessageHead { payload, len, size })
 }
 
-/// Joins the payload of several frames. `None` if the missing frames are not to be waited for.
-fn spread<'a>(
-    incoming: &IncomingTransfer<'a>,
+/// Appends the payload of further frames until it contains the size. `None` if the missing frames are not to be waited
+/// for.
+fn spread(
+    incoming: &IncomingTransfer<'_>,
+    payload: &mut Vec<u8>,
     ceiling: usize,
     frames: i64,
-) -> Result<Option<MessageHead<'a>>, Halt> {
-    let mut payload = incoming.payload().to_vec();
+) -> Result<Option<u64>, Halt> {
     let (mut at, mut left) = (incoming.len(), frames);
     loop {
         let frame = incoming.input.get(at..).unwrap_or_default();
@@ -93,13 +122,10 @@ fn spread<'a>(
             continue;
         }
         payload.extend_from_slice(frame.get(transfer.payload_at..).unwrap_or_default());
-        let len = payload.len();
-        let size = match message_size(&payload) {
-            Parsed::Value(size) => size.unwrap_or(0),
-            Parsed::NeedMore(_) if transfer.more => continue,
-            Parsed::NeedMore(_) => len as u64,
-        };
-        let payload = Cow::Owned(payload);
-        return Ok(Some(MessageHead { payload, len, size }));
+        match message_size(payload) {
+            Parsed::Value(size) => return Ok(size),
+            Parsed::NeedMore(_) if transfer.more => {}
+            Parsed::NeedMore(_) => return Ok(Some(payload.len() as u64)),
+        }
     }
 }

@@ -8,6 +8,7 @@
 //! A `connection` reads frames and passes each to its `session`, which owns windows and delivery-ids. A
 //! `link` owns its limit and its credit, and a `delivery` its size and its verdict.
 
+mod answer;
 mod connection;
 mod credit;
 mod delivery;

@@ -8,6 +8,7 @@ use parsers::amqp10::{
     AmqpError, Channel, Close, Detach, Disposition, End, Flow, Handle, InfoValue, Outcome, Role,
     condition,
 };
+use parsers::internal::undeliverable_state;
 
 use super::reports::Precision;
 use super::translate::IdRun;
@@ -25,8 +26,7 @@ pub(super) enum OwnFrame {
         settled: bool,
         /// Its transaction.
         txn_id: Option<Box<[u8]>>,
-        /// Why it is rejected; none if it is accepted.
-        cause: Option<Cause>,
+        outcome: OwnOutcome,
     },
     /// The sender's settlement of these delivery-ids of the receiver.
     Settled(IdRun),
@@ -38,6 +38,15 @@ pub(super) enum OwnFrame {
     End(Cause),
 }
 
+/// An outcome that sizegate sends.
+#[derive(Clone, Debug)]
+pub(super) enum OwnOutcome {
+    Accepted,
+    Rejected(Cause),
+    /// `modified`, so that the broker offers the message only to other links.
+    Undeliverable,
+}
+
 impl OwnFrame {
     /// Appends the encoded frame.
     pub(super) fn write(&self, channel: Channel, out: &mut Vec<u8>) {
@@ -46,11 +55,16 @@ impl OwnFrame {
                 id,
                 settled,
                 txn_id,
-                cause,
+                outcome,
             } => {
-                let (mut state, error) = (Vec::new(), cause.as_ref().map(Cause::error));
-                let outcome = error.map_or(Outcome::Accepted, Outcome::Rejected);
-                encode::state(&mut state, &outcome, txn_id.as_deref());
+                let (mut state, txn_id) = (Vec::new(), txn_id.as_deref());
+                match outcome {
+                    OwnOutcome::Accepted => encode::state(&mut state, &Outcome::Accepted, txn_id),
+                    OwnOutcome::Rejected(cause) => {
+                        encode::state(&mut state, &Outcome::Rejected(cause.error()), txn_id)
+                    }
+                    OwnOutcome::Undeliverable => undeliverable_state(&mut state, txn_id),
+                }
                 let mut one = of_run(Role::Receiver, (*id, *id));
                 (one.settled, one.state) = (*settled, Some(&state[..]));
                 encode::disposition(out, channel, &one);

@@ -35,7 +35,7 @@ impl FailedTransactions {
     pub(super) fn add(&mut self, txn_id: &[u8], cause: &Cause) {
         self.causes
             .entry(key(txn_id).into())
-            .or_insert_with(|| cause.rollback());
+            .or_insert_with(|| cause.clone());
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -90,7 +90,9 @@ impl FailedTransactions {
 }
 
 fn detach_for(cause: Option<&Cause>) -> Request {
-    cause.cloned().map_or(Request::Forward, Request::Detach)
+    cause
+        .map(Cause::rollback)
+        .map_or(Request::Forward, Request::Detach)
 }
 
 /// The part of a txn-id that is kept. A valid one has at most 32 bytes (AMQP 1.0 §4.5.4).

@@ -4,20 +4,23 @@
 
 use std::time::Instant;
 
+use super::advertised::LongDelivery;
 use super::aliases::ReceiverAlias;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
 use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{PACKET_TOO_LARGE, PendingClose};
 use super::packets::Fault;
+use super::paho_java::PahoJava;
 use super::peer::Peer;
-use super::pings::Pings;
+use super::pings::{PINGRESP, Pings};
 use super::refuse::{Answer, Answers};
 use super::{Halt, VhostSource};
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
+use crate::timer::earliest;
 use crate::walk::{self, Decision, FrameHandler, Leftover};
 
 /// The gate of one MQTT connection.
@@ -46,6 +49,13 @@ pub(super) struct Connection {
     pub(super) delivery_refusal: DeliveryRefusal,
     /// The Maximum Packet Size that was advertised to the client.
     pub(super) advertised: Option<u32>,
+    /// A longer delivery becomes the `long_delivery`. It is sizegate's own advertised size until then, or `u32::MAX`.
+    pub(super) watched_from: u32,
+    pub(super) long_delivery: Option<Box<LongDelivery>>,
+    /// Whether the client has paused before its CONNECT.
+    pub(super) has_paused: bool,
+    /// Set if the client seems to be Paho Java 3.
+    pub(super) paho_java: Option<Box<PahoJava>>,
 }
 
 /// The state of a connection.
@@ -93,6 +103,10 @@ impl Connection {
             pending_close: None,
             delivery_refusal: DeliveryRefusal::default(),
             advertised: None,
+            watched_from: u32::MAX,
+            long_delivery: None,
+            has_paused: false,
+            paho_java: None,
         }
     }
 
@@ -288,11 +302,49 @@ impl FrameHandler for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        self.answers.next_tick(now)
+        let mut next = self.answers.next_tick(now);
+        if let Some(delivery) = &mut self.long_delivery {
+            next = earliest(next, delivery.next_tick(now));
+        }
+        let keep_alive = &mut self.sides.client.walk.keep_alive;
+        if let Some(paho) = &mut self.paho_java {
+            if keep_alive.take_sent() {
+                paho.sent(now);
+            }
+            next = earliest(
+                next,
+                keep_alive
+                    .period()
+                    .and_then(|period| paho.next_tick(period)),
+            );
+        }
+        next
     }
 
     fn tick(&mut self, now: Instant) {
         self.answers.tick(now);
+        self.long_delivery.take_if(|it| it.is_survived(now));
+        let client = &mut self.sides.client.walk;
+        if let (Some(paho), Some(period)) = (&mut self.paho_java, client.keep_alive.period())
+            && paho.take_due(period, now)
+            && matches!(self.stage, Stage::Connected { .. })
+            && self.pending_close.is_none()
+        {
+            client.to_send.extend_from_slice(PINGRESP);
+        }
+    }
+
+    fn ended(&mut self, ending: Ending) {
+        let has_left = ending.side == Some(Side::Client)
+            && matches!(ending.reason, Reason::Closed | Reason::Reset);
+        if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
+            self.guard.stop_advertising();
+            self.guard.notify(delivery.notice());
+        }
+    }
+
+    fn client_paused(&mut self) {
+        self.has_paused = true;
     }
 }
 

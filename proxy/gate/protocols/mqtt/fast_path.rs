@@ -30,14 +30,17 @@ impl Connection {
             // The observer asks for all messages, also for empty ones.
             return 0;
         }
+        let longest = match from {
+            Side::Client => u32::MAX,
+            Side::Broker => client.maximum_packet_size.min(self.watched_from),
+        };
         let mut rest = input;
         while let Some(packet) = common_publish(version, rest)
             && let Some(behind) = rest.get(packet.packet_len..)
         {
             let len = packet.packet_len;
             let size = counts.of(len, len - packet.header_len, packet.payload_len);
-            let fits = from == Side::Client || client.takes(len);
-            if !fits || size > largest {
+            if len > longest as usize || size > largest {
                 break;
             }
             meter.message(direction, VerdictKind::Allowed, size);

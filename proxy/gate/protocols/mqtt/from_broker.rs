@@ -3,7 +3,7 @@
 //! CONNACK advertises the limit as Maximum Packet Size, which applies to every packet. With a limit that is smaller
 //! than a SUBSCRIBE, a client that respects it cannot subscribe.
 
-use parsers::internal::has_shared_subscriptions;
+use parsers::internal::{has_shared_subscriptions, server_reference};
 use parsers::mqtt::{
     FixedHeader, PacketType, Version, assigned_client_id, maximum_packet_size, packet_len,
     server_keep_alive, with_maximum_packet_size,
@@ -14,6 +14,7 @@ use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{disconnect_reason, refusal_reason};
 use super::packets::{reason_code, two_octets};
 use super::{Halt, MessageSize};
+use crate::contract::notice::Notice;
 use crate::contract::{Direction, Meter, Side};
 
 impl Connection {
@@ -37,6 +38,9 @@ impl Connection {
             _ => {}
         }
         let len = header.packet_len();
+        if let Some(USE_ANOTHER_SERVER | SERVER_MOVED) = answer.map(|[_, code]| code).or(reason) {
+            self.note_server_reference(header, packet)?;
+        }
         let limit = self.guard.streamed_ceiling(len);
         self.guard.control(Side::Broker, len, limit, meter)?;
         match header.packet_type {
@@ -51,6 +55,22 @@ impl Connection {
             self.disconnected(Side::Broker, disconnect_reason(reason));
         }
         Ok(len)
+    }
+
+    /// A client that follows a Server Reference may bypass sizegate.
+    #[cold]
+    fn note_server_reference(&mut self, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
+        let len = header.packet_len();
+        if len <= self.guard.ceiling()
+            && let Some(reference) =
+                server_reference(header, packet.get(..len).ok_or(Halt::NeedMore(len))?)
+        {
+            let reference = String::from_utf8_lossy(reference);
+            let addresses = reference.split_whitespace().map(str::to_owned);
+            self.guard
+                .notify(Notice::OtherAddresses(addresses.collect()));
+        }
+        Ok(())
     }
 
     /// The broker's answer to the CONNECT: acknowledge flags, return code, and properties.
@@ -90,7 +110,7 @@ impl Connection {
                 && let Some(lowered) =
                     with_maximum_packet_size(header, whole, ceiling).filter(takes)
             {
-                self.advertised = Some(ceiling);
+                (self.advertised, self.watched_from) = (Some(ceiling), ceiling);
                 result = Err(Halt::replace(len, lowered, 0));
             } else {
                 self.advertised = own;
@@ -113,6 +133,10 @@ impl Connection {
         // A bridge skips larger messages but counts them as in flight, until it stands still.
         let is_told = self.client.as_ref().is_some_and(|it| !it.is_bridge);
         let limits = self.guard.advertised_limits().filter(|_| is_told)?;
+        if self.guard.has_stopped_advertising() {
+            // Paho Java, which pauses before its CONNECT, keeps the last size until a CONNACK names another.
+            return self.has_paused.then_some(MAX_ADVERTISED);
+        }
         let limit = limits.largest(Direction::ToBroker).size.0;
         let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;
         let size = match self.guard.settings().mqtt.message_size {
@@ -130,6 +154,9 @@ impl Connection {
 }
 
 const SESSION_PRESENT: u8 = 0x01;
+/// The reason codes of a redirect (MQTT 5.0 §4.11).
+const USE_ANOTHER_SERVER: u8 = 0x9C;
+const SERVER_MOVED: u8 = 0x9D;
 
 /// paho takes a CONNACK with a larger Maximum Packet Size for malformed, and cannot connect. Such a limit is left out
 /// and not rounded down, which would forbid packets within the limit.

@@ -9,6 +9,7 @@ use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
 use super::ending::disconnect_reason;
 use super::packets::{Fault, packet_id, reason_code};
+use super::paho_java::PahoJava;
 use crate::contract::{Direction, Meter, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
@@ -28,7 +29,7 @@ impl Connection {
         match header.packet_type {
             P::Connect => return Err(Halt::Malformed(Fault::SecondConnect)),
             P::Pubrel => self.pubrel(Side::Client, header, packet)?,
-            P::Puback | P::Pubrec if self.answers_broker => {
+            P::Puback | P::Pubrec if self.answers_broker || self.long_delivery.is_some() => {
                 acknowledged = packet_id(header, packet)?;
             }
             P::Subscribe
@@ -47,8 +48,18 @@ impl Connection {
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
         }
+        if let Some(delivery) = &self.long_delivery {
+            let is_unharmed = header.packet_type == P::Pingreq
+                || header.packet_type == P::Disconnect && reason < 0x80;
+            if is_unharmed || acknowledged.is_some_and(|id| delivery.is_acknowledged_by(id)) {
+                self.long_delivery = None;
+            }
+        }
         match header.packet_type {
             P::Pubrel => self.answers.forwarded(),
+            P::Pingreq if self.paho_java.as_mut().is_some_and(|it| it.requested()) => {
+                self.pings.requested_earlier()
+            }
             P::Pingreq => self.pings.requested(),
             P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
             _ => {}
@@ -121,6 +132,11 @@ impl Connection {
         self.answers_broker =
             self.guard.settings().may_change || client.can_lose_messages(&self.guard);
         self.sides.client.has_aliases = true;
+        let may_delay =
+            self.guard.settings().may_change || self.guard.settings().policy.quotas().is_some();
+        if may_delay && PahoJava::has_sent(version, &connect, self.has_paused) {
+            self.paho_java = Some(Box::default());
+        }
         self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));
         self.guard.admitted(Side::Client, packet.len(), recorder);

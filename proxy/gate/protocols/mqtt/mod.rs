@@ -4,6 +4,7 @@
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
 //! The receiver checks whether a packet is valid, and the policy holds the limits.
 
+mod advertised;
 mod aliases;
 mod broker_acks;
 mod client;
@@ -18,6 +19,7 @@ mod outstanding;
 mod paced;
 mod packet_ids;
 mod packets;
+mod paho_java;
 mod peer;
 mod pings;
 mod publish;

@@ -42,6 +42,9 @@ impl PacedHandler for Connection {
     }
 
     fn reassure_client(&mut self) {
+        if let Some(paho) = &mut self.paho_java {
+            return paho.may_be_unread();
+        }
         self.pings.may_be_unread();
         self.sides.client.walk.keep_alive.dropped();
     }

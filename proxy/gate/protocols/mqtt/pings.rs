@@ -20,6 +20,11 @@ impl Pings {
         self.awaited = self.awaited.saturating_add(1);
     }
 
+    /// Records a PINGREQ of the client that sizegate has answered before it was read.
+    pub(super) fn requested_earlier(&mut self) {
+        self.surplus = self.surplus.saturating_add(1);
+    }
+
     /// Records that a PINGREQ of the client may be among bytes that are not read.
     pub(super) fn may_be_unread(&mut self) {
         self.awaited = self.awaited.max(1);
@@ -51,4 +56,4 @@ impl Pings {
 }
 
 const PINGREQ: &[u8] = &[0xC0, 0];
-const PINGRESP: &[u8] = &[0xD0, 0];
+pub(super) const PINGRESP: &[u8] = &[0xD0, 0];

@@ -8,6 +8,7 @@ use std::num::NonZeroU16;
 use parsers::mqtt::{FixedHeader, Publish, QoS, publish_head};
 
 use super::Halt;
+use super::advertised::LongDelivery;
 use super::aliases::ReceiverAlias;
 use super::connection::Connection;
 use super::from_broker::LONGEST_PACKET;
@@ -64,7 +65,7 @@ impl Connection {
             unfinished.begin();
             unfinished.end(direction, size, LastFrame::Partial, recorder);
         }
-        self.passes(from, publish);
+        self.passes(head);
         Ok(len)
     }
 
@@ -123,7 +124,7 @@ impl Connection {
                 return Err(self.too_large(from, excess.text()));
             }
             None => {
-                self.passes(from, publish);
+                self.passes(head);
                 if let Some(alias) = alias.filter(|_| is_alias_unknown) {
                     return Err(self.repair(head, alias, recorder));
                 }
@@ -159,7 +160,16 @@ impl Connection {
 
     /// Records that a PUBLISH is forwarded.
     #[inline]
-    fn passes(&mut self, from: Side, publish: &Publish<'_>) {
+    fn passes(&mut self, head: &PublishHead<'_>) {
+        let (from, publish, len) = (head.from, head.publish, head.header.packet_len());
+        if from == Side::Broker && len > self.watched_from as usize {
+            let advertised = std::mem::replace(&mut self.watched_from, u32::MAX);
+            self.long_delivery = Some(Box::new(LongDelivery::new(
+                len,
+                advertised as usize,
+                publish.qos,
+            )));
+        }
         if let QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) = publish.qos {
             // The identifier is in use again, and now the receiver knows it (MQTT 5.0 §4.3.3).
             self.sides.of_mut(from).refused.remove(id);

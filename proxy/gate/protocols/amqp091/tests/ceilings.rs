@@ -112,6 +112,7 @@ fn rejects_that_are_kept_count_towards_the_same_ceiling() {
 #[test]
 fn a_client_is_not_read_while_many_answers_wait_for_the_end_of_a_content() {
     let mut gate = confirming(Terms::DEFAULT);
+    gate.forwards(Client, consume(1, "c", true, true));
     let delivery = Message::on(1, 50);
     gate.forwards(Broker, delivery.deliver_head());
     let mut count = 0;

@@ -6,9 +6,10 @@ use super::*;
 fn refused() -> TestGate {
     let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Detach));
     gate.forwards(Client, publish(10));
-    let message = Message::on(1, 101);
-    gate.drops(Client, message.publish());
-    gate.converts(Client, message.header(), refused_for_broker(101));
+    gate.drops(Client, Message::on(1, 101).publish_head());
+    // The confirm is late.
+    gate.tick();
+    gate.sends(Broker, refused_for_broker(101));
     gate
 }
 

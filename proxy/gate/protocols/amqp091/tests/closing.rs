@@ -27,6 +27,7 @@ fn a_message_over_the_limit_closes_the_connection_at_its_content_header() {
     ] {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Close));
         gate.forwards(Client, publish(100));
+        gate.forwards(Broker, ack(1, 1, false));
         gate.drops(from, method);
         gate.converts(from, message.header(), close(530, &text));
         gate.sends(from, close(530, &text));

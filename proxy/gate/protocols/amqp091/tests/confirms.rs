@@ -29,6 +29,59 @@ fn confirms_have_the_numbers_of_the_client() {
 }
 
 #[test]
+fn no_cumulative_confirm_covers_a_nacked_publish() {
+    let mut gate = confirming(Terms::DEFAULT);
+    for size in [10, 10, 10, 101, 10, 101, 101, 10, 10] {
+        gate.feed(Client, &publish(size));
+    }
+    gate.sent_to(Client);
+    gate.forwards(Broker, ack(1, 3, false));
+    // Each part names a publish that has no confirm yet.
+    let parts = [2, 5, 9].map(|tag| ack(1, tag, true));
+    gate.converts(Broker, ack(1, 6, true), parts.concat());
+}
+
+#[test]
+fn a_close_for_a_message_follows_the_confirms_of_earlier_ones() {
+    for (on_oversize, to_broker) in [
+        (OnOversize::Detach, refused_for_broker(101)),
+        (OnOversize::Close, close(530, &closed(101))),
+    ] {
+        let waiting = || {
+            let mut gate = confirming(Terms::DEFAULT.on_oversize(on_oversize));
+            gate.forwards(Client, publish(10).repeat(2));
+            gate.drops(Client, publish(101));
+            gate.forwards(Broker, ack(1, 2, false));
+            gate.sends_nothing();
+            gate
+        };
+        let mut gate = waiting();
+        gate.feed(Broker, &ack(1, 1, true));
+        assert!(gate.sent_to(Client).starts_with(&ack(1, 1, true)));
+        gate.sends(Broker, &to_broker);
+
+        let mut gate = waiting();
+        assert_eq!(gate.next_tick().map(|wait| wait.as_secs()), Some(2));
+        gate.tick();
+        gate.sends(Broker, &to_broker);
+    }
+}
+
+#[test]
+fn a_close_stops_waiting_for_confirms_when_the_client_closes() {
+    let bye = close(200, "bye");
+    for (input, behind) in [
+        (channel_close(1, 200, "bye", false), &[][..]),
+        (bye.clone(), &bye),
+    ] {
+        let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Detach));
+        gate.forwards(Client, publish(10));
+        gate.drops(Client, publish(101));
+        gate.converts(Client, input, [&refused_for_broker(101), behind].concat());
+    }
+}
+
+#[test]
 fn publishes_are_counted_from_the_first_confirm_select() {
     let mut gate = opened(Terms::DEFAULT);
     for _ in 0..2 {

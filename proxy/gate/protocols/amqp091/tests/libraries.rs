@@ -2,28 +2,6 @@
 
 use super::*;
 
-/// A gate for a client with this library. Channel 1 has confirms, and channel 2 has none.
-fn announcing(terms: Terms, product: &str, version: &str) -> TestGate {
-    let mut gate = new(terms);
-    let product = [&b"\x07productS"[..], &long(product.as_bytes())].concat();
-    let version = [&b"\x0Fproduct_versionS"[..], &long(version.as_bytes())].concat();
-    gate.forwards(Client, HEADER);
-    gate.forwards(Broker, start());
-    gate.forwards(
-        Client,
-        start_ok_with(&[product, version].concat(), "PLAIN", b"\0alice\0secret"),
-    );
-    gate.forwards(Broker, tune(0, 0));
-    gate.forwards(Client, [tune_ok(0, 0), open()].concat());
-    gate.forwards(Broker, open_ok());
-    gate.forwards(
-        Client,
-        [channel_open(1), channel_open(2), confirm_select(1, true)].concat(),
-    );
-    gate.forwards(Broker, [channel_open_ok(1), channel_open_ok(2)].concat());
-    gate
-}
-
 #[test]
 fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
     let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);

@@ -11,6 +11,7 @@ mod malformed;
 mod receiving;
 mod recorded;
 mod refusals;
+mod returns;
 mod schedule;
 mod sizes;
 mod transactions;
@@ -63,5 +64,27 @@ fn confirming(terms: Terms) -> TestGate {
     let mut gate = opened(terms);
     gate.forwards(Client, confirm_select(1, false));
     gate.forwards(Broker, confirm_select_ok(1));
+    gate
+}
+
+/// A gate for a client with this library. Channel 1 has confirms, and channel 2 has none.
+fn announcing(terms: Terms, product: &str, version: &str) -> TestGate {
+    let mut gate = new(terms);
+    let product = [&b"\x07productS"[..], &long(product.as_bytes())].concat();
+    let version = [&b"\x0Fproduct_versionS"[..], &long(version.as_bytes())].concat();
+    gate.forwards(Client, HEADER);
+    gate.forwards(Broker, start());
+    gate.forwards(
+        Client,
+        start_ok_with(&[product, version].concat(), "PLAIN", b"\0alice\0secret"),
+    );
+    gate.forwards(Broker, tune(0, 0));
+    gate.forwards(Client, [tune_ok(0, 0), open()].concat());
+    gate.forwards(Broker, open_ok());
+    gate.forwards(
+        Client,
+        [channel_open(1), channel_open(2), confirm_select(1, true)].concat(),
+    );
+    gate.forwards(Broker, [channel_open_ok(1), channel_open_ok(2)].concat());
     gate
 }

@@ -47,29 +47,6 @@ fn properties_count_towards_the_size_of_a_message() {
 }
 
 #[test]
-fn a_returned_message_has_its_properties_unless_they_are_long() {
-    let terms = Terms::DEFAULT.max_control_size(10_000);
-    let mut gate = opened_with(terms, 0, 0);
-    for (len, is_returned) in [(4_084, true), (4_085, false)] {
-        // The first flag is that of the headers.
-        let properties = [b"\x20\0".to_vec(), vec![b'h'; len - 2]].concat();
-        let message = Message {
-            exchange: "events",
-            routing_key: "eu.paid",
-            ..Message::on(1, 101)
-        };
-        let content = [message.header_with(&properties), message.body_in(50)].concat();
-        gate.drops(Client, [message.publish(), content].concat());
-        let properties = if is_returned {
-            &properties[..]
-        } else {
-            b"\0\0"
-        };
-        gate.sends(Client, message.returned(&reason(101 + len - 2), properties));
-    }
-}
-
-#[test]
 fn a_refusal_closes_the_channel_of_a_transaction() {
     let mut gate = confirming(Terms::DEFAULT);
     for channel in [1, 2] {
@@ -156,7 +133,7 @@ fn a_limit_depends_on_the_exchange_the_routing_key_and_the_names_of_the_client()
             "message size {} is larger than configured max size {limit}, set by --limit {rule}",
             limit + 1
         );
-        gate.sends(Client, over.returned(&text, b"\0\0"));
+        gate.sends(Client, over.returned(&text, &only_mark(limit + 1)));
         let Some(Report::Refused(refusal)) = gate.meter.reports.last() else {
             panic!("no refusal");
         };
@@ -176,7 +153,10 @@ fn a_long_rule_is_cut_so_that_the_reason_fits_a_short_string() {
     gate.drops(Client, publish(4_000));
     let flag = &format!("--limit {rule}")[..128];
     let text = reason(4_000).replace("--max-message-size", flag);
-    gate.sends(Client, Message::on(1, 4_000).returned(&text, b"\0\0"));
+    gate.sends(
+        Client,
+        Message::on(1, 4_000).returned(&text, &only_mark(4_000)),
+    );
 }
 
 #[test]

@@ -190,6 +190,11 @@ impl Play {
             while self.broker.confirm(channel, 0, false, Outcome::Acked) {}
         }
         self.run();
+        // A nack may be held back.
+        while self.gate.tick() {
+            self.deliver();
+            self.run();
+        }
         assert!(self.client.assembler.is_empty() && self.broker.assembler.is_empty());
         assert!(self.client.has_all_answers(), "{:?}", self.client);
         let undecided = [Side::Client, Side::Broker].map(|side| self.gate.undecided(side));
@@ -217,6 +222,8 @@ impl Play {
             };
             let arrived = distinct.contains(number);
             assert!(!(is_over && arrived), "{case} arrived");
+            let is_overwritten = self.client.overwritten.contains(number);
+            assert!(!(is_over && is_overwritten), "an ack covers {case}");
             if self.client.is_alive(sent) {
                 assert_eq!(found, expected, "{case}");
                 assert_eq!(arrived, !is_over, "{case}");
@@ -305,10 +312,16 @@ proptest! {
         let mut play = Play::new(Terms::DEFAULT.on_oversize(OnOversize::Close), 300, plan.0);
         plan.1.iter().for_each(|event| play.play(*event));
         play.run();
+        // The close may wait for confirms.
+        while play.gate.ending(Side::Client).is_none() && play.gate.tick() {
+            play.deliver();
+            play.run();
+        }
         let refused = play.gate.refused().len();
-        prop_assert!(refused <= 1);
+        // A delivery may be refused while the close for a publish waits.
+        prop_assert!(refused <= 2);
         for closed in [&play.client.closed, &play.broker.closed] {
-            prop_assert_eq!(closed.is_some(), refused == 1);
+            prop_assert_eq!(closed.is_some(), refused > 0);
             if let Some((code, text)) = closed {
                 prop_assert_eq!(*code, 530);
                 prop_assert!(text.starts_with("PRECONDITION_FAILED - message size "), "{text}");

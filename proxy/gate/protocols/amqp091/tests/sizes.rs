@@ -1,6 +1,8 @@
 //! The size of frames: which are refused, and which the broker judges.
 
 use super::*;
+use crate::internal::{AmqpSize, Remedy};
+use crate::protocols::testing::remedies;
 
 #[test]
 fn a_frame_of_the_client_over_the_control_size_closes_the_connection() {
@@ -85,4 +87,51 @@ fn a_dry_run_forwards_long_frames_and_reports_each_once() {
     gate.forwards(Client, frames.concat());
     let is_long = |report: &&Report| matches!(report, Report::ControlOversize { .. });
     assert_eq!(gate.meter.reports.iter().filter(is_long).count(), 2);
+}
+
+#[test]
+fn with_amqp_size_body_only_properties_beyond_the_control_size_count() {
+    let terms = Terms::DEFAULT.amqp_size(AmqpSize::Body);
+    for (body, properties, passes) in [
+        (100, 900, true),
+        (101, 0, false),
+        (100, 1_001, false),
+        (0, 5_000, false),
+    ] {
+        let message = Message::on(1, body);
+        let content = [
+            message.header_with(&vec![0; 2 + properties]),
+            message.body_in(100),
+        ]
+        .concat();
+        for (from, method) in [
+            (Client, message.publish()),
+            (Client, [message.publish(), heartbeat()].concat()),
+            (Broker, message.deliver("c", 1)),
+        ] {
+            let mut gate = opened(terms);
+            gate.feed(from, &[&method[..], &content].concat());
+            assert_eq!(gate.refused().is_empty(), passes, "{body} {properties}");
+        }
+    }
+}
+
+#[test]
+fn the_log_advises_amqp_size_body_only_if_that_would_help() {
+    for mode in [Mode::Enforce, Mode::DryRun] {
+        let mut gate = opened(Terms::DEFAULT.mode(mode));
+        for body in [100, 101] {
+            let message = Message::on(1, body);
+            gate.feed(
+                Client,
+                &[
+                    message.publish(),
+                    message.header_with(&[0; 10]),
+                    message.body_in(100),
+                ]
+                .concat(),
+            );
+        }
+        assert_eq!(remedies(&gate), [Some(Remedy::CountBody), None]);
+    }
 }

@@ -1,6 +1,7 @@
 //! A client that publishes a result over the limit without confirms, on a channel on which it consumes.
 
 use super::*;
+use crate::internal::Notice;
 
 #[test]
 fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result() {
@@ -103,4 +104,71 @@ fn a_delivery_that_sizegate_has_refused_is_no_job() {
     gate.feed(Broker, &deliver(101, "c", 1));
     gate.feed(Client, &publish(101));
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
+}
+
+/// A worker with confirms that holds this many jobs, and whose result has been refused.
+fn after_a_refused_result(terms: Terms, product: &str, jobs: u64) -> TestGate {
+    let mut gate = announcing(terms.limits([100, 0]), product, "1");
+    gate.forwards(Client, consume(1, "c", false, true));
+    (1..=jobs).for_each(|tag| gate.forwards(Broker, deliver(10, "c", tag)));
+    gate.drops(Client, publish(101));
+    gate
+}
+
+#[test]
+fn a_job_stays_if_it_is_acknowledged_before_the_nack_of_its_result() {
+    for (product, jobs, acknowledgement) in [
+        ("RabbitMQ", 3, ack(1, 1, false)),
+        ("any", 1, ack(1, 1, false)),
+        ("any", 3, ack(1, 3, true)),
+    ] {
+        let mut gate = after_a_refused_result(Terms::DEFAULT, product, jobs);
+        gate.sends_nothing();
+        gate.converts(Client, acknowledgement, refused_for_broker(101));
+        gate.sends(Client, nack(1, 1, false));
+        gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
+        assert_eq!(gate.gate.take_notice().as_deref(), Some(&Notice::JobKept));
+    }
+}
+
+#[test]
+fn a_worker_that_waits_for_its_nack_keeps_its_channel_and_waits_only_once() {
+    for (product, others_job) in [("any", 1), ("any", 3), ("RabbitMQ", 2)] {
+        let mut gate = after_a_refused_result(Terms::DEFAULT, product, 3);
+        gate.forwards(Client, ack(1, others_job, false));
+        gate.tick();
+        gate.sends(Client, nack(1, 1, false));
+        gate.drops(Client, publish(102));
+        gate.sends(Client, nack(1, 2, false));
+        gate.forwards(Client, ack(1, 0, true));
+    }
+}
+
+#[test]
+fn no_nack_is_held_without_a_job_for_aiormq_or_against_the_operators_choice() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    for (terms, product, jobs) in [
+        (Terms::DEFAULT, "any", 0),
+        (Terms::DEFAULT, "aiormq", 1),
+        (chosen, "RabbitMQ", 1),
+    ] {
+        after_a_refused_result(terms, product, jobs).sends(Client, nack(1, 1, false));
+    }
+}
+
+#[test]
+fn confirms_pass_a_held_nack_one_by_one_up_to_a_ceiling() {
+    let mut gate = after_a_refused_result(Terms::DEFAULT, "any", 1);
+    gate.forwards(Client, publish(10).repeat(2));
+    gate.converts(
+        Broker,
+        ack(1, 2, true),
+        [ack(1, 2, false), ack(1, 3, false)].concat(),
+    );
+    gate.forwards(Client, publish(10).repeat(1_023));
+    gate.converts(
+        Broker,
+        ack(1, 1_025, true),
+        [nack(1, 1, false), ack(1, 1_026, true)].concat(),
+    );
 }

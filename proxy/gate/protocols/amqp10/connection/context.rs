@@ -55,9 +55,15 @@ impl Context<'_> {
     }
 
     /// Closes the connection after the current delivery of a link, unless an earlier close waits.
-    pub(in super::super) fn close_after(&mut self, from: Side, link: LinkKey, close: Vec<u8>) {
-        let close = PendingClose::new(from, self.link_id(link), close);
+    pub(in super::super) fn close_after(&mut self, close: PendingClose) {
         self.shared.pending_close.get_or_insert(close);
+    }
+
+    /// Records a further frame of a refused delivery.
+    pub(in super::super) fn upload_continues(&mut self, link: LinkId) {
+        if let Some(close) = &mut self.shared.pending_close {
+            close.continues(link);
+        }
     }
 
     /// Records that a refused delivery of a link has been answered.

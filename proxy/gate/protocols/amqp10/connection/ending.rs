@@ -1,7 +1,7 @@
 //! Ends a connection: sends each side a close, and waits for the broker's answer.
 
 use parsers::Parsed;
-use parsers::amqp10::{Descriptor, Malformed, condition, frame_header, performative};
+use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, performative};
 
 use super::super::Halt;
 use super::super::refuse::{close, normal_close};
@@ -32,8 +32,18 @@ impl Connection {
             return;
         }
         let text = format!("{fault}, sent by the {}", side.as_str());
-        let close = close(condition::FRAMING_ERROR, &text, &[]);
-        self.end(Ending::by(side, Reason::Malformed), &close);
+        let condition = match fault.what {
+            // The frame is sound, and one of its fields is not (AMQP 1.0 §2.8.15).
+            Fault::MandatoryMissing
+            | Fault::UnexpectedType
+            | Fault::UnknownChoice
+            | Fault::NotUtf8 => condition::DECODE_ERROR,
+            _ => condition::FRAMING_ERROR,
+        };
+        self.end(
+            Ending::by(side, Reason::Malformed),
+            &close(condition, &text, &[]),
+        );
     }
 
     /// Ends the connection. The first call decides how. Each side is sent one close; the client gets

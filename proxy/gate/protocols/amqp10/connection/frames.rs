@@ -4,6 +4,7 @@ use parsers::amqp10::{
     Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role, Transfer,
     common_transfer, frame_header, performative, whole_delivery,
 };
+use parsers::internal::other_addresses;
 
 use super::super::Presettled;
 use super::super::incoming::IncomingTransfer;
@@ -11,6 +12,7 @@ use super::super::session::Session;
 use super::super::store::{MAX_SESSIONS, SessionKey};
 use super::super::{Halt, unexpected};
 use super::{Connection, Layer};
+use crate::contract::notice::Notice;
 use crate::contract::{Ceiling, Meter, Recorder, Side};
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
@@ -108,6 +110,9 @@ impl Connection {
             return self.transfer(from, header, &body.transfer()?, input, recorder);
         }
         self.guard.control(from, len, ceiling, recorder)?;
+        if from == Side::Broker {
+            self.note_other_addresses(&body);
+        }
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.session_of(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
@@ -171,6 +176,17 @@ impl Connection {
             _ => {}
         }
         Ok(len)
+    }
+
+    /// A client that follows a failover list or a redirect may bypass sizegate.
+    #[inline]
+    fn note_other_addresses(&mut self, body: &Performative<'_>) {
+        if let Descriptor::Open | Descriptor::Detach | Descriptor::Close = body.descriptor
+            && let addresses = other_addresses(body)
+            && !addresses.is_empty()
+        {
+            self.guard.notify(Notice::OtherAddresses(addresses));
+        }
     }
 
     fn transfer(

@@ -6,6 +6,7 @@ use parsers::amqp10::{
 };
 
 use super::super::Halt;
+use super::super::answer::BrokerKind;
 use super::super::refuse::close;
 use super::super::unexpected;
 use super::{Connection, Layer};
@@ -165,7 +166,8 @@ impl Connection {
                 .set_library(property("product"), property("version"));
             self.guard.identify();
         } else {
-            if body.product() == Some("RabbitMQ") {
+            self.shared.broker = BrokerKind::of(body);
+            if self.shared.broker == BrokerKind::RabbitMq {
                 self.guard.broker_is_rabbitmq();
                 if !self.negotiation.names_vhost {
                     self.guard.names_mut().set_vhost(RABBITMQ_VHOST);

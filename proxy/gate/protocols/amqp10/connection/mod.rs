@@ -16,6 +16,7 @@ use parsers::amqp10::{Channel, Malformed, encode};
 
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
+use super::answer::BrokerKind;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::refuse::normal_close;
@@ -25,6 +26,7 @@ use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::missed_answer::MissedAnswer;
+use crate::contract::notice::Remedy;
 use crate::contract::{Direction, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::Action;
@@ -55,6 +57,7 @@ pub(super) struct Connection {
 pub(super) struct Shared {
     /// A refusal that closes the connection after the end of the message.
     pending_close: Option<PendingClose>,
+    pub(super) broker: BrokerKind,
     /// The max-message-size that was last sent to the client.
     pub(super) advertised: Option<u64>,
     /// Whether the client's pre-settled deliveries are sent to the broker unsettled, and restored later.
@@ -220,9 +223,14 @@ impl FrameHandler for Connection {
         }
     }
 
-    fn missed_answer(&self, _: usize, refusal: &Refusal) -> Option<MissedAnswer> {
+    fn remedy(&self, _: usize, refusal: &Refusal) -> Option<Remedy> {
+        let is_mirror = self.shared.broker.is_mirror(refusal.address.as_deref()?);
+        (is_mirror && refusal.direction == Direction::ToBroker).then_some(Remedy::ExemptMirror)
+    }
+
+    fn missed_answer(&self, position: usize, refusal: &Refusal) -> Option<MissedAnswer> {
         let is_silent = (refusal.direction, refusal.action) == (Direction::ToBroker, Action::Drop);
-        is_silent.then_some(MissedAnswer::Settled)
+        (is_silent && self.remedy(position, refusal).is_none()).then_some(MissedAnswer::Settled)
     }
 
     fn stop_writing(&mut self) {
@@ -382,8 +390,9 @@ impl FrameHandler for Connection {
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let shared = &mut self.shared;
-        let close = (shared.pending_close.as_mut()).and_then(|it| it.next_tick(now));
+        let (shared, client) = (&mut self.shared, &self.sides.client.stream);
+        let close =
+            (shared.pending_close.as_mut()).and_then(|it| it.next_tick(client.left_to_drop(), now));
         let reports = earliest(close, shared.reports.next_tick(now));
         earliest(reports, shared.presettled.next_tick(now))
     }

@@ -7,7 +7,7 @@ use parsers::amqp10::{Terminus, message_to};
 use parsers::internal::routing_key;
 
 use super::super::Halt;
-use super::super::head::head;
+use super::super::head::{Announced, head};
 use super::super::incoming::IncomingTransfer;
 use crate::contract::{Direction, Limits, Phase, Side};
 use crate::guard::Guard;
@@ -37,7 +37,7 @@ impl LinkLimit {
         address: &mut Option<Arc<str>>,
         ceiling: usize,
         frames: i64,
-    ) -> Result<(Option<Limit>, u64), Halt> {
+    ) -> Result<(Option<Limit>, Announced), Halt> {
         let is_unlimited = matches!(
             self,
             Self::Control
@@ -47,7 +47,7 @@ impl LinkLimit {
                 })
         );
         let Some(limits) = guard.limits().filter(|_| !is_unlimited) else {
-            return Ok((None, 0));
+            return Ok((None, Announced::default()));
         };
         let head = head(incoming, ceiling, frames)?;
         let direction = incoming.from.direction();

@@ -8,6 +8,7 @@ use parsers::amqp10::Transfer;
 use super::super::connection::Context;
 use super::super::delivery::{Delivery, HeldJobs};
 use super::super::incoming::{IncomingTransfer, txn_id};
+use super::super::pending_close::PendingClose;
 use super::super::presettled::DROPPED;
 use super::super::refuse::{Cause, OwnFrame};
 use super::super::reports::Precision;
@@ -16,7 +17,7 @@ use super::super::{FollowUp, Halt};
 use super::Session;
 use crate::contract::{Meter, NotAccepted, Recorder, Report, Side};
 use crate::guard::Escalation;
-use crate::policy::{Action, OnOversize};
+use crate::policy::Action;
 
 impl Session {
     /// Decides on a frame of a delivery over its limit; `None` if the frame is forwarded.
@@ -44,6 +45,7 @@ impl Session {
             let then = incoming.is_last().then_some(FollowUp::Answer(link));
             Some(Halt::withhold(incoming.len(), then))
         };
+        cx.upload_continues(link);
         if delivery.is_refused() && delivery.txn_id().is_none() {
             return drop();
         }
@@ -53,8 +55,7 @@ impl Session {
             cx.shared.transactions.add(txn_id, &cause);
         }
         if !delivery.is_refused() {
-            let has_outcome =
-                cx.guard.on_oversize() == OnOversize::Reject && !delivery.is_settled();
+            let has_outcome = delivery.needs_outcome_first(cx.guard.on_oversize());
             match delivery.action()? {
                 Action::Detach if escalation == Some(Escalation::ReturnJobs) => {
                     cx.shared
@@ -71,7 +72,7 @@ impl Session {
                     return Some(self.refuse_link(key, incoming, &cause, cx));
                 }
                 // The receiver drops its incomplete part when the connection closes.
-                Action::Close => cx.close_after(incoming.from, key, delivery.close()?),
+                Action::Close => cx.close_after(PendingClose::new(incoming.from, link, delivery)?),
                 Action::Reject | Action::Drop | Action::Detach => {}
             }
             self.cut(key, cx);

@@ -2,7 +2,7 @@
 //!
 //! Both directions share this code: `from` is the sender.
 
-use parsers::amqp10::WholeDelivery;
+use parsers::amqp10::{Fault, Malformed, WholeDelivery};
 
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
@@ -149,6 +149,11 @@ impl Session {
             Request::Forward => {}
             Request::Detach(cause) => return Ok(Some(self.refuse_link(key, incoming, &cause, cx))),
             Request::RollBack(edit, cause) => {
+                let cause = if cx.guard.doubts_rollbacks() {
+                    cause
+                } else {
+                    cause.rollback()
+                };
                 let (id, answer) = (delivery.id(), delivery.roll_back(edit, cause));
                 let received_id = self.deliveries.of_mut(from).number_from(id).next_id();
                 self.rollbacks.push((received_id, answer));
@@ -167,11 +172,19 @@ impl Session {
         let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(incoming.from));
         if link.current().is_none() {
             let (id, guard) = (incoming.transfer.delivery_id, cx.guard);
-            let id = id.ok_or_else(|| unexpected(incoming.header))?;
+            let id = id.ok_or(Malformed {
+                at: incoming.header.body_at(),
+                what: Fault::MandatoryMissing,
+            })?;
             let refuses = guard.refuses(incoming.from);
             // A message that cannot be refused does not wait for more frames.
             let frames = if refuses { deliveries.window.left() } else { 0 };
             let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
+            if refuses && delivery.may_exceed(incoming) {
+                let address = link.address().unwrap_or_default();
+                let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
+                delivery.set_answer(cx.shared.broker.answer(incoming, address, ceiling)?);
+            }
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
                 delivery.set_change(change(incoming, link, &delivery, guard.ceiling())?);
             }

@@ -1,6 +1,7 @@
 //! The CONNACK advertises the largest limit, and nothing else in it changes.
 
 use super::*;
+use crate::internal::Notice;
 
 const TERMS: Terms = Terms::DEFAULT
     .limits([500, 2_000])
@@ -120,5 +121,58 @@ fn answers_follow_the_changed_connack() {
         let text = String::from_utf8_lossy(&answer).replace("limit 100", "limit 500");
         gate.feed(Broker, &connack_with(0, &[]));
         assert_eq!(String::from_utf8_lossy(&gate.sent_to(Client)), text);
+    }
+}
+
+/// Whether the limit is still advertised to a client that got this delivery, did that, and ended in this way.
+fn advertises_after(delivery: &[u8], then: impl Fn(&mut TestGate), ending: Ending) -> bool {
+    let settings = TERMS.settings();
+    let open = |terms: Terms, has_paused: bool| {
+        let mut gate = terms.open_with("mqtt", &settings);
+        if has_paused {
+            gate.gate.client_paused();
+        }
+        gate.forwards(Client, connect(V5, &[], 0, &[]));
+        gate.feed(Broker, &connack(V5, 0));
+        gate.sent_to(Client);
+        gate
+    };
+    let mut gate = open(TERMS, false);
+    gate.forwards(Broker, delivery);
+    then(&mut gate);
+    gate.gate.ended(ending);
+    gate.replace_settings(TERMS);
+    let notice = gate.gate.take_notice().map(|it| *it);
+    let again = |has_paused| open(TERMS.peer("10.8.0.2"), has_paused).gate.advertised();
+    let advertises = again(false).is_some();
+    let to_paho_java = if advertises { 500 } else { 268_435_455 };
+    assert_eq!(again(true), Some(to_paho_java));
+    let expected = Notice::LeftAtDelivery {
+        size: 501,
+        advertised: 500,
+    };
+    assert_eq!(notice, (!advertises).then_some(expected));
+    advertises
+}
+
+#[test]
+fn a_client_that_leaves_at_a_delivery_over_the_advertised_limit_is_advertised_none() {
+    let (left, nothing) = (Ending::by(Client, Reason::Reset), |_: &mut TestGate| {});
+    let sends = |packet: Vec<u8>| move |gate: &mut TestGate| gate.forwards(Client, &packet);
+    for qos in [0, 1, 2] {
+        let long = publish(V5, qos, 7, 501);
+        assert!(!advertises_after(&long, nothing, left));
+        assert!(!advertises_after(&long, sends(ack(0x40, 6)), left));
+        assert!(advertises_after(&publish(V5, qos, 7, 500), nothing, left));
+        assert!(advertises_after(
+            &long,
+            nothing,
+            Ending::by(Broker, Reason::Closed)
+        ));
+        assert!(advertises_after(&long, sends(vec![0xE0, 0]), left));
+        assert!(advertises_after(&long, sends(vec![0xC0, 0]), left));
+        assert_eq!(advertises_after(&long, sends(ack(0x40, 7)), left), qos > 0);
+        let stays = |gate: &mut TestGate| assert_eq!(gate.tick(), qos == 0);
+        assert_eq!(advertises_after(&long, stays, left), qos == 0);
     }
 }

@@ -236,3 +236,24 @@ fn the_first_close_is_kept_for_the_log_with_its_reason() {
         assert_eq!((closing.side, closing.why.as_deref()), (from, why));
     }
 }
+
+#[test]
+fn a_server_reference_is_forwarded_and_noticed() {
+    let reference = sized(&[vec![0x1C], string("a:1883 b")].concat());
+    let mut connecting = new(Terms::DEFAULT);
+    connecting.forwards(Client, connect(V5, &[], 0, &[]));
+    for (mut gate, redirect) in [
+        (
+            connecting,
+            packet(0x20, &[&[0, 0x9C], &reference[..]].concat()),
+        ),
+        (
+            connected(Terms::DEFAULT, V5),
+            packet(0xE0, &[&[0x9D], &reference[..]].concat()),
+        ),
+    ] {
+        gate.forwards(Broker, redirect);
+        let expected = crate::internal::Notice::OtherAddresses(vec!["a:1883".into(), "b".into()]);
+        assert_eq!(gate.gate.take_notice().as_deref(), Some(&expected));
+    }
+}

@@ -31,5 +31,67 @@ fn the_keep_alive_of_an_mqtt_broker_replaces_that_of_its_client() {
     assert_eq!(gate.next_tick().map(|wait| wait.as_secs()), Some(2));
 }
 
+/// A client with a keep-alive of 40 s whose bytes are no longer read.
+fn unheard(level: u8, id: &str, has_paused: bool) -> TestGate {
+    let mut gate = new(Terms::DEFAULT.may_change(true));
+    if has_paused {
+        gate.gate.client_paused();
+    }
+    let properties: &[u8] = if level == V5 { &[0] } else { &[] };
+    gate.forwards(
+        Client,
+        packet(
+            0x10,
+            &[
+                &string("MQTT")[..],
+                &[level, 2, 0, 40],
+                properties,
+                &string(id),
+            ]
+            .concat(),
+        ),
+    );
+    gate.forwards(Broker, connack(level, 0));
+    gate.gate.paced().expect("a paced gate").client_unheard();
+    gate
+}
+
+#[test]
+fn only_paho_java_3_waits_long_for_an_unrequested_answer() {
+    for (level, id, has_paused, seconds) in [
+        (V311, "c", true, 78),
+        (V311, "paho123456789012", false, 78),
+        (V311, "c", false, 10),
+        (V311, "paho1", false, 10),
+        (V311, "", true, 10),
+        (V311, "mqttjs_1", true, 10),
+        (V5, "c", true, 10),
+    ] {
+        let mut gate = unheard(level, id, has_paused);
+        assert_eq!(
+            gate.next_tick().map(|wait| wait.as_secs()),
+            Some(seconds),
+            "{id}"
+        );
+        gate.tick();
+        gate.sends(Client, PINGRESP);
+    }
+}
+
+#[test]
+fn paho_java_3_gets_an_answer_only_after_silence_and_only_once_for_each_ping() {
+    let mut gate = unheard(V311, "c", true);
+    gate.wait(std::time::Duration::from_secs(70));
+    gate.forwards(Broker, ack(0x40, 1));
+    assert_eq!(gate.next_tick().map(|wait| wait.as_secs()), Some(78));
+    gate.tick();
+    gate.sends(Client, PINGRESP);
+    gate.forwards(Client, PINGREQ);
+    gate.drops(Broker, PINGRESP);
+    gate.forwards(Client, PINGREQ);
+    gate.forwards(Broker, PINGRESP);
+    assert_eq!(gate.next_tick(), None);
+}
+
 const PINGREQ: &[u8] = &[0xC0, 0];
 const PINGRESP: &[u8] = &[0xD0, 0];

@@ -109,6 +109,10 @@ impl Speaker for Amqp091 {
                 (_, _, Client) => {
                     let detached = self.detached();
                     self.client.receive(&frame);
+                    assert_eq!(
+                        self.client.overwritten, [0; 0],
+                        "an ack covers a nacked publish"
+                    );
                     self.client.acknowledge(self.consuming, 0, false);
                     if self.detached() > detached {
                         self.open_channel(channel.into());
@@ -117,9 +121,12 @@ impl Speaker for Amqp091 {
                 (_, _, Broker) => {
                     self.broker.receive(&frame);
                     self.broker.wire.push(PUBLISHING, usize::MAX);
-                    self.broker.confirm(PUBLISHING, 0, false, Outcome::Acked);
                 }
             }
+        }
+        // Like RabbitMQ, the broker confirms at once all that has arrived together.
+        if self.state == Open {
+            self.broker.confirm_all(PUBLISHING);
         }
     }
 

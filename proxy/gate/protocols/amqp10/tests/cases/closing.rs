@@ -1,5 +1,7 @@
 //! The end of a connection: each side receives at most one close, and the broker's answer is awaited.
 
+use std::time::Duration;
+
 use super::*;
 use crate::contract::{Ceiling, Ending, Reason};
 
@@ -63,17 +65,67 @@ fn the_close_for_a_message_follows_the_outcomes_of_earlier_messages() {
 
 #[test]
 fn the_close_for_a_message_waits_for_a_second_at_most() {
-    // The outcome of the first message is missing, or the rest of the only message.
+    // The outcome of the first message is missing, or the rest of a message that needs none.
     for (passing, refused) in [
         (message(0, 100), message(1, 101)),
-        (transfer(more(first(0)), 60), transfer(more(next()), 60)),
+        (
+            transfer(more(settled(first(0))), 60),
+            transfer(more(next()), 60),
+        ),
     ] {
         let mut raw = Raw::start(OnOversize::Close);
         raw.passes(Side::Client, &passing);
         raw.is_kept(Side::Client, &refused);
         raw.received(Side::Client);
-        assert!(raw.gate.tick());
+        assert_eq!(raw.gate.next_tick(), Some(Duration::from_secs(1)));
+        raw.gate.tick();
         assert_closed(&mut raw);
+    }
+}
+
+#[test]
+fn the_close_for_a_message_follows_its_outcome_unless_its_upload_pauses() {
+    let uploading = || {
+        let mut raw = Raw::start(OnOversize::Close);
+        raw.is_kept(Side::Client, &transfer(more(first(0)), 101));
+        // The log does not wait for the whole upload.
+        raw.gate.tick();
+        let frame = transfer(more(next()), 100);
+        for piece in [
+            &frame[..],
+            &frame,
+            &frame[..50],
+            &frame[50..60],
+            &frame[60..],
+        ] {
+            raw.gate.wait(Duration::from_secs(3));
+            raw.is_kept(Side::Client, piece);
+        }
+        assert_only_flows(&units(&raw.received(Side::Client)));
+        raw
+    };
+    let mut raw = uploading();
+    raw.sends(Side::Client, &transfer(next(), 1));
+    let received = raw.received(Side::Client);
+    assert_is_rejected(units(&received)[0], 0, 402);
+    assert_eq!(reason(&received).0, "amqp:connection:forced");
+
+    let mut raw = uploading();
+    assert_eq!(raw.gate.next_tick(), Some(Duration::from_secs(5)));
+    raw.gate.tick();
+    assert_closed(&mut raw);
+}
+
+#[test]
+fn a_missing_or_mistyped_field_is_a_decode_error() {
+    for frame in [
+        framed(Channel(4), &described(0x11, &[NULL])),
+        framed(CLIENT, &described(0x16, &[&text("handle")])),
+        transfer(next(), 10),
+    ] {
+        let mut raw = Raw::start(Start::USUAL);
+        raw.becomes(Side::Client, &frame, &close());
+        assert_eq!(reason(&raw.received(Side::Client)).0, "amqp:decode-error");
     }
 }
 

@@ -178,15 +178,7 @@ fn the_hostname_of_the_open_replaces_the_server_name_of_tls() {
 
 /// The protocol header and the open of RabbitMQ.
 fn rabbitmq_hello() -> Vec<u8> {
-    // An open with ten fields. The last one, the properties, names the product.
-    let fields = b"\xA1\x06broker\x40\x40\x40\x40\x40\x40\x40\x40\xC1\x14\x02\xA3\x07product\xA1\x08RabbitMQ";
-    let list = [
-        &[0, 0x53, 0x10, 0xC0, fields.len() as u8 + 1, 10][..],
-        fields,
-    ]
-    .concat();
-    let frame_header = [0, 0, 0, list.len() as u8 + 8, 2, 0, 0, 0];
-    [&ProtocolHeader::AMQP.octets()[..], &frame_header, &list].concat()
+    hello_with("product", &text("RabbitMQ"))
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Single cases, byte for byte: rules that the random schedules do not cover.
 
 mod beginning;
+mod brokers;
 mod closing;
 mod credit;
 mod detaching;
@@ -54,6 +55,8 @@ struct Start {
     client_count: u32,
     /// In milliseconds.
     broker_idle_time_out: Option<u32>,
+    /// A property in the open of one side.
+    property: Option<(Side, &'static str, &'static str)>,
 }
 
 impl Start {
@@ -63,6 +66,7 @@ impl Start {
         broker_window: 100,
         client_count: 0,
         broker_idle_time_out: None,
+        property: None,
     };
 }
 
@@ -110,9 +114,16 @@ impl Raw {
     /// Both sides have opened the connection and begun a session.
     fn begun(gate: Harness, start: Start, hostname: Option<&str>) -> Self {
         let mut raw = Self { gate };
-        raw.passes(Side::Client, &hello(hostname, None));
+        let hello_of = |side, usual| match start.property {
+            Some((its, key, value)) if its == side => hello_with(key, &text(value)),
+            _ => usual,
+        };
+        raw.passes(Side::Client, &hello_of(Side::Client, hello(hostname, None)));
         raw.passes(Side::Client, &begin(CLIENT, None, start.client_window));
-        raw.passes(Side::Broker, &hello(None, start.broker_idle_time_out));
+        raw.passes(
+            Side::Broker,
+            &hello_of(Side::Broker, hello(None, start.broker_idle_time_out)),
+        );
         raw.passes(
             Side::Broker,
             &begin(BROKER, Some(CLIENT), start.broker_window),

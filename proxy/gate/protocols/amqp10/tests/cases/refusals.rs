@@ -123,6 +123,7 @@ fn a_refusal_has_the_size_of_all_data_sections() {
 fn a_long_head_is_forwarded_before_its_end() {
     let mut raw = Raw::start(Terms {
         max_control_size: 512,
+        limit: 1_000,
         ..Terms::USUAL
     });
     // Delivery annotations of 600 bytes.
@@ -194,4 +195,52 @@ fn empty_frames_keep_the_broker_connected_while_a_message_is_dropped() {
         assert_eq!(raw.received(Side::Broker), expected);
     }
     assert_eq!(raw.gate.next_tick(), None);
+}
+
+#[test]
+fn a_message_with_a_huge_property_is_refused_at_its_first_frame() {
+    // The properties announce more than sizegate ever reads ahead. The second message has a short section before them.
+    let properties = [
+        &b"\0\x53\x74\xD1"[..],
+        &1_000_000_u32.to_be_bytes(),
+        &[0; 4],
+    ]
+    .concat();
+    let header = b"\0\x53\x70\xC0\x02\x01\x41";
+    for pieces in [
+        &[&properties[..]][..],
+        &[&header[..5], &header[5..], &properties],
+    ] {
+        for from in SIDES {
+            let mut raw = Raw::start(Start::USUAL);
+            let send = if from == Side::Client {
+                carries
+            } else {
+                brings
+            };
+            for (at, piece) in pieces.iter().enumerate() {
+                raw.is_kept(
+                    from,
+                    &send(more(if at == 0 { first(0) } else { next() }), piece),
+                );
+            }
+            raw.is_kept(from, &send(next(), &[0; 200]));
+            let received = raw.received(from);
+            assert!(frame(units(&received)[0]).disposition().is_ok());
+            assert_only_flows(&units(&received)[1..]);
+            raw.becomes(from, &send(first(1), &data(10)), &send(first(0), &data(10)));
+        }
+    }
+}
+
+#[test]
+fn no_range_of_outcomes_covers_a_refused_message() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.sends(
+        Side::Client,
+        &[message(0, 10), message(1, 101), message(2, 10)].concat(),
+    );
+    raw.assert_rejected(1, 101);
+    let parts = [0, 2].map(|id| accepted(id, Some(id)));
+    raw.becomes(Side::Broker, &accepted(0, Some(1)), &parts.concat());
 }

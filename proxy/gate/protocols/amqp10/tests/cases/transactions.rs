@@ -194,3 +194,23 @@ fn the_close_for_a_message_waits_for_the_commit_of_its_transaction() {
     raw.sends(Side::Broker, &accepted(1, None));
     assert_eq!(raw.received(Side::Broker), close());
 }
+
+#[test]
+fn qpid_jms_learns_of_a_rollback_by_another_condition() {
+    let property = Some((Side::Client, "product", "QpidJMS"));
+    let mut raw = with_coordinator(Start {
+        property,
+        ..Start::USUAL
+    });
+    raw.sends(
+        Side::Client,
+        &[
+            within(b"t", first(0), 101),
+            discharge(first(1), b't', COMMIT),
+        ]
+        .concat(),
+    );
+    raw.received(Side::Client);
+    raw.sends(Side::Broker, &accepted(0, None));
+    raw.assert_rejected(1, 101);
+}

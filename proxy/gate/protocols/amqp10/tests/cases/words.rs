@@ -239,3 +239,44 @@ pub(super) fn with_properties(to: Option<&str>, subject: Option<&str>, size: usi
     payload.resize(size, b'p');
     payload
 }
+
+pub(super) fn text(text: &str) -> Vec<u8> {
+    written(|out| encode::string(out, text))
+}
+
+/// A list (0xC0) or a map (0xC1) of these encoded values.
+pub(super) fn compound(constructor: u8, values: &[&[u8]]) -> Vec<u8> {
+    let all = values.concat();
+    [
+        &[constructor, all.len() as u8 + 1, values.len() as u8],
+        &all[..],
+    ]
+    .concat()
+}
+
+/// A list with this descriptor.
+pub(super) fn described(code: u8, fields: &[&[u8]]) -> Vec<u8> {
+    [vec![0, 0x53, code], compound(0xC0, fields)].concat()
+}
+
+/// A frame with this performative.
+pub(super) fn framed(Channel(channel): Channel, body: &[u8]) -> Vec<u8> {
+    [
+        &[0, 0, 0, body.len() as u8 + 8, 2, 0, 0, channel as u8],
+        body,
+    ]
+    .concat()
+}
+
+/// A protocol header, and an open with one property.
+pub(super) fn hello_with(key: &str, value: &[u8]) -> Vec<u8> {
+    let (container, properties) = (text("c"), compound(0xC1, &[&text(key), value]));
+    let fields = [&[&container[..]][..], &[NULL; 8], &[&properties]].concat();
+    [
+        &ProtocolHeader::AMQP.octets()[..],
+        &framed(Channel(0), &described(0x10, &fields)),
+    ]
+    .concat()
+}
+
+pub(super) const NULL: &[u8] = &[0x40];

@@ -1,15 +1,19 @@
-//! The jobs of a channel or a session: deliveries that the client has received and not yet acknowledged.
+//! The numbers of the messages that wait for their answer.
 //!
-//! Deliveries have ascending numbers, and are mostly acknowledged in order, so they are kept as runs. After the
-//! deliveries 1 to 5 and an acknowledgement of 3, the runs are 1-2 and 4-5.
+//! Messages have ascending numbers, and are mostly answered in order, so they are kept as runs. After the
+//! messages 1 to 5 and an answer to 3, the runs are 1-2 and 4-5.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-/// The open jobs. `Source` is what they arrived on, where a part of them can end together: a link in AMQP 1.0.
+/// The jobs of a channel or a session: deliveries that the client has received and not yet acknowledged. They take at
+/// most 1 KiB.
+pub(crate) type Jobs<Source = ()> = OpenNumbers<Source, 64>;
+
+/// `Source` is what the messages arrived on, where a part of them can end together: a link in AMQP 1.0.
 #[derive(Debug)]
-pub(crate) struct Jobs<Source = ()> {
-    /// In ascending order and without overlaps; fewer than [`MAX_RUNS`].
+pub(crate) struct OpenNumbers<Source, const MAX_RUNS: usize> {
+    /// In ascending order and without overlaps; fewer than `MAX_RUNS`.
     runs: VecDeque<Run<Source>>,
 }
 
@@ -21,7 +25,7 @@ struct Run<Source> {
     source: Source,
 }
 
-impl<Source> Default for Jobs<Source> {
+impl<Source, const MAX_RUNS: usize> Default for OpenNumbers<Source, MAX_RUNS> {
     fn default() -> Self {
         Self {
             runs: VecDeque::new(),
@@ -29,13 +33,35 @@ impl<Source> Default for Jobs<Source> {
     }
 }
 
-impl<Source: Copy + PartialEq> Jobs<Source> {
+impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RUNS> {
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
 
-    /// Records a delivery.
+    /// From the oldest open number to the newest.
+    pub(crate) fn span(&self) -> Option<RangeInclusive<u64>> {
+        Some(self.runs.front()?.first..=self.runs.back()?.last)
+    }
+
+    /// The open numbers within a range, in ascending order.
+    pub(crate) fn within(
+        &self,
+        numbers: RangeInclusive<u64>,
+    ) -> impl DoubleEndedIterator<Item = u64> {
+        let (first, last) = numbers.into_inner();
+        let start = self.runs.partition_point(|run| run.last < first);
+        let end = self.runs.partition_point(|run| run.first <= last);
+        let runs = self.runs.range(start..end.max(start));
+        runs.flat_map(move |run| run.first.max(first)..=run.last.min(last))
+    }
+
+    /// The memory in bytes that grows with answers out of order.
+    pub(crate) fn weight(&self) -> usize {
+        self.runs.len().saturating_sub(1) * size_of::<Run<Source>>()
+    }
+
+    /// Records a message.
     #[inline]
     pub(crate) fn add(&mut self, number: u64, source: Source) {
         match self.runs.back_mut() {
@@ -58,7 +84,7 @@ impl<Source: Copy + PartialEq> Jobs<Source> {
         }
     }
 
-    /// Records that the client is done with these deliveries. They need not all be open jobs.
+    /// Records the answer to these messages. They need not all be open.
     pub(crate) fn finish(&mut self, numbers: RangeInclusive<u64>) {
         let (first, last) = numbers.into_inner();
         let mut at = self.runs.partition_point(|run| run.last < first);
@@ -120,9 +146,6 @@ impl<Source: Copy + PartialEq> Jobs<Source> {
     }
 }
 
-/// With so many, the jobs of a channel take 1 KiB.
-const MAX_RUNS: usize = 64;
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -151,6 +174,8 @@ mod tests {
                 }
                 let kept = jobs.runs.iter().flat_map(|run| run.first..=run.last);
                 prop_assert!(kept.eq(open.iter().copied()));
+                let some = first..=first + 3 * more;
+                prop_assert!(jobs.within(some.clone()).eq(open.range(some).copied()));
             }
         }
     }
@@ -160,7 +185,7 @@ mod tests {
         let mut jobs = Jobs::default();
         (1..=1_000).for_each(|number| jobs.add(number, ()));
         (1..500).for_each(|half| jobs.finish(2 * half..=2 * half));
-        assert_eq!(jobs.runs.len(), MAX_RUNS - 1);
+        assert_eq!(jobs.runs.len(), 63);
         jobs.finish(2..=1_000);
         assert!(!jobs.is_empty());
         jobs.finish(1..=1);

@@ -1,0 +1,76 @@
+//! The properties of a returned message, and a client that publishes it again.
+
+use super::*;
+use crate::internal::Remedy;
+use crate::protocols::testing::remedies;
+
+/// A content type, these headers, and a correlation id.
+fn properties(headers: &[&[u8]]) -> Vec<u8> {
+    [&b"\xA4\0\x04text"[..], &long(&headers.concat()), b"\x02id"].concat()
+}
+
+fn header(name: u8, len: usize) -> Vec<u8> {
+    [&[1, name, b'S'][..], &long(&vec![b'v'; len])].concat()
+}
+
+fn with_properties(size: usize, properties: &[u8]) -> Vec<u8> {
+    let message = Message::on(1, size);
+    [
+        message.publish(),
+        message.header_with(properties),
+        message.body_in(4_000),
+    ]
+    .concat()
+}
+
+#[test]
+fn a_return_has_the_mark_and_the_headers_that_fit() {
+    let (first, last) = (header(b'a', 10), header(b'z', 10));
+    for (frame_max, middle, is_kept) in [
+        (0, header(b'm', 4_030), true),
+        (4_096, header(b'm', 4_010), false),
+        (0, header(b'm', 9_000), false),
+        (0, mark(7), false),
+    ] {
+        let mut gate = opened_with(Terms::DEFAULT.max_control_size(10_000), frame_max, 0);
+        let sent = properties(&[&first, &last, &middle]);
+        let size = 101 + sent.len() - 2;
+        gate.drops(Client, with_properties(101, &sent));
+        let kept = if is_kept { &middle[..] } else { b"" };
+        let expected = properties(&[&mark(size), &first, &last, kept]);
+        gate.sends(Client, Message::on(1, 0).returned(&reason(size), &expected));
+    }
+}
+
+#[test]
+fn a_return_has_only_the_mark_if_its_properties_cannot_be_read() {
+    for sent in [b"\x20\0\xFF".to_vec(), properties(&[&header(b'm', 2_000)])] {
+        let mut gate = opened(Terms::DEFAULT.is_control_auto(true).limits([5_000, 0]));
+        gate.drops(Client, with_properties(5_001, &sent));
+        let size = 5_001 + sent.len() - 2;
+        assert!(
+            gate.sent_to(Client)
+                .ends_with(&Message::on(1, 0).header_with(&only_mark(size)))
+        );
+    }
+}
+
+#[test]
+fn a_return_that_is_published_again_is_dropped_and_not_returned_again() {
+    let marked = properties(&[&mark(2_000)]);
+    let resent = with_properties(0, &marked);
+    let mut gate = opened(Terms::DEFAULT);
+    gate.drops(Client, &resent);
+    resent.iter().for_each(|byte| gate.drops(Client, [*byte]));
+    gate.sends_nothing();
+    assert_eq!(gate.refused(), [(2_000, Action::Drop); 2]);
+    assert_eq!(remedies(&gate), [Some(Remedy::StopResending); 2]);
+    // The application has given it a body, or has sent an empty message of its own.
+    gate.forwards(Client, with_properties(1, &marked));
+    gate.forwards(Client, with_properties(0, &properties(&[&header(b'a', 1)])));
+
+    let mut gate = confirming(Terms::DEFAULT);
+    gate.drops(Client, &resent);
+    gate.sends(Client, nack(1, 1, false));
+    opened(Terms::DEFAULT.mode(Mode::DryRun)).forwards(Client, &resent);
+}

@@ -1,0 +1,87 @@
+//! Chooses the outcome for a refused delivery, so that its sender does not send it again without end.
+
+use parsers::Parsed;
+use parsers::amqp10::{Performative, annotations};
+
+use super::Halt;
+use super::incoming::IncomingTransfer;
+use crate::contract::Side;
+
+/// The outcome for a refused delivery.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// `rejected`, with the reason. A broker dead-letters or drops the message.
+    #[default]
+    Rejected,
+    /// `modified` with undeliverable-here. The broker keeps the message for another consumer.
+    Undeliverable,
+    /// `accepted`, for a mirror of Artemis. It would dead-letter a rejected message, mirror the dead letter, and so on
+    /// until its disk is full.
+    Accepted,
+}
+
+/// The brokers that treat `rejected` in their own way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum BrokerKind {
+    /// It has no mirrors, whatever a client calls its address. This is assumed until the broker's open.
+    #[default]
+    RabbitMq,
+    /// By default, its queue for dead letters is its own dead-letter address, so a message rejected there returns.
+    Artemis,
+    /// Qpid Broker-J redelivers a rejected message at once.
+    BrokerJ,
+    Other,
+}
+
+impl BrokerKind {
+    /// The broker that has sent this open.
+    pub(super) fn of(open: &Performative<'_>) -> Self {
+        match open.product().unwrap_or_default() {
+            "RabbitMQ" => Self::RabbitMq,
+            product if product.ends_with("artemis") => Self::Artemis,
+            "qpid" => Self::BrokerJ,
+            // An embedded Broker-J calls its product `unknown`.
+            _ if open.text_property("qpid.instance_name").is_some() => Self::BrokerJ,
+            _ => Self::Other,
+        }
+    }
+
+    /// The outcome for a delivery with this first frame, on a link with this address. Reads at most `ceiling` bytes.
+    #[cold]
+    pub(super) fn answer(
+        self,
+        incoming: &IncomingTransfer<'_>,
+        address: &str,
+        ceiling: usize,
+    ) -> Result<Answer, Halt> {
+        Ok(match (incoming.from, self) {
+            (Side::Client, _) if self.is_mirror(address) => Answer::Accepted,
+            (Side::Broker, Self::BrokerJ) => Answer::Undeliverable,
+            // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
+            (Side::Broker, Self::Artemis)
+                if address.contains("DLQ") || is_dead_letter(incoming, ceiling)? =>
+            {
+                Answer::Undeliverable
+            }
+            _ => Answer::Rejected,
+        })
+    }
+
+    /// Whether a client that sends to this address is a mirror. The name changes only its outcome, never its limit.
+    pub(super) fn is_mirror(self, address: &str) -> bool {
+        self != Self::RabbitMq && address.starts_with("$ACTIVEMQ_ARTEMIS_MIRROR")
+    }
+}
+
+/// Whether Artemis has moved the message here from another queue.
+fn is_dead_letter(incoming: &IncomingTransfer<'_>, ceiling: usize) -> Result<bool, Halt> {
+    let max_len = ceiling.min(incoming.payload_len());
+    let payload = incoming.payload();
+    match annotations(payload.get(..max_len).unwrap_or(payload)) {
+        Ok(Parsed::Value(found)) => Ok(found.value("x-opt-ORIG-QUEUE").is_some()),
+        Ok(Parsed::NeedMore(len)) if len <= max_len => {
+            Err(Halt::NeedMore(incoming.transfer.payload_at + len))
+        }
+        Ok(Parsed::NeedMore(_)) | Err(_) => Ok(false),
+    }
+}

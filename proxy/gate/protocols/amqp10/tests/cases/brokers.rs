@@ -1,0 +1,137 @@
+//! The outcomes that keep Artemis and Broker-J from looping, and the other addresses that a broker names.
+
+use super::*;
+use crate::internal::{Notice, Remedy};
+use crate::policy::Action;
+use crate::protocols::testing::remedies;
+
+const ARTEMIS: (&str, &str) = ("product", "apache-activemq-artemis");
+const RABBITMQ: (&str, &str) = ("product", "RabbitMQ");
+
+fn before((key, value): (&'static str, &'static str), on_oversize: OnOversize) -> Raw {
+    Raw::start(Start {
+        property: Some((Side::Broker, key, value)),
+        ..on_oversize.into()
+    })
+}
+
+fn first_state(received: &[u8]) -> &[u8] {
+    let disposition = frame(units(received)[0]).disposition();
+    disposition.expect("a disposition").state.expect("a state")
+}
+
+#[test]
+fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here() {
+    let moved = [
+        &b"\0\x53\x72"[..],
+        &compound(0xC1, &[&text("x-opt-ORIG-QUEUE"), &text("q")]),
+    ]
+    .concat();
+    for (broker, address, head, is_undeliverable) in [
+        (("product", "qpid"), "q", &[][..], true),
+        (("qpid.instance_name", "b"), "q", &[], true),
+        (ARTEMIS, "DLQ", &[], true),
+        (ARTEMIS, "parked", &moved, true),
+        (ARTEMIS, "q", &[], false),
+        (RABBITMQ, "DLQ", &moved, false),
+        (("product", "qpid-dispatch-router"), "DLQ", &moved, false),
+    ] {
+        let mut raw = before(broker, OnOversize::Reject);
+        raw.attach(&link(address, Handle(3), Role::Receiver));
+        let transfer = on(at_broker(Handle(3)), first(0));
+        for byte in
+            written(|out| encode::transfer(out, BROKER, &transfer, &[head, &data(101)].concat()))
+        {
+            raw.is_kept(Side::Broker, &[byte]);
+        }
+        let received = raw.received(Side::Broker);
+        match is_undeliverable {
+            true => assert_eq!(first_state(&received), described(0x27, &[&[0x41], &[0x41]])),
+            false => assert!(first_state(&received).starts_with(&[0, 0x53, 0x25])),
+        }
+    }
+}
+
+#[test]
+fn a_mirror_is_sent_accepted_for_a_message_that_is_dropped() {
+    for (broker, on_oversize, action) in [
+        (ARTEMIS, OnOversize::Reject, Action::Drop),
+        (ARTEMIS, OnOversize::Detach, Action::Detach),
+        (ARTEMIS, OnOversize::Close, Action::Close),
+        (RABBITMQ, OnOversize::Reject, Action::Reject),
+    ] {
+        let mut raw = before(broker, on_oversize);
+        raw.attach(&link("$ACTIVEMQ_ARTEMIS_MIRROR_b", Handle(3), Role::Sender));
+        raw.sends(Side::Client, &transfer(on(Handle(3), first(0)), 101));
+        let to_broker = raw.received(Side::Broker);
+        assert!(
+            units(&to_broker)
+                .iter()
+                .all(|it| frame(it).transfer().is_err())
+        );
+        let is_accepted =
+            Fate::read(Some(first_state(&raw.received(Side::Client)))) == Fate::Accepted;
+        assert_eq!(is_accepted, broker == ARTEMIS);
+        assert_eq!(
+            remedies(&raw.gate),
+            [is_accepted.then_some(Remedy::ExemptMirror)]
+        );
+        assert!(
+            matches!(&raw.gate.meter.reports[..], [Report::Refused(it)] if it.action == action)
+        );
+        assert_eq!(raw.gate.meter.messages[0], [0, 1, 0]);
+    }
+}
+
+#[test]
+fn a_failover_list_and_a_redirect_are_forwarded_and_noticed() {
+    let server = |host, port: &[u8]| {
+        compound(
+            0xC1,
+            &[&text("network-host"), &text(host), &text("port"), port],
+        )
+    };
+    let noticed = |raw: &mut Raw| match raw.gate.gate.take_notice().map(|it| *it) {
+        Some(Notice::OtherAddresses(addresses)) => addresses,
+        _ => Vec::new(),
+    };
+    let mut raw = Raw::new(Terms::USUAL);
+    raw.passes(Side::Client, &hello(None, None));
+    let list = compound(
+        0xC0,
+        &[
+            &server("backup", &text("61617")),
+            &server("::1", b"\x60\x16\x28"),
+        ],
+    );
+    raw.passes(Side::Broker, &hello_with("failover-server-list", &list));
+    assert_eq!(noticed(&mut raw), ["backup:61617", "[::1]:5672"]);
+
+    let error = |condition| {
+        described(
+            0x1D,
+            &[&text(condition), NULL, &server("b", b"\x71\0\0\x16\x28")],
+        )
+    };
+    for (channel, body, expected) in [
+        (
+            Channel(0),
+            described(0x18, &[&error("amqp:connection:redirect")]),
+            &["b:5672"][..],
+        ),
+        (
+            BROKER,
+            described(0x16, &[b"\x52\x0B", NULL, &error("amqp:link:redirect")]),
+            &["b:5672"],
+        ),
+        (
+            Channel(0),
+            described(0x18, &[&error("amqp:connection:forced")]),
+            &[],
+        ),
+    ] {
+        let mut raw = Raw::start(Start::USUAL);
+        raw.passes(Side::Broker, &framed(channel, &body));
+        assert_eq!(noticed(&mut raw), expected);
+    }
+}
