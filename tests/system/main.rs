@@ -15,12 +15,14 @@ mod support;
 use ::support::generate;
 
 mod applications;
+mod artemis;
 mod choose_a_limit;
 mod completions;
 mod deploy;
 mod devices;
 mod drain;
 mod faults;
+mod java_and_go;
 mod limits;
 mod local_user;
 mod mistakes;

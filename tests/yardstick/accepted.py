@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import scenarios
 from libraries import AMQP_091
-from play import CUT, LOST, NO_REASON, UNTOLD, Case, Faults
+from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
 MANUAL = "docs/refusals.md"
 DIRECT, RELEASE, BUILD = "direct", "release", "this build"
@@ -29,7 +29,13 @@ def gets_a_nack(case: Case) -> bool:
     return case.library.protocol == AMQP_091 and case.scenario in ACKNOWLEDGED and not is_on_py_amqp
 
 
-ACKNOWLEDGED = (scenarios.publish_with_acknowledgements, scenarios.idle, scenarios.fleet)
+ACKNOWLEDGED = (
+    scenarios.publish_with_acknowledgements,
+    scenarios.small_large_small,
+    scenarios.workers_wait_for_confirms,
+    scenarios.idle,
+    scenarios.fleet,
+)
 JOBS = (scenarios.short_job, scenarios.long_job, scenarios.slow_job_among_many)
 ACCEPTED = [
     Difference(
@@ -38,12 +44,12 @@ ACCEPTED = [
         "A basic.nack has no text, so its sender learns the sizes only from sizegate's log.",
     ),
     Difference(
-        {UNTOLD},
+        {UNTOLD, DECEIVED},
         lambda case, _way, _faults: case.library.name == "php-amqplib" and case.scenario in ACKNOWLEDGED,
         "php-amqplib ignores a basic.nack unless the application has set a handler.",
     ),
     Difference(
-        {UNTOLD, NO_REASON},
+        {UNTOLD, NO_REASON, DECEIVED},
         lambda case, _way, _faults: str(case.library) == "older paho 5" and case.scenario in ACKNOWLEDGED,
         "paho before version 2 does not pass the reason code of MQTT 5.0 to the application.",
     ),

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from sites import ROOT
+from sites import JAVA, ROOT
 
 MQTT, AMQP_091, AMQP_10 = "MQTT", "AMQP 0-9-1", "AMQP 1.0"
 DRIVERS = Path(__file__).resolve().parent / "drivers"
@@ -37,7 +37,21 @@ class Library:
             "Python": [str(python), "-B", str(DRIVERS / "driver.py"), module],
             "Node.js": ["env", f"NODE_PATH={modules}", "node", str(DRIVERS / "driver.js"), module],
             "PHP": ["php", "-d", f"include_path={php / 'usr/share/php'}", str(DRIVERS / "driver.php")],
+            "Java": [str(JAVA), "Driver", module],
+            "Go": [str(ROOT / "target/test-go/driver"), module],
         }[self.language]
+
+    @property
+    def broker(self) -> str:
+        """Older libraries meet the older RabbitMQ."""
+        if self.protocol == MQTT:
+            return "mosquitto"
+        return "Artemis" if self.name == "Qpid JMS" else f"RabbitMQ {3 if self.is_older else 4}"
+
+    @property
+    def has_refusals(self) -> bool:
+        """MQTT 3.1.1 can only acknowledge."""
+        return self.protocol != MQTT or self.name.endswith(" 5")
 
 
 CURRENT = [
@@ -58,6 +72,13 @@ CURRENT = [
 LIBRARIES = [
     *(dataclasses.replace(it, is_older=is_older) for it in CURRENT for is_older in (False, True)),
     Library("devices", MQTT, "Python"),
+    Library("Paho Java", MQTT, "Java"),
+    Library("Paho Java 5", MQTT, "Java"),
+    Library("HiveMQ 5", MQTT, "Java"),
+    Library("paho.golang 5", MQTT, "Go"),
+    Library("Spring Boot", AMQP_091, "Java"),
+    Library("amqp091-go", AMQP_091, "Go"),
+    Library("Qpid JMS", AMQP_10, "Java"),
 ]
 
 

@@ -18,14 +18,15 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
-from libraries import LIBRARIES, MQTT
-from play import HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
+from libraries import LIBRARIES
+from play import DECEIVED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
 from scenarios import SCENARIOS, broker_pauses, storm
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
 MAX_PLAYS = 200
 """The plays that run side by side. Most of them wait."""
+MAX_JAVA_PLAYS = 6
 MAX_RUNNABLE = 3 * (os.cpu_count() or 1)
 """A play begins only while fewer threads want a processor, so that the shortened timers do not expire from load."""
 
@@ -33,19 +34,18 @@ Results = dict[str, Faults]
 
 
 def cases(*, all_paths: bool) -> Iterator[Case]:
-    """Older libraries meet the older RabbitMQ. The four cases of a scenario and a library take different paths."""
+    """The four cases of a scenario and a library take different paths."""
     for first, scenario in enumerate(SCENARIOS):
         libraries = [it for it in LIBRARIES if it.name in scenario.libraries]
         sizes = [False, True] if scenario.sends_large else [False]
         for number, (library, is_oversized) in enumerate(itertools.product(libraries, sizes)):
-            broker = "mosquitto" if library.protocol == MQTT else f"RabbitMQ {3 if library.is_older else 4}"
             paths = set(PATHS if all_paths else [PATHS[(first + number + number // 4) % 4]])
             if not scenario.sends_large:
                 paths.clear()
             if not is_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
-                yield Case(scenario.play, library, broker, is_oversized, *path, scenario.flags)
+                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags)
 
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
@@ -66,17 +66,22 @@ def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Cas
         return Play(case, site, ways[case][way]).run()
 
     plays = {}
-    with ThreadPoolExecutor(MAX_PLAYS) as pool:
-        for case in chosen:
-            if case.scenario is not storm:
-                wait_for_a_processor()
-                plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
-    # A storm overflows the broker's queue of new connections, so nothing runs beside it.
-    with ThreadPoolExecutor(1) as pool:
-        for case in chosen:
-            if case.scenario is storm:
-                plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
+    for max_plays in sorted(set(map(company, chosen)), reverse=True):
+        with ThreadPoolExecutor(max_plays) as pool:
+            for case in chosen:
+                if company(case) == max_plays:
+                    wait_for_a_processor()
+                    plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
     return {case: {way: it.result() for way, it in results.items()} for case, results in plays.items()}
+
+
+def company(case: Case) -> int:
+    """How many plays of this kind run side by side. The kinds run one after the other."""
+    if case.scenario is storm:
+        # A storm overflows the broker's queue of new connections.
+        return 1
+    # The start of a Java program takes seconds of processor time.
+    return MAX_JAVA_PLAYS if case.library.language == "Java" else MAX_PLAYS
 
 
 def wait_for_a_processor() -> None:
@@ -96,9 +101,13 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
     if results[DIRECT] and not case.is_oversized:
         worse.append("the scenario fails directly")
     accepted = []
+    # So is a false success, unless it is the library's own.
+    if DECEIVED in own:
+        accepted = [it for it in ACCEPTED if DECEIVED in it.faults and it.applies(case, BUILD, own)][:1]
+        worse += [] if accepted else [DECEIVED]
     for way, other in results.items():
         # A client that hangs has no further faults, but is worse off than any other.
-        for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED}:
+        for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED, DECEIVED}:
             if own[fault] > other.get(fault, 0):
                 reasons = [it for it in ACCEPTED if fault in it.faults and it.applies(case, way, other)]
                 accepted += reasons[:1]

@@ -4,6 +4,7 @@ import contextlib
 import queue
 import re
 import select
+import socket
 import threading
 import time
 from collections.abc import Iterator
@@ -113,3 +114,43 @@ class MqttObserver:
     def close(self) -> None:
         self.client.disconnect()
         self.thread.join()
+
+
+class StompObserver:
+    """Addresses are queues of Artemis, which serves STOMP on the same port. It watches one of them."""
+
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port))
+        self.input = b""
+        self.socket.sendall(b"CONNECT\naccept-version:1.0\n\n\0")
+        assert self.frame(60).startswith(b"CONNECTED")
+
+    def frame(self, seconds: float) -> bytes:
+        """No message of a scenario contains a zero byte."""
+        self.socket.settimeout(seconds)
+        while b"\0" not in self.input:
+            received = self.socket.recv(1 << 20)
+            assert received, "Artemis has closed the observer's connection"
+            self.input += received
+        frame, _, self.input = self.input.partition(b"\0")
+        return frame.lstrip()
+
+    def create(self, address: str) -> None:
+        """Artemis creates a queue at its first use."""
+
+    def watch(self, address: str) -> None:
+        self.socket.sendall(f"SUBSCRIBE\ndestination:{address}\nreceipt:1\n\n\0".encode())
+        assert self.frame(60).startswith(b"RECEIPT")
+
+    def send(self, address: str, names: list[str], size: int) -> None:
+        for name in names:
+            head = f"SEND\ndestination:{address}\ncontent-length:{size}\n\n"
+            self.socket.sendall(head.encode() + padded(name, size) + b"\0")
+
+    def arrivals(self, _address: str, seconds: float) -> Iterator[str]:
+        with contextlib.suppress(TimeoutError):
+            while True:
+                yield label(self.frame(seconds).partition(b"\n\n")[2])
+
+    def close(self) -> None:
+        self.socket.close()

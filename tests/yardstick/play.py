@@ -5,18 +5,21 @@ import itertools
 import re
 from collections.abc import Callable, Iterable
 
-from libraries import MQTT, Client, Hung, Library
-from observers import AmqpObserver, MqttObserver, label
+from libraries import Client, Hung, Library
+from observers import AmqpObserver, MqttObserver, StompObserver, label
 from sites import BROKER_HOST, LIMIT, Entrance, Site
 
 LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "no reason", "leaked"
 """The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
+DECEIVED = "false success"
+"""The sender was told a success for a message that did not arrive, although its protocol has a refusal."""
 Faults = dict[str, int]
 
 OVERSIZED = LIMIT + 50_000
 CLOSE = "--on-oversize close"
 QUIET = 5
 """The seconds after which a message that has not arrived counts as lost."""
+OBSERVERS = {"mosquitto": MqttObserver, "Artemis": StompObserver}
 numbers = itertools.count()
 
 
@@ -48,7 +51,7 @@ class Play:
 
     def __init__(self, case: Case, site: Site, entrance: Entrance) -> None:
         self.case, self.site, self.entrance = case, site, entrance
-        self.observer = (MqttObserver if case.library.protocol == MQTT else AmqpObserver)(entrance.broker)
+        self.observer = OBSERVERS.get(case.broker, AmqpObserver)(entrance.broker)
         self.clients: list[Client] = []
         self.faults: Faults = {}
         self.has_sent_oversized = False
@@ -77,6 +80,10 @@ class Play:
             self.add(NO_REASON, not re.search(r"size|too large", errors, re.IGNORECASE))
         return self.faults
 
+    @property
+    def is_through_sizegate(self) -> bool:
+        return self.entrance.plain != self.entrance.broker
+
     def add(self, fault: str, count: int = 1) -> None:
         if count:
             self.faults[fault] = self.faults.get(fault, 0) + count
@@ -94,9 +101,26 @@ class Play:
 
     def send_large(self, client: Client) -> list[str]:
         """Sends the message that is oversized in one half of the cases. Returns its label if it has to arrive."""
-        self.has_sent_oversized = self.case.is_oversized and not client.is_cut
-        client.call("send", self.outbox, "<large>", OVERSIZED if self.case.is_oversized else 20_000)
+        client.call("send", self.outbox, "<large>", self.large_size(client))
         return [] if self.case.is_oversized else ["large"]
+
+    def large_size(self, client: Client) -> int:
+        """The size of that message, which the client is about to send."""
+        self.has_sent_oversized |= self.case.is_oversized and not client.is_cut
+        return OVERSIZED if self.case.is_oversized else 20_000
+
+    def pipeline(self, client: Client, sizes: dict[str, int]) -> list[str]:
+        """Sends messages without waiting between them, if the library can. Returns those reported as a success."""
+        library, messages = self.case.library, [(f"<{name}>", size) for name, size in sizes.items()]
+        if library.language in ("Java", "Go") or library.name in ("aio-pika", "amqplib"):
+            return [label(text) for text in client.call("pipeline", self.outbox, messages)]
+        succeeded = []
+        for text, size in messages:
+            errors = len(client.errors)
+            client.call("send", self.outbox, text, size)
+            if len(client.errors) == errors and not client.is_cut:
+                succeeded.append(label(text))
+        return succeeded
 
     def receive(self, client: Client, count: int) -> list[str]:
         return [label(start) for start in client.call("receive", count, QUIET)]
@@ -109,7 +133,7 @@ class Play:
             awaited.discard(name)
             if not awaited:
                 break
-        self.add(LEAKED, self.case.is_oversized and "large" in arrived)
+        self.add(LEAKED, self.case.is_oversized and any(name.startswith("large") for name in arrived))
         return arrived
 
     def expect(self, names: list[str]) -> None:

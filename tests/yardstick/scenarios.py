@@ -9,14 +9,15 @@ from collections.abc import Callable
 
 from libraries import AMQP_091, MQTT, Client
 from observers import AmqpObserver, label
-from play import CLOSE, CUT, HUNG, LEAKED, LOST, Play
+from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
 from sites import HEARTBEAT, LIMIT
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
 AMQP_CLIENTS = [*TRANSACTORS, "amqplib", "Proton", "rhea"]
 CLIENTS = MQTT_CLIENTS + AMQP_CLIENTS
-SENDERS = [*CLIENTS, "kombu", "Celery"]
+JAVA_AND_GO = ["Paho Java", "Paho Java 5", "HiveMQ 5", "paho.golang 5", "amqp091-go", "Qpid JMS"]
+SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
 MAX_CONNECTIONS = 50
 RECEIVE_LIMIT = "--max-receive-size 1000"
 
@@ -46,6 +47,21 @@ def end_with_a_large_message(play: Play, client: Client) -> None:
 
 def publish_with_acknowledgements(play: Play) -> None:
     end_with_a_large_message(play, play.connect(acknowledged=True))
+
+
+def small_large_small(play: Play) -> None:
+    """The broker may confirm both small messages at once, after sizegate has refused the one between them."""
+    client = play.connect(acknowledged=True)
+    permitted, succeeded = [], []
+    for number in range(5):
+        first, large, last = (f"{name}-{number}" for name in ("first", "large", "last"))
+        succeeded += play.pipeline(client, {first: 100, large: play.large_size(client), last: 100})
+        permitted += [first, last] if play.case.is_oversized else [first, large, last]
+    client.call("close")
+    arrived = play.arrived({*permitted, *succeeded})
+    play.add(LOST, len(set(permitted) - arrived))
+    if play.case.library.has_refusals:
+        play.add(DECEIVED, len(set(succeeded) - arrived))
 
 
 def publish_and_exit(play: Play) -> None:
@@ -113,6 +129,34 @@ def job_with_unread_confirms(play: Play) -> None:
     client = play.connect(acknowledged=False)
     client.call("select_confirms")
     work(play, client, prefetch=1, seconds=0)
+
+
+def listener_with_confirms(play: Play) -> None:
+    """The listener publishes its result, and acknowledges without waiting. It has prefetched further jobs."""
+    client = play.connect(acknowledged=True)
+    play.observer.send(play.inbox, ["job", "job-1", "job-2"], 100)
+    client.call("work", play.inbox, play.outbox, play.large_size(client))
+    # A job that stays is delivered again.
+    play.receive(client, 3)
+    client.call("close")
+    client.process.kill()
+    if play.case.is_oversized:
+        play.add(LOST, "job" not in play.arrived(["job"], play.inbox))
+    else:
+        play.expect(["large", "job-1", "job-2"])
+
+
+def workers_wait_for_confirms(play: Play) -> None:
+    """Two workers share a channel. The older job is acknowledged while the other worker waits for its confirm."""
+    client = play.connect(acknowledged=True)
+    client.call("subscribe", play.inbox, 2)
+    play.observer.send(play.inbox, ["job-0", "job-1"], 100)
+    play.receive(client, 2)
+    client.call("ack_during_send", play.outbox, "<large>", play.large_size(client))
+    play.send(client, "last")
+    play.expect(["last"])
+    # The broker's own limit cuts the channel too, so a cut alone would pass the comparison.
+    play.add(CUT, client.is_cut and play.is_through_sizegate)
 
 
 def slow_job_among_many(play: Play) -> None:
@@ -299,12 +343,15 @@ SCENARIOS = [
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),
     Scenario(publish_with_acknowledgements, SENDERS),
+    Scenario(small_large_small, SENDERS),
     Scenario(publish_and_exit, SENDERS),
+    Scenario(listener_with_confirms, ["Spring Boot"]),
+    Scenario(workers_wait_for_confirms, ["aio-pika", "amqplib"]),
     Scenario(short_job, AMQP_CLIENTS),
     Scenario(all_jobs_done, AMQP_CLIENTS),
     Scenario(poll_a_queue, AMQP_CLIENTS),
-    Scenario(remote_calls, CLIENTS),
-    Scenario(transaction, TRANSACTORS),
+    Scenario(remote_calls, CLIENTS + JAVA_AND_GO),
+    Scenario(transaction, [*TRANSACTORS, "Qpid JMS"]),
     Scenario(fleet, ["MQTT.js", "MQTT.js 5"]),
     Scenario(job_with_unread_confirms, ["py-amqp"]),
     Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),

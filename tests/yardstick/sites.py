@@ -19,8 +19,8 @@ LIMIT = 1 << 20
 HEARTBEAT = 10
 """RabbitMQ's heartbeat in seconds, instead of 60. It gives a silent client up after two to three of these."""
 BROKER_HOST, CLIENT_HOST = "198.18.0.2", "198.18.0.1"
-BROKERS = {
-    "mosquitto": None,
+JAVA = ROOT / "tests/java/run"
+RABBITMQ = {
     "RabbitMQ 3": Path("/usr/lib/rabbitmq/bin/rabbitmq-server"),
     "RabbitMQ 4": ROOT / "target/test-conda/lib/rabbitmq/sbin/rabbitmq-server",
 }
@@ -95,8 +95,10 @@ class Site:
     def broker(self, name: str, limit: int | None) -> Entrance:
         """Starts a broker, with a size limit of its own or with its default."""
         plain, tls = next(ports), next(ports)
-        if program := BROKERS[name]:
+        if program := RABBITMQ.get(name):
             process = self.start_rabbitmq(program, plain, tls, limit)
+        elif name == "Artemis":
+            process = self.start_artemis(plain, tls)
         else:
             process = self.start_mosquitto(plain, tls, limit)
         return Entrance(plain, tls, plain, process)
@@ -109,6 +111,16 @@ class Site:
             f"listener {tls} 0.0.0.0\ncertfile {self.certificate}\nkeyfile {self.key}\n"
         )
         return self.start("mosquitto", tls, ["mosquitto", "-c", str(configuration)])
+
+    def start_artemis(self, plain: int, tls: int) -> int:
+        """Artemis has no limit for AMQP, so an oversized message arrives directly."""
+        home = self.folder / f"artemis-{plain}"
+        home.mkdir()
+        self.run(f"openssl pkcs12 -export -in server.crt -inkey server.key -passout pass:secret -out {home}/keys.p12")
+        keys = f"sslEnabled=true;keyStorePath={home}/keys.p12;keyStorePassword=secret"
+        # The observer sends no heartbeats.
+        acceptors = [f"tcp://0.0.0.0:{plain}?connectionTtl=3600000", f"tcp://0.0.0.0:{tls}?{keys}"]
+        return self.start("artemis", tls, [str(JAVA), "Artemis", str(home), "", *acceptors])
 
     def start_rabbitmq(self, program: Path, plain: int, tls: int, limit: int | None) -> int:
         home = self.folder / f"rabbitmq-{plain}"

@@ -1,5 +1,6 @@
 //! Real brokers, client programs and network namespaces, in addition to the scripted peers.
 
+mod driver;
 mod mosquitto;
 pub mod network;
 mod other_brokers;
@@ -7,6 +8,7 @@ mod program;
 mod rabbitmq;
 
 pub use ::support::*;
+pub use driver::Driver;
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
 pub use program::{Output, Running, installed, python};

@@ -1,16 +1,17 @@
-//! nats-server and ActiveMQ Classic as MQTT brokers.
+//! nats-server and ActiveMQ Classic as MQTT brokers, and Artemis and Qpid Broker-J for AMQP 1.0.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::Command;
 
 use tempfile::TempDir;
 
+use super::driver::JAVA;
 use super::{Running, free_port, wait_for};
 
 /// A running broker. Dropping it kills the process.
 #[derive(Debug)]
 pub struct OtherBroker {
-    /// The address for MQTT.
+    /// The address for clients.
     pub address: SocketAddr,
     _process: Running,
     _folder: TempDir,
@@ -48,6 +49,24 @@ impl OtherBroker {
             &format!("broker:(mqtt://127.0.0.1:{port})?persistent=false&useJmx=false"),
         ];
         Self::start("java", &arguments, folder, port)
+    }
+
+    /// Starts Artemis with these further elements in its configuration.
+    pub fn artemis(xml: &str) -> Self {
+        let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+        let acceptor = format!("tcp://127.0.0.1:{port}");
+        Self::start(JAVA, &["Artemis", ".", xml, &acceptor], folder, port)
+    }
+
+    /// Starts Qpid Broker-J.
+    pub fn broker_j() -> Self {
+        let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+        let ready = folder.path().join("ready");
+        let broker = Self::start(JAVA, &["BrokerJ", ".", &port.to_string()], folder, port);
+        wait_for("Broker-J has its virtual host", || {
+            ready.exists().then_some(())
+        });
+        broker
     }
 
     fn start(program: &str, arguments: &[&str], folder: TempDir, port: u16) -> Self {

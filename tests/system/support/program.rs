@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
 use super::{DEADLINE, wait_for};
@@ -55,10 +55,21 @@ impl Running {
     }
 
     /// Starts a command.
-    pub fn start_by(mut command: Command) -> Self {
+    pub fn start_by(command: Command) -> Self {
+        Self::spawn(command, Stdio::null())
+    }
+
+    /// Starts a command that reads its standard input.
+    pub fn with_input(command: Command) -> (Self, ChildStdin) {
+        let mut running = Self::spawn(command, Stdio::piped());
+        let input = running.child.stdin.take().unwrap();
+        (running, input)
+    }
+
+    fn spawn(mut command: Command, input: Stdio) -> Self {
         let name = format!("{command:?}");
         let mut child = command
-            .stdin(Stdio::null())
+            .stdin(input)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()

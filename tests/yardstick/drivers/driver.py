@@ -7,18 +7,22 @@ or link has been closed (`cut`). Between two commands the program does not read 
     connect HOST PORT CA ACKNOWLEDGED   CA is a file for TLS, or null. ACKNOWLEDGED selects confirms, QoS 1 or outcomes.
     send ADDRESS TEXT SIZE              sends the text, padded to this size
     send_ahead ADDRESS TEXT SIZE        the same without waiting for the acknowledgement
+    pipeline ADDRESS [[TEXT, SIZE]...]  sends all, and only then waits; the value is the texts that were a success
     sync                                waits until the broker has answered a request, so that errors have arrived
     subscribe ADDRESS PREFETCH          with a prefetch of 0, messages are not acknowledged
     receive COUNT SECONDS               the starts of up to COUNT messages, until none has arrived for this long
     ack                                 acknowledges the oldest received message
     ack_all_but_the_oldest              acknowledges the others out of order, as a pool of threads does
+    ack_during_send ADDRESS TEXT SIZE   acknowledges the oldest while another worker waits for its `send`
+    work INBOX OUTBOX SIZE              starts a listener that answers each job; the first answer has this size
     select_confirms                     selects confirms, for which `send` then does not wait
     own ADDRESS                         declares a queue that exists only as long as the connection
     poll ADDRESS                        asks a queue for a message, and does not keep it
     begin, commit                       a transaction
     close
 
-driver.js and driver.php have the same commands. Each library has only the commands of its scenarios.
+driver.js, driver.php, tests/java and tests/go have the same commands.
+Each library has only the commands of its scenarios.
 """
 
 import collections
@@ -48,6 +52,10 @@ class Driver:
 
     def ack(self) -> None:
         raise NotImplementedError
+
+    def report(self, error: Exception) -> None:
+        self.errors.append(f"{error!r} {error}")
+        self.cut |= self.is_cut_by(error)
 
     def ack_all_but_the_oldest(self) -> None:
         oldest, *others = self.unacknowledged
@@ -81,8 +89,7 @@ def main() -> None:
             # These are faults of the driver, and no result.
             raise
         except Exception as error:  # noqa: BLE001 - each error is something that the application sees
-            driver.errors.append(f"{error!r} {error}")
-            driver.cut |= driver.is_cut_by(error)
+            driver.report(error)
         print(json.dumps({"value": value, "errors": driver.errors, "cut": driver.cut}), flush=True)
         driver.errors = []
 

@@ -28,6 +28,31 @@ class Library(Driver):
     def publish(self, address, body):
         run(self.channel.default_exchange.publish(aio_pika.Message(body), address))
 
+    def pipeline(self, address, messages):
+        async def send(text, size):
+            try:
+                message = aio_pika.Message(text.encode().ljust(size, b"x"), delivery_mode=2)
+                await self.channel.default_exchange.publish(message, address)
+            except Exception as error:  # noqa: BLE001 - each error is something that the application sees
+                self.report(error)
+                return None
+            return text
+
+        async def send_all():
+            return await asyncio.gather(*(send(text, size) for text, size in messages))
+
+        return [text for text in run(send_all()) if text]
+
+    def ack_during_send(self, address, text, size):
+        async def both():
+            message = aio_pika.Message(text.encode().ljust(size, b"x"))
+            sending = asyncio.create_task(self.channel.default_exchange.publish(message, address))
+            await asyncio.wait([sending], timeout=0.2)
+            await self.unacknowledged.popleft().ack()
+            await sending
+
+        run(both())
+
     def sync(self):
         run(self.channel.get_exchange("amq.direct"))
 

@@ -19,6 +19,19 @@ module.exports = (seen) => ({
             await this.channel.waitForConfirms();
         }
     },
+    async pipeline(address, messages) {
+        const send = ([text, size]) => new Promise((resolve) => {
+            this.channel.sendToQueue(address, Buffer.from(text.padEnd(size, 'x')), { persistent: true }, (error) => {
+                resolve(error ? void seen.error(error) : text);
+            });
+        });
+        return (await Promise.all(messages.map(send))).filter(Boolean);
+    },
+    async ack_during_send(address, text, size) {
+        const sending = this.send(address, text, size);
+        this.ack();
+        await sending;
+    },
     async sync() {
         await this.channel.checkExchange('amq.direct');
     },

@@ -1,0 +1,8 @@
+module driver
+
+go 1.26.0
+
+require (
+	github.com/eclipse/paho.golang v0.24.0
+	github.com/rabbitmq/amqp091-go v1.17.0
+)

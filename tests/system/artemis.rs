@@ -1,0 +1,149 @@
+//! Artemis and Qpid Broker-J, with Qpid JMS and Artemis's own client.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::support::{Driver, OtherBroker, Sidecar, field};
+
+fn jms(to: SocketAddr) -> Driver {
+    let mut jms = Driver::java("qpid_jms");
+    jms.connect(to);
+    jms
+}
+
+fn refusals(sidecar: &Sidecar) -> f64 {
+    let denied = [("verdict", "denied")];
+    sidecar.metrics().value("sizegate_messages_total", &denied)
+}
+
+/// An address from which uploads reach `to` at no more than 1 MB/s.
+fn slow_network(to: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let carry = |from: &TcpStream, to: &TcpStream| {
+        let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+        thread::spawn(move || {
+            let mut piece = [0; 10_000];
+            while let Ok(len @ 1..) = from.read(&mut piece)
+                && to.write_all(&piece[..len]).is_ok()
+            {
+                // This is the network's speed, and no wait for a result.
+                thread::sleep(Duration::from_micros(len as u64));
+            }
+            to.shutdown(Shutdown::Write)
+        });
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().map_while(Result::ok) {
+            let server = TcpStream::connect(to).unwrap();
+            carry(&client, &server);
+            carry(&server, &client);
+        }
+    });
+    address
+}
+
+const LIMIT: [&str; 2] = ["--max-message-size", "1Mi"];
+
+#[test]
+fn qpid_jms_keeps_its_links_and_learns_of_a_rollback() {
+    let artemis = OtherBroker::artemis("");
+    let sidecar = Sidecar::start(artemis.address, &LIMIT);
+    let mut jms = jms(sidecar.listen());
+    jms.fails(json!(["send_property", "q", 2_000_000]), "size exceeded");
+    jms.ok(json!(["send", "q", "<first>", 100]));
+
+    jms.ok(json!(["begin"]));
+    jms.ok(json!(["send", "q", "<second>", 100]));
+    jms.call(json!(["send", "q", "<large>", 2_000_000]));
+    jms.fails(json!(["commit"]), "TransactionRolledBackException");
+    jms.call(json!(["send", "q", "<last>", 100]));
+    jms.call(json!(["commit"]));
+    jms.call(json!(["subscribe", "q", 0]));
+    assert_eq!(jms.receive(2), ["first", "last"]);
+}
+
+#[test]
+fn a_receive_limit_refuses_a_message_once_for_each_queue() {
+    let brokers = [
+        (OtherBroker::artemis(""), &["q", "DLQ"][..]),
+        (OtherBroker::broker_j(), &["q"]),
+    ];
+    for (broker, queues) in brokers {
+        let sidecar = Sidecar::start(broker.address, &["--max-receive-size", "10000"]);
+        let (mut sender, mut consumer) = (jms(broker.address), jms(sidecar.listen()));
+        // Artemis keeps the second one in a file of its own.
+        sender.ok(json!(["send", "q", "<large>", 20_000]));
+        sender.ok(json!(["send", "q", "<large>", 2_000_000]));
+        sender.ok(json!(["send_property", "q", 200_000]));
+        for (number, queue) in queues.iter().enumerate() {
+            consumer.ok(json!(["subscribe", queue, 0]));
+            let expected = 3.0 * (number + 1) as f64;
+            sidecar.metric_becomes(
+                "sizegate_messages_total",
+                &[("verdict", "denied")],
+                expected,
+            );
+            // A message that came back would be refused again before the last of these.
+            for _ in 0..3 {
+                sender.ok(json!(["send", queue, "<small>", 100]));
+                assert_eq!(consumer.receive(1), ["small"]);
+            }
+            assert_eq!(refusals(&sidecar), expected, "{queue}");
+        }
+        // The last queue keeps them for another consumer.
+        sender.ok(json!(["subscribe", queues.last(), 0]));
+        assert_eq!(sender.receive(3).len(), 3);
+    }
+}
+
+#[test]
+fn a_mirror_continues_after_a_refused_message() {
+    let target = OtherBroker::artemis("");
+    let sidecar = Sidecar::start(target.address, &LIMIT);
+    let source = OtherBroker::artemis(&format!(
+        "<broker-connections><amqp-connection uri='tcp://{}' name='copy' retry-interval='100'>\
+         <mirror sync='true'/></amqp-connection></broker-connections>",
+        sidecar.listen()
+    ));
+    let mut producer = jms(source.address);
+    producer.ok(json!(["send", "q", "<large>", 2_000_000]));
+    producer.ok(json!(["send", "q", "<small>", 100]));
+    let mut consumer = jms(target.address);
+    consumer.ok(json!(["subscribe", "q", 0]));
+    assert_eq!(consumer.receive(1), ["small"]);
+    assert_eq!(refusals(&sidecar), 1.0);
+    let line = sidecar.nth_line("message refused", 1);
+    assert!(field(&line, "hint").contains("--limit "), "{line}");
+}
+
+#[test]
+fn a_failover_client_does_not_resend_a_slow_upload_that_closed_its_connection() {
+    let artemis = OtherBroker::artemis("");
+    let sidecar = Sidecar::start(
+        artemis.address,
+        &[LIMIT[0], LIMIT[1], "--on-oversize=close"],
+    );
+    let network = slow_network(sidecar.listen());
+    let mut jms = Driver::java("qpid_jms");
+    jms.ok(json!(["option", "failover:(%s)"]));
+    jms.connect(network);
+    jms.fails(json!(["send", "q", "<large>", 3_000_000]), "size exceeded");
+    assert_eq!(refusals(&sidecar), 1.0);
+}
+
+#[test]
+fn core_clients_pass_while_no_limit_applies() {
+    let artemis = OtherBroker::artemis("");
+    let sidecar = Sidecar::start(artemis.address, &[]);
+    let mut core = Driver::java("artemis_core");
+    core.connect(sidecar.listen());
+    core.ok(json!(["send", "q", "<small>", 100]));
+    let line = sidecar.nth_line("unknown protocol", 1);
+    assert!(field(&line, "looks_like").contains("CORE"), "{line}");
+    assert!(field(&line, "hint").contains("--on-unknown forward"));
+}

@@ -1,0 +1,87 @@
+//! The Java and Go libraries of the yardstick. `tests/yardstick/drivers/driver.py` describes their commands.
+
+use std::io::Write;
+use std::net::SocketAddr;
+use std::process::{ChildStdin, Command};
+
+use serde_json::{Value, json};
+
+use super::Running;
+
+/// A running library.
+#[derive(Debug)]
+pub struct Driver {
+    process: Running,
+    commands: ChildStdin,
+}
+
+impl Driver {
+    /// Starts a library of `tests/java`.
+    pub fn java(library: &str) -> Self {
+        Self::start(JAVA, &["Driver", library])
+    }
+
+    /// Starts a library of `tests/go`.
+    pub fn go(library: &str) -> Self {
+        Self::start(GO, &[library])
+    }
+
+    fn start(program: &str, arguments: &[&str]) -> Self {
+        let mut command = Command::new(program);
+        command.args(arguments);
+        let (process, commands) = Running::with_input(command);
+        Self { process, commands }
+    }
+
+    /// Connects, so that each message gets a confirm, an acknowledgement or an outcome.
+    #[track_caller]
+    pub fn connect(&mut self, to: SocketAddr) {
+        self.ok(json!(["connect", "127.0.0.1", to.port(), null, true]));
+    }
+
+    /// Runs a command. Returns its value, and the errors that the application has seen.
+    #[track_caller]
+    #[expect(clippy::needless_pass_by_value, reason = "commands are literals")]
+    pub fn call(&mut self, command: Value) -> (Value, String) {
+        writeln!(self.commands, "{command}").unwrap();
+        let mut answer: Value = serde_json::from_str(&self.process.line_with("}")).unwrap();
+        let errors = answer["errors"].as_array().unwrap().iter();
+        let errors = errors.map(|error| error.as_str().unwrap()).collect();
+        (answer["value"].take(), errors)
+    }
+
+    /// Runs a command that causes no error, and returns its value.
+    #[track_caller]
+    pub fn ok(&mut self, command: Value) -> Value {
+        let (value, errors) = self.call(command);
+        assert_eq!(errors, "");
+        value
+    }
+
+    /// Runs a command that causes an error with this text.
+    #[track_caller]
+    pub fn fails(&mut self, command: Value, text: &str) {
+        let (_, errors) = self.call(command);
+        assert!(errors.contains(text), "{errors:?} lacks {text:?}");
+    }
+
+    /// The labels of the next messages, such as `small` for a body that begins with `<small>`.
+    #[track_caller]
+    pub fn receive(&mut self, count: usize) -> Vec<String> {
+        let (starts, _) = self.call(json!(["receive", count, 15]));
+        let starts = starts.as_array().unwrap().iter();
+        let label = |start: &Value| {
+            start
+                .as_str()
+                .unwrap()
+                .split(['<', '>'])
+                .nth(1)
+                .unwrap()
+                .into()
+        };
+        starts.map(label).collect()
+    }
+}
+
+pub const JAVA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/java/run");
+const GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/test-go/driver");
