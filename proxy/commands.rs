@@ -51,9 +51,9 @@ fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {
         return Ok(config);
     }
     let mut report = config.report();
-    if let Some(container) = Container::find() {
-        let limit = MemoryLimit::new(&container, config.client_cost());
-        report = format!("{report}\n\n{}", limit.forecast());
+    let limit = Container::find().map(|it| MemoryLimit::new(it, config.client_cost()));
+    if let Some(forecast) = limit.and_then(|it| it.forecast()) {
+        report = format!("{report}\n\n{forecast}");
     }
     Err(EarlyExit::done(report))
 }

@@ -68,11 +68,12 @@ impl Sidecar {
         descriptors::raise_limit();
         let container = Container::find();
         let memory_limit = container
-            .as_ref()
+            .clone()
             .map(|it| MemoryLimit::new(it, config.client_cost()));
         let memory = match container {
             Some(container) => {
-                Memory::limited(config.buffer_memory, container.limit(), Box::new(container))
+                let limit = container.read_limit().map(|it| it.bytes);
+                Memory::limited(config.buffer_memory, limit, Box::new(container))
             }
             None => Memory::unlimited(config.buffer_memory),
         };
@@ -182,7 +183,7 @@ impl Sidecar {
         );
         if let Some(limit) = self.memory_limit {
             let counts = Arc::clone(&shared.client_counts);
-            spawn(shared, limit.report(counts, Arc::clone(&shared.metrics)));
+            spawn(shared, limit.follow(counts, Arc::clone(&shared.metrics)));
         }
         let routes = sockets
             .iter()

@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::transport::canonical;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
+use crate::transport::{FirstWindow, canonical};
 
 /// What a listener asks about its clients. The defaults are for a process without a memory limit.
 pub(crate) trait Reception {
@@ -35,7 +35,12 @@ pub(crate) trait Reception {
         true
     }
 
-    /// How long a client may wait for that.
+    /// The largest receive buffer with which the next client may begin.
+    fn first_buffer(&self) -> usize {
+        usize::MAX
+    }
+
+    /// How long a client may wait for memory.
     fn max_wait(&self) -> Duration {
         Duration::ZERO
     }
@@ -91,6 +96,7 @@ pub(crate) async fn accept_for(
     reception: impl Reception,
 ) {
     let mut acceptor = Acceptor {
+        window: FirstWindow::of(&listener),
         listener,
         reception,
         reserve: DescriptorReserve::read(),
@@ -109,6 +115,7 @@ pub(crate) async fn accept_for(
 
 struct Acceptor<R> {
     listener: TcpListener,
+    window: FirstWindow,
     reception: R,
     reserve: DescriptorReserve,
     /// Whether the last client took a reserved descriptor.
@@ -121,6 +128,8 @@ struct Acceptor<R> {
 impl<R: Reception> Acceptor<R> {
     async fn accept_one(&mut self) {
         self.wait_for_a_descriptor().await;
+        self.window
+            .set(&self.listener, self.reception.first_buffer());
         let (client, peer) = match self.next_client().await {
             Ok((client, peer)) => (client, canonical(peer)),
             // The client closed the connection before it was accepted.
@@ -139,6 +148,10 @@ impl<R: Reception> Acceptor<R> {
             }
         }
         if self.wait_for_memory(&client).await {
+            // Other listeners and threads may have accepted many clients meanwhile.
+            self.window
+                .set(&self.listener, self.reception.first_buffer());
+            self.window.keep(&client);
             self.reception.serve(client, peer);
         } else {
             self.reception.report_no_memory(peer);

@@ -12,27 +12,36 @@ pub(crate) struct Budget(Arc<Account>);
 
 #[derive(Debug)]
 struct Account {
-    size: usize,
-    /// The sum of all loans; `used <= size`.
+    size: AtomicUsize,
+    /// The sum of all loans. It exceeds the size only after that was lowered.
     used: AtomicUsize,
     /// False while the container's memory is short.
     is_lending: AtomicBool,
 }
 
 impl Default for Budget {
-    /// The budget without a memory limit: enough for the largest buffers of eight fast streams, and for distant ones.
     fn default() -> Self {
-        Self::new(128 << 20)
+        Self::new(Self::within(None))
     }
 }
 
 impl Budget {
+    /// The size that suits this memory limit.
+    pub(super) fn within(limit: Option<usize>) -> usize {
+        // Loans stop at 70 % of the limit, so all of them can be filled below the critical level.
+        limit.map_or(UNLIMITED_SIZE, |limit| (limit / 4).min(MAX_SIZE))
+    }
+
     pub(super) fn new(size: usize) -> Self {
         Self(Arc::new(Account {
-            size,
+            size: AtomicUsize::new(size),
             used: AtomicUsize::new(0),
             is_lending: AtomicBool::new(true),
         }))
+    }
+
+    pub(super) fn resize(&self, size: usize) {
+        self.0.size.store(size, Relaxed);
     }
 
     pub(super) fn set_lending(&self, is_lending: bool) {
@@ -41,7 +50,7 @@ impl Budget {
 
     /// The most that all loans together may take.
     pub(crate) fn size(&self) -> usize {
-        self.0.size
+        self.0.size.load(Relaxed)
     }
 
     /// The sum of all loans.
@@ -65,6 +74,7 @@ impl Budget {
         };
         let mut lent = held;
         let _ = self.0.used.fetch_update(Relaxed, Relaxed, |used| {
+            debug_assert!(held <= used, "a loan is a part of the sum");
             let others = used - held;
             lent = wanted.min(available.saturating_sub(others) / 2).max(held);
             Some(others + lent)
@@ -110,7 +120,8 @@ impl Loan {
     /// Returns everything above `needed` bytes.
     pub(crate) fn lower(&mut self, needed: usize) {
         if let Some(lender) = self.lender.as_ref().filter(|_| needed < self.bytes) {
-            lender.0.used.fetch_sub(self.bytes - needed, Relaxed);
+            let used = lender.0.used.fetch_sub(self.bytes - needed, Relaxed);
+            debug_assert!(self.bytes <= used, "a loan is a part of the sum");
             self.bytes = needed;
         }
     }
@@ -121,6 +132,11 @@ impl Drop for Loan {
         self.lower(0);
     }
 }
+
+/// Enough for the largest buffers of eight fast streams, and for distant ones.
+const UNLIMITED_SIZE: usize = 128 << 20;
+/// A limit of many GiB is usually meant for other programs too.
+const MAX_SIZE: usize = 512 << 20;
 
 #[cfg(test)]
 mod tests {

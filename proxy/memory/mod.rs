@@ -3,7 +3,7 @@
 //! `container` reads the limit and the use. `pressure` derives a level from them, and [`Memory`] keeps that level current
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
 //! while its receiver keeps up (`sizes`). `stalls` lists the connections that are closed first, and `room` decides
-//! whether another client fits.
+//! whether another client fits, and with which window it begins.
 
 mod budget;
 mod container;
@@ -14,11 +14,13 @@ mod run_queue;
 mod sizes;
 mod stalls;
 mod state;
+#[cfg(test)]
+pub(crate) mod testing;
 
 pub(crate) use budget::{Budget, Loan, Priority};
-pub(crate) use container::{Container, Gauge, Usage};
+pub(crate) use container::{Container, Gauge, Limit, Usage};
 pub(crate) use pressure::{Allowance, Pressure, Rest};
-pub(crate) use room::{ClientCost, Reservation, Room};
+pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;
 pub(crate) use sizes::BufferSizes;
 pub(crate) use stalls::Stall;

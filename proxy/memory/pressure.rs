@@ -19,7 +19,7 @@ pub(crate) enum Pressure {
     Resting,
     /// They rest for longer, and stalled connections are reset.
     Closing,
-    /// Nothing is read, and connections with full sockets are reset, stalled or not.
+    /// Only peers that have left are read, and connections with full sockets are reset, stalled or not.
     Critical,
 }
 
@@ -86,6 +86,7 @@ impl Rest {
         if !turn.was_stopped {
             return None;
         }
+        debug_assert!(turn.since.is_none_or(|since| since <= now));
         let earlier = turn.since.filter(|_| !turn.has_read);
         self.since = Some(earlier.unwrap_or(now));
         Some(now + SHORT_REST)
@@ -103,9 +104,11 @@ pub(crate) struct Allowance<'a> {
 
 impl Allowance<'_> {
     /// Call this before each read. If it is false, the connection rests.
+    ///
+    /// A peer that has left sends nothing more, and its connection is freed only when its last bytes have been read.
     #[inline]
-    pub(crate) fn may_read(&mut self) -> bool {
-        let may_read = self.memory.pressure() < self.stops_at;
+    pub(crate) fn may_read(&mut self, has_left: impl FnOnce() -> bool) -> bool {
+        let may_read = self.memory.pressure() < self.stops_at || has_left();
         self.rest.has_read |= may_read;
         self.rest.was_stopped |= !may_read;
         may_read
@@ -121,3 +124,57 @@ impl Allowance<'_> {
 const SHORT_REST: Duration = Duration::from_millis(500);
 /// Also allows for a retransmission, and is still shorter than the usual heartbeats.
 const LONG_REST: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+    use crate::memory::testing::{Dial, LIMIT, percent};
+
+    #[test]
+    fn each_level_begins_at_its_share_of_the_limit() {
+        for (levels, begin) in Pressure::ALL.windows(2).zip([70, 90, 95, 98]) {
+            let around = [percent(begin) - 1, percent(begin)];
+            assert_eq!(around.map(|used| Pressure::at(used, LIMIT)), levels);
+        }
+        assert_eq!(Pressure::at(2 * LIMIT, LIMIT), Pressure::Critical);
+    }
+
+    /// The milliseconds for which a connection rests before each of two reads; none if that is over a minute.
+    async fn rests(used: usize, has_left: bool) -> [Option<u128>; 2] {
+        let ((memory, dial), mut rest) = (Dial::memory(), Rest::default());
+        dial.turn(percent(used)).await;
+        let mut next_read = async || {
+            let began = Instant::now();
+            while began.elapsed().as_secs() < 60 {
+                let has_read = rest.allowance(&memory).may_read(|| has_left);
+                let end = rest.end_turn(Instant::now());
+                assert_eq!(end.is_none(), has_read);
+                match end {
+                    None => return Some(began.elapsed().as_millis()),
+                    Some(end) => advance(end - Instant::now()).await,
+                }
+            }
+            None
+        };
+        [next_read().await, next_read().await]
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_rests_longer_at_each_level() {
+        for (used, rest) in [
+            (89, Some(0)),
+            (90, Some(500)),
+            (95, Some(2_000)),
+            (98, None),
+        ] {
+            assert_eq!(rests(used, false).await, [rest; 2], "{used} %");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_that_has_left_is_read_at_every_level() {
+        assert_eq!(rests(99, true).await, [Some(0); 2]);
+    }
+}

@@ -1,4 +1,4 @@
-//! Whether another client fits into the memory limit.
+//! Whether another client fits into the memory limit, and with which buffers it begins.
 //!
 //! Clients are admitted by the measured use, and not by what they could fill at worst, which would lock out an idle
 //! fleet at a third of the limit. Two things are added to that use. Each client keeps one free page, because any waiting
@@ -63,6 +63,28 @@ impl Room {
     }
 }
 
+/// The receive buffers with which the two sockets of a client begin. They grow from there while it is fast.
+///
+/// Peers can fill all their windows before sizegate has a turn, and beyond the limit only resets free memory. So the
+/// windows have to fit into the limit together. Each client gets a share that falls with the number of connected ones:
+/// the first ones begin as they would directly, and all shares above the smallest take a quarter of the limit at most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FirstBuffers {
+    /// The system's own size applies if it is smaller.
+    pub(crate) from_client: usize,
+    pub(crate) from_broker: usize,
+}
+
+impl FirstBuffers {
+    pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
+        let share = limit.map_or(usize::MAX, |limit| limit / 16 / (connected + 1));
+        Self {
+            from_client: share.max(MIN_FROM_CLIENT),
+            from_broker: (share / 4).clamp(MIN_FROM_BROKER, MAX_FROM_BROKER),
+        }
+    }
+}
+
 /// Memory that a client will need soon. It counts as used until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Reservation {
@@ -80,7 +102,8 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.total.fetch_sub(self.bytes, Relaxed);
+        let total = self.total.fetch_sub(self.bytes, Relaxed);
+        debug_assert!(self.bytes <= total, "a reservation is a part of the sum");
     }
 }
 
@@ -96,6 +119,13 @@ pub(super) const IDLE_SOCKETS: usize = 8 << 10;
 const IDLE_TLS: usize = 8 << 10;
 /// TLS also holds certificates and keys until its handshake is over.
 const TLS_HANDSHAKE: usize = 20 << 10;
+/// Its window holds two segments of Ethernet.
+const MIN_FROM_CLIENT: usize = 8 << 10;
+/// A message to all clients must fit into their free pages. Linux allows 2,304 bytes, but from 6.12 on the window is
+/// then smaller than a segment, and the broker waits for its persist timer of 200 ms.
+const MIN_FROM_BROKER: usize = PAGE;
+/// With more, the broker enlarges its own buffers for clients that stall.
+const MAX_FROM_BROKER: usize = 8 << 10;
 /// The process without clients and with few rules.
 const PROGRAM: usize = 4 << 20;
 
@@ -110,5 +140,18 @@ mod tests {
         let full = Room::new(limit, 48 << 20, 10_240);
         assert!(full.is_full(plain));
         assert_eq!(full.fitting_clients(plain), 10_240);
+    }
+
+    #[test]
+    fn the_first_windows_of_a_fleet_fit_into_the_limit_together() {
+        for limit in [32 << 20, 128 << 20, 320 << 20] {
+            let window = |connected| FirstBuffers::new(Some(limit), connected).from_client;
+            let beyond_the_smallest = (0..100_000).map(|it| window(it).min(128 << 10) - (8 << 10));
+            assert!(beyond_the_smallest.sum::<usize>() < limit / 4);
+        }
+        let sizes = [0, 159, 639, 6_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
+        let in_kib = sizes.map(|it| (it.from_client.min(128 << 10) >> 10, it.from_broker >> 10));
+        assert_eq!(in_kib, [(128, 8), (128, 8), (32, 8), (8, 4)]);
+        assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
     }
 }

@@ -89,6 +89,10 @@ impl Drop for Stall {
     fn drop(&mut self) {
         let mut table = self.stalls.lock();
         if table.open.remove(&self.key).is_none() {
+            debug_assert!(
+                self.key.freed() <= table.closing,
+                "it was counted as closing"
+            );
             table.closing -= self.key.freed();
         }
     }

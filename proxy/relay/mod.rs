@@ -53,7 +53,7 @@ use self::task::run_relay;
 use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
-use crate::memory::{Memory, Reservation, Room};
+use crate::memory::{FirstBuffers, Memory, Reservation, Room};
 use crate::telemetry::Metrics;
 use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, Socket, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
@@ -163,6 +163,11 @@ impl ClientCounts {
     /// What is left for further clients; none without a memory limit.
     pub(crate) fn room(&self) -> Option<Room> {
         self.memory.room(self.connected())
+    }
+
+    /// The buffers of the next client.
+    pub(crate) fn first_buffers(&self) -> FirstBuffers {
+        self.memory.first_buffers(self.connected())
     }
 
     pub(crate) fn connected(&self) -> usize {

@@ -134,8 +134,8 @@ impl<S: Socket> Pump<S> {
 
     /// Takes one turn.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<PumpEvent> {
-        if self.shared.memory().poll_no_emergency(cx).is_pending() {
-            self.yield_memory(cx);
+        if let Some(too_much) = self.shared.memory().await_emergency(cx) {
+            self.yield_memory(cx, too_much);
             return Poll::Pending;
         }
         if self.closing.is_evicted() {
@@ -194,9 +194,8 @@ impl<S: Socket> Pump<S> {
     /// Resets the connection if it holds too much during an emergency. It may do nothing else, because any allocation
     /// may kill the process.
     #[cold]
-    fn yield_memory(&mut self, cx: &mut Context<'_>) {
-        if let Some(too_much) = self.shared.memory().emergency()
-            && !self.closing.is_evicted()
+    fn yield_memory(&mut self, cx: &mut Context<'_>, too_much: usize) {
+        if !self.closing.is_evicted()
             && (self.is_chosen_stall(cx) || self.directions.memory() > too_much)
         {
             self.evict();

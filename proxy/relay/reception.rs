@@ -63,6 +63,10 @@ impl Reception for ClientReception {
         self.room().is_none_or(|room| !room.is_full(cost))
     }
 
+    fn first_buffer(&self) -> usize {
+        self.shared.client_counts.first_buffers().from_client
+    }
+
     /// A little less than `--connect-timeout`, so that the whole queue is closed by then.
     fn max_wait(&self) -> Duration {
         self.shared.connect_timeout.min(MAX_WAIT) * 7 / 8

@@ -89,10 +89,8 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
-    let mut sizes = BrokerSizes::like(incoming.stream.socket());
-    if shared.memory().is_crowded(shared.client_counts.connected()) {
-        sizes = sizes.smallest();
-    }
+    let buffer = shared.client_counts.first_buffers().from_broker;
+    let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
     let (context, route, tls) = (Arc::clone(shared), Arc::clone(route), negotiation.tls);
     let dial =
         Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, needs.broker).await });

@@ -5,7 +5,7 @@
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::{Poll, ready};
+use std::task::Poll;
 
 use gate::{Ending, Reason};
 
@@ -34,7 +34,9 @@ pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
             // This closes the sockets.
             running = None;
         }
-        ready!(shared.memory().poll_no_emergency(cx));
+        if shared.memory().await_emergency(cx).is_some() {
+            return Poll::Pending;
+        }
         if let Some((start, _)) = &mut running {
             return start.as_mut().poll(cx);
         }

@@ -1,87 +1,133 @@
-//! Tells the operator when memory is short: in the log, in the metrics and in `sizegate top`.
+//! Follows the memory limit, and tells the operator when memory is short: in the log, in the metrics and in `sizegate top`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
-use tracing::{info, warn};
+use tracing::{field, info, warn};
 
 use super::Metrics;
-use crate::memory::{ClientCost, Container, Pressure, Room};
+use crate::memory::{ClientCost, Container, Limit, Pressure, Room};
 use crate::relay::ClientCounts;
 
 /// The memory limit as the operator knows it.
 #[derive(Debug)]
 pub(crate) struct MemoryLimit {
-    bytes: usize,
-    /// The limit and its source, such as `320Mi in /sys/fs/cgroup/memory.max`.
-    name: String,
+    container: Arc<Container>,
     /// The cost of the most expensive kind of client.
     cost: ClientCost,
 }
 
+/// The level that the log has shown last.
+struct Logged {
+    level: ShortageLevel,
+    at: Instant,
+}
+
 impl MemoryLimit {
-    pub(crate) fn new(container: &Container, cost: ClientCost) -> Self {
-        let (bytes, file) = (container.limit(), container.limit_file());
-        let name = format!("{} in {}", short_size(bytes), file.display());
-        Self { bytes, name, cost }
+    pub(crate) fn new(container: Arc<Container>, cost: ClientCost) -> Self {
+        Self { container, cost }
     }
 
-    /// The line for `--check`.
-    pub(crate) fn forecast(&self) -> String {
-        let clients = Room::at_start(self.bytes).fitting_clients(self.cost) / 100 * 100;
-        format!(
+    /// The line for `--check`; none without a limit.
+    pub(crate) fn forecast(&self) -> Option<String> {
+        let limit = self.container.read_limit()?;
+        let clients = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
+        Some(format!(
             "memory: about {clients} idle clients fit into the limit of {}",
-            self.name
-        )
+            name(limit)
+        ))
     }
 
-    /// Reports each change of the shortage, for as long as the program runs.
-    pub(crate) async fn report(self, counts: Arc<ClientCounts>, metrics: Arc<Metrics>) {
-        let memory = counts.memory();
-        let (mut logged, mut logged_at) = (ShortageLevel::None, Instant::now());
-        while let Some(room) = counts.room() {
-            let level = match memory.pressure() {
-                Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
-                _ if room.is_full(self.cost) => ShortageLevel::NoClients,
-                Pressure::NoLoans | Pressure::Resting => ShortageLevel::NoLoans,
-                Pressure::None => ShortageLevel::None,
-            };
-            let fitting_clients = room.fitting_clients(self.cost);
-            metrics.set_memory(level as u8, fitting_clients);
-            let hint = || {
-                let fit = if fitting_clients == 1 {
-                    "client fits"
-                } else {
-                    "clients fit"
-                };
-                format!(
-                    "{fitting_clients} {fit}; raise the memory limit of {} (resources.limits.memory in \
-                     Kubernetes, MemoryMax in systemd)",
-                    self.name
-                )
-            };
-            let problem = (level >= ShortageLevel::NoClients).then(hint);
-            metrics
-                .traffic()
-                .problems()
-                .replace(SHORT, problem.into_iter());
-            if level > logged || level < logged && logged_at.elapsed() > LOG_INTERVAL {
-                let (used_bytes, limit) = (memory.used(), self.bytes);
-                if level == ShortageLevel::None {
-                    info!(used_bytes, limit, "memory sufficient");
-                } else {
-                    let (level, clients, hint) = (level as u8, counts.connected(), hint());
-                    warn!(
-                        level,
-                        used_bytes, clients, fitting_clients, limit, hint, "{SHORT}"
-                    );
-                }
-                (logged, logged_at) = (level, Instant::now());
+    /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
+    pub(crate) async fn follow(self, counts: Arc<ClientCounts>, metrics: Arc<Metrics>) {
+        let mut logged = Logged {
+            level: ShortageLevel::None,
+            at: Instant::now(),
+        };
+        loop {
+            let limit = self.container.read_limit();
+            let bytes = limit.map(|it| it.bytes);
+            if counts.memory().set_limit(bytes) {
+                // A lower limit may have begun an emergency, during which this task is not continued.
+                yield_now().await;
+                let file = limit.map(|it| field::display(it.file.display()));
+                info!(limit = bytes, file, "memory limit changed");
             }
-            sleep(PAUSE).await;
+            match limit.zip(counts.room()) {
+                Some((limit, room)) => self.report(limit, room, &counts, &metrics, &mut logged),
+                None => {
+                    metrics.set_memory(ShortageLevel::None as u8, 0);
+                    metrics
+                        .traffic()
+                        .problems()
+                        .replace(SHORT, None.into_iter());
+                    logged.level = ShortageLevel::None;
+                }
+            }
+            sleep(if limit.is_some() { PAUSE } else { LONG_PAUSE }).await;
         }
     }
+
+    fn report(
+        &self,
+        limit: Limit<'_>,
+        room: Room,
+        counts: &ClientCounts,
+        metrics: &Metrics,
+        logged: &mut Logged,
+    ) {
+        let memory = counts.memory();
+        let level = match memory.pressure() {
+            Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
+            _ if room.is_full(self.cost) => ShortageLevel::NoClients,
+            Pressure::NoLoans | Pressure::Resting => ShortageLevel::NoLoans,
+            Pressure::None => ShortageLevel::None,
+        };
+        let fitting_clients = room.fitting_clients(self.cost);
+        metrics.set_memory(level as u8, fitting_clients);
+        let hint = || hint(limit, fitting_clients);
+        let problem = (level >= ShortageLevel::NoClients).then(hint);
+        metrics
+            .traffic()
+            .problems()
+            .replace(SHORT, problem.into_iter());
+        if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
+            let (used_bytes, limit) = (memory.used(), limit.bytes);
+            if level == ShortageLevel::None {
+                info!(used_bytes, limit, "memory sufficient");
+            } else {
+                let (level, clients, hint) = (level as u8, counts.connected(), hint());
+                warn!(
+                    level,
+                    used_bytes, clients, fitting_clients, limit, hint, "{SHORT}"
+                );
+            }
+            (logged.level, logged.at) = (level, Instant::now());
+        }
+    }
+}
+
+fn hint(limit: Limit<'_>, fitting_clients: usize) -> String {
+    let fit = match fitting_clients {
+        1 => "client fits",
+        _ => "clients fit",
+    };
+    let systemd = if limit.is_soft {
+        "MemoryHigh"
+    } else {
+        "MemoryMax"
+    };
+    format!(
+        "{fitting_clients} {fit}; raise the memory limit of {} (resources.limits.memory in Kubernetes, {systemd} in systemd)",
+        name(limit)
+    )
+}
+
+/// The limit and its source, such as `320Mi in /sys/fs/cgroup/memory.max`.
+fn name(limit: Limit<'_>) -> String {
+    format!("{} in {}", short_size(limit.bytes), limit.file.display())
 }
 
 /// The values of `sizegate_memory_pressure`, and of the field `level`.
@@ -104,5 +150,7 @@ fn short_size(bytes: usize) -> String {
 
 const SHORT: &str = "memory short";
 const PAUSE: Duration = Duration::from_millis(100);
+/// Without a limit, sizegate only looks whether one has been set.
+const LONG_PAUSE: Duration = Duration::from_secs(1);
 /// The shortest time before a lower level is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);

@@ -76,9 +76,10 @@ impl DescriptorReserve {
         next.map_or(true, |next| self.includes(&next, of))
     }
 
-    /// The most pipes that a thread may have in use, so that they take at most a 64th of all descriptors.
+    /// The most pipes that a thread may have. A stalled connection keeps its pipe, and clients need the two descriptors
+    /// more urgently, so pipes take at most a 64th of them.
     pub(super) fn most_pipes(self) -> usize {
-        usize::try_from(self.limit / 128).map_or(usize::MAX, |pipes| pipes.max(1))
+        (self.limit / 128).clamp(1, 64) as usize
     }
 
     /// The number of the first descriptor that is not available for this purpose.
@@ -120,8 +121,8 @@ mod tests {
 
     #[test]
     fn a_low_limit_allows_few_pipes() {
-        let most = [40, 256, 1_024].map(|limit| DescriptorReserve { limit }.most_pipes());
-        assert_eq!(most, [1, 2, 8]);
+        let most = [40, 256, 1_024, 1 << 20].map(|limit| DescriptorReserve { limit }.most_pipes());
+        assert_eq!(most, [1, 2, 8, 64]);
     }
 
     #[test]

@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
-pub(crate) use tcp::BrokerSizes;
+pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub use tcp::{segment_len, tune};
 pub(crate) use tls::ClientTls;
 pub use tls::{HandshakeError, TlsSocket, fault};

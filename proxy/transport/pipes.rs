@@ -34,9 +34,6 @@ impl SplicePipe {
     /// An empty pipe; none if this thread or the process has too many.
     pub(crate) fn borrow() -> Option<Self> {
         POOL.with_borrow_mut(|pool| {
-            if pool.lent >= MOST_LENT {
-                return None;
-            }
             let ends = pool.spare.pop().or_else(|| pool.open())?;
             pool.lent += 1;
             Some(Self {
@@ -214,7 +211,7 @@ thread_local! {
 struct PipePool {
     /// Free pipes, all empty; at most [`MOST_SPARE`].
     spare: Vec<PipeEnds>,
-    /// The number of pipes in use; at most [`MOST_LENT`].
+    /// The number of pipes in use. With the free ones, they are at most [`DescriptorReserve::most_pipes`].
     lent: usize,
     /// The number of requests that get no new pipe, because the last attempt failed.
     pause: u8,
@@ -226,7 +223,6 @@ impl PipePool {
             self.pause -= 1;
             return None;
         }
-        // A stalled connection keeps its pipe, and under a low limit the clients need those descriptors.
         let is_allowed = self.lent < DescriptorReserve::read().most_pipes();
         let opened = is_allowed.then(open).and_then(Result::ok);
         if opened.is_none() {
@@ -248,7 +244,3 @@ thread_local! {
 
 /// The maximum number of free pipes in the pool.
 const MOST_SPARE: usize = 16;
-
-/// The maximum number of pipes in use. Each takes two descriptors, which clients may need more
-/// urgently, until a slow reader has received the bytes.
-pub(crate) const MOST_LENT: usize = 64;

@@ -10,7 +10,7 @@ use gate::Reason;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::SockRef;
 use tokio::io::{Interest, ReadBuf};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::pipes::SplicePipe;
 use super::{Duplex, Socket, SocketOption, SocketStream, TcpStatus, system};
@@ -149,8 +149,8 @@ pub fn tune<'a>(socket: impl Into<SockRef<'a>>) -> io::Result<()> {
 pub(crate) struct BrokerSizes {
     /// The largest segment that the broker is offered; none for that of the route to the broker.
     segment: Option<u32>,
-    /// Whether the receive buffer begins as small as possible.
-    is_smallest: bool,
+    /// The first receive buffer, which grows only as the client reads; none for the system's.
+    buffer: Option<usize>,
 }
 
 impl BrokerSizes {
@@ -159,7 +159,7 @@ impl BrokerSizes {
     /// A broker's kernel sizes its send buffer by that: 2.5 MiB on loopback, and under 100 KiB on Ethernet. With
     /// larger segments, each slow client would cost the broker more memory than it does directly. With smaller ones, a
     /// slow client on the broker's host would be dropped sooner.
-    pub(crate) fn like(client: &TcpStream) -> Self {
+    pub(crate) fn like(client: &TcpStream, buffer: usize) -> Self {
         // Linux reports the size without the timestamps in each segment, and at most half of the client's window.
         let offered = segment_len(client).filter(|len| *len > 0);
         // Under gVisor, one in four downloads with loopback's large segments stalls for seconds.
@@ -167,19 +167,10 @@ impl BrokerSizes {
         let offered = offered.map_or(ETHERNET_SEGMENT, |len| len.saturating_add(TIMESTAMPS));
         Self {
             segment: (offered <= MAX_NETWORK_SEGMENT).then(|| offered.max(MIN_SEGMENT) as u32),
-            is_smallest: false,
+            buffer: Some(buffer),
         }
     }
 
-    /// The same for a client of a large fleet. A message to all of them must fit into the memory.
-    pub(crate) fn smallest(self) -> Self {
-        Self {
-            is_smallest: true,
-            ..self
-        }
-    }
-
-    /// Connects with these sizes, and with a small receive buffer that grows only as the client reads.
     pub(crate) async fn connect(
         self,
         socket: TcpSocket,
@@ -188,10 +179,8 @@ impl BrokerSizes {
         if let Some(segment) = self.segment {
             let _ = SockRef::from(&socket).set_tcp_mss(segment);
         }
-        let size = if self.is_smallest {
-            MIN_RECEIVE_SIZE
-        } else {
-            FIRST_RECEIVE_SIZE
+        let Some(size) = self.buffer else {
+            return socket.connect(broker).await;
         };
         system::begin_with_receive_size(&(&socket).into(), size);
         let connected = socket.connect(broker).await;
@@ -199,10 +188,48 @@ impl BrokerSizes {
     }
 }
 
-/// The first receive buffer towards the broker. With more, the broker enlarges its own buffers for clients that stall.
-const FIRST_RECEIVE_SIZE: usize = 8 << 10;
-/// The smallest buffer that Linux allows. It fits into one page.
-const MIN_RECEIVE_SIZE: usize = 2_304;
+/// The receive buffer that a listener passes on to its clients. Its window is promised in the handshake.
+#[derive(Debug)]
+pub(crate) struct FirstWindow {
+    system: usize,
+    current: usize,
+}
+
+impl FirstWindow {
+    pub(crate) fn of(listener: &TcpListener) -> Self {
+        let system = SockRef::from(listener).recv_buffer_size().unwrap_or(0);
+        Self {
+            system,
+            current: system,
+        }
+    }
+
+    /// Applies to the clients that connect from now on. No buffer begins larger than the system's.
+    pub(crate) fn set(&mut self, listener: &TcpListener, size: usize) {
+        let size = size.min(self.system);
+        if std::mem::replace(&mut self.current, size) != size {
+            system::begin_with_receive_size(&listener.into(), size);
+        }
+    }
+
+    /// Call this with each accepted client.
+    pub(crate) fn keep(&self, client: &TcpStream) {
+        if self.current == self.system {
+            return;
+        }
+        // In a storm, thousands wait in the queue with the window of an earlier time. If such a client fills that
+        // window, it is better that it has to send some segments again than that all are reset.
+        let socket = SockRef::from(client);
+        if socket
+            .recv_buffer_size()
+            .is_ok_and(|size| size / 2 > self.current)
+        {
+            system::begin_with_receive_size(&socket, self.current);
+        }
+        system::keep_receive_size(client);
+    }
+}
+
 /// What the kernel charges beyond the bytes of a queue, at least: its records, and the rest of a page.
 const QUEUE_OVERHEAD: u64 = 2 << 10;
 const ETHERNET_SEGMENT: usize = 1_460;

@@ -41,6 +41,9 @@ fn main() -> ExitCode {
             "fast" => site.formerly_fast(count),
             "upload" => site.uploads(count),
             "storm" => site.storm(count),
+            "burst" => site.burst(count),
+            "paced" => site.paced(count),
+            "resize" => site.resize(),
             other => panic!("no scene is named {other}"),
         };
         let is_alive = site.sizegate.try_wait().unwrap().is_none();
@@ -71,6 +74,16 @@ struct Site {
 struct Pair {
     device: Box<dyn Stream>,
     broker: TcpStream,
+}
+
+impl Pair {
+    /// The sender and the receiver.
+    fn ends(&mut self, sender: Sender) -> [&mut dyn Stream; 2] {
+        match sender {
+            Sender::Device => [&mut *self.device, &mut self.broker],
+            Sender::Broker => [&mut self.broker, &mut *self.device],
+        }
+    }
 }
 
 trait Stream: Read + Write {
@@ -110,7 +123,7 @@ impl Site {
         let message = publish(400_000);
         // One after the other, so that each is fast.
         for pair in self.fleet.chunks_mut(1) {
-            transfer(pair, &message);
+            transfer(pair, &message, Sender::Broker);
         }
         format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
     }
@@ -135,6 +148,63 @@ impl Site {
             "{} of {count} are in at the first attempt",
             self.fleet.len()
         )
+    }
+
+    /// All devices publish 200 messages of 1 kB at once, and the broker reads.
+    fn burst(&mut self, count: usize) -> String {
+        let admitted = self.connect(count);
+        let messages = publish(1_000).repeat(200);
+        let reached = transfer(&mut self.fleet, &messages, Sender::Device);
+        format!("{admitted}; the burst of {reached} arrives")
+    }
+
+    /// The last device gets a message every 300 ms, first while memory is plentiful, and then at 80 % of the limit.
+    fn paced(&mut self, count: usize) -> String {
+        let (admitted, plentiful) = (self.connect(count), self.delays());
+        self.limit_for_a_use_of(80);
+        format!("{admitted}; {plentiful}; at 80 %: {}", self.delays())
+    }
+
+    /// The limit of a full fleet is doubled, and later lowered below its first value.
+    fn resize(&mut self) -> String {
+        let first = self.connect(usize::MAX);
+        self.set_limit(2 * self.number("memory.max"));
+        let second = self.connect(usize::MAX);
+        self.fleet.truncate(self.fleet.len() / 4);
+        sleep(Duration::from_secs(5));
+        let lowered = self.limit_for_a_use_of(75) >> 20;
+        let stalled = self.stall(Sender::Broker);
+        format!("{first}; doubled: {second}; a quarter stall at {lowered} MiB: {stalled}")
+    }
+
+    /// The median delays of the last device's messages.
+    fn delays(&mut self) -> String {
+        let last = self.fleet.len() - 1;
+        let medians = [1_200, 4_000, 30_000, 90_000].map(|size| {
+            let message = publish(size);
+            let mut delays = [(); 5].map(|()| {
+                sleep(Duration::from_millis(300));
+                let began = Instant::now();
+                assert_eq!(
+                    transfer(&mut self.fleet[last..], &message, Sender::Broker),
+                    1
+                );
+                began.elapsed()
+            });
+            delays.sort();
+            format!("{size} bytes take {:.1?}", delays[2])
+        });
+        medians.join(", ")
+    }
+
+    fn limit_for_a_use_of(&self, percent: usize) -> usize {
+        self.set_limit(self.number("memory.current") * 100 / percent);
+        self.number("memory.max")
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        fs::write(self.group.join("memory.max"), bytes.to_string()).unwrap();
+        sleep(Duration::from_secs(5));
     }
 
     fn start(program: &str, mebibytes: usize, uses_tls: bool) -> Self {
@@ -278,7 +348,7 @@ impl Site {
     }
 
     fn send_to_readers(&mut self, size: usize) -> usize {
-        transfer(&mut self.fleet, &publish(size))
+        transfer(&mut self.fleet, &publish(size), Sender::Broker)
     }
 
     /// One side of each connection sends as much as the sockets take while sizegate gets no CPU. Nobody reads.
@@ -288,11 +358,7 @@ impl Site {
         for signal in [Signal::STOP, Signal::CONT, Signal::CONT] {
             kill_process(pid, signal).unwrap();
             for (pair, sent) in self.fleet.iter_mut().zip(&mut sent) {
-                let stream: &mut dyn Write = if sender == Sender::Device {
-                    &mut pair.device
-                } else {
-                    &mut pair.broker
-                };
+                let [stream, _] = pair.ends(sender);
                 while let Ok(len @ 1..) = stream.write(&message[*sent..]) {
                     *sent += len;
                 }
@@ -333,17 +399,24 @@ impl Drop for Site {
     }
 }
 
-/// The broker sends a message on all these connections at once, and the devices read. Returns how many get all of it.
-fn transfer(pairs: &mut [Pair], message: &[u8]) -> usize {
-    let mut open: Vec<_> = pairs.iter_mut().map(|pair| (pair, 0, 0)).collect();
+/// One side sends a message on all these connections at once, and the other reads. Returns how many get all of it.
+fn transfer(pairs: &mut [Pair], message: &[u8], sender: Sender) -> usize {
+    let mut open: Vec<_> = pairs
+        .iter_mut()
+        .map(|pair| (pair.ends(sender), 0, 0))
+        .collect();
     let (mut reached, mut moved_at, mut room) = (0, Instant::now(), vec![0; 64 << 10]);
     while !open.is_empty() && moved_at.elapsed() < PATIENCE {
-        for (pair, sent, _) in open.iter_mut().filter(|(_, sent, _)| *sent < message.len()) {
-            *sent += pair.broker.write(&message[*sent..]).unwrap_or(0);
+        for ([from, _], sent, _) in &mut open {
+            if *sent < message.len() {
+                *sent += from.write(&message[*sent..]).unwrap_or(0);
+            }
+            // TLS may still hold some of it.
+            let _ = from.flush();
         }
-        open.retain_mut(|(pair, _, received)| {
+        open.retain_mut(|([_, to], _, received)| {
             loop {
-                match pair.device.read(&mut room) {
+                match to.read(&mut room) {
                     Ok(len @ 1..) => (*received, moved_at) = (*received + len, Instant::now()),
                     Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                     _ => return false,

@@ -18,7 +18,15 @@ impl Group {
         let group = Self(tempfile::tempdir().unwrap());
         std::fs::write(group.0.path().join("memory.max"), "4000000000").unwrap();
         std::fs::write(group.0.path().join("memory.current"), "0").unwrap();
+        std::fs::write(group.0.path().join("memory.high"), "max").unwrap();
         group
+    }
+
+    fn start(&self, more_flags: &[&str]) -> Conversation {
+        let broker = FakeBroker::start();
+        let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
+        let sidecar = Sidecar::start_by(self.program(), &[&flags, more_flags].concat());
+        Conversation { sidecar, broker }
     }
 
     /// sizegate, which sees this folder as its group.
@@ -32,9 +40,14 @@ impl Group {
         command
     }
 
-    /// Sets the use. The file is never empty meanwhile.
+    /// Sets the use.
     fn charge(&self, bytes: u64) {
-        let path = self.0.path().join("memory.current");
+        self.set("memory.current", bytes);
+    }
+
+    /// The file is never empty meanwhile.
+    fn set(&self, name: &str, bytes: u64) {
+        let path = self.0.path().join(name);
         let mut file = File::options().write(true).open(path).unwrap();
         file.write_all(format!("{bytes:012}").as_bytes()).unwrap();
     }
@@ -42,11 +55,8 @@ impl Group {
 
 /// A sizegate in a group, and a function that sets the group's use.
 fn in_container(more_flags: &[&str]) -> (Conversation, impl Fn(u64) + use<>) {
-    let (group, broker) = (Group::new(), FakeBroker::start());
-    let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
-    let sidecar = Sidecar::start_by(group.program(), &[&flags, more_flags].concat());
-    let charge = move |bytes| group.charge(bytes);
-    (Conversation { sidecar, broker }, charge)
+    let group = Group::new();
+    (group.start(more_flags), move |bytes| group.charge(bytes))
 }
 
 #[test]
@@ -91,12 +101,10 @@ fn thousands_of_clients_may_be_unidentified_at_once() {
 
 #[test]
 fn a_broker_in_the_same_container_locks_nobody_out() {
-    let (group, broker) = (Group::new(), FakeBroker::start());
+    let group = Group::new();
     std::fs::write(group.0.path().join("memory.stat"), "anon 3900000000\n").unwrap();
     group.charge(3_901_000_000);
-    let flags = ["--upstream", &broker.address.to_string(), "--no-advertise"];
-    let sidecar = Sidecar::start_by(group.program(), &flags);
-    let conversation = Conversation { sidecar, broker };
+    let conversation = group.start(&[]);
     let (mut client, mut broker) = conversation.client(Version::V5, "device");
     let message = sized_publish(Version::V5, 0, "t", 1 << 20);
     pass(&mut broker, &mut client, &message, "a large message");
@@ -144,6 +152,66 @@ fn at_the_limit_itself_even_a_slow_reader_is_closed() {
     let _ = broker.socket().write_all(&message[100_000..]);
     assert!((0..50).any(|_| broker.socket().write_all(&message).is_err()));
     sidecar.nth_line("stalled connection closed", 1);
+}
+
+#[test]
+fn a_limit_is_followed_as_it_falls_and_rises() {
+    for (file, setting) in [("memory.max", "MemoryMax"), ("memory.high", "MemoryHigh")] {
+        let group = Group::new();
+        group.charge(89_000_000);
+        let conversation = group.start(&[]);
+        let sidecar = &conversation.sidecar;
+        group.set(file, 100_000_000);
+        let line = sidecar.nth_line("memory short", 1).to_string();
+        assert!(line.contains(file) && line.contains(setting), "{line}");
+        sidecar.metric_becomes(PRESSURE, &[], 2.0);
+        group.set(file, 200_000_000);
+        assert_eq!(
+            sidecar.nth_line("memory limit changed", 2)["limit"],
+            200_000_000
+        );
+        sidecar.metric_becomes(PRESSURE, &[], 0.0);
+        conversation.client(Version::V5, "later");
+    }
+}
+
+#[test]
+fn at_the_limit_a_connection_is_freed_when_its_client_has_left() {
+    let (conversation, charge) = in_container(&[]);
+    let (mut client, mut broker) = conversation.client(Version::V5, "device");
+    charge(3_950_000_000);
+    conversation.sidecar.metric_becomes(PRESSURE, &[], 3.0);
+    client.send([0xE0, 0]);
+    drop(client);
+    broker.expect([0xE0, 0], "DISCONNECT");
+    broker.read_to_the_end();
+    drop(broker);
+    conversation.sidecar.nth_line("connection closed", 1);
+}
+
+#[test]
+fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
+    let group = Group::new();
+    group.set("memory.max", 16 << 20);
+    let conversation = group.start(&[]);
+    let clients: Vec<_> = (0..200)
+        .map(|_| conversation.client(Version::V5, "device"))
+        .collect();
+    let buffers = [0, 31, 199].map(|number| {
+        let port = clients[number].0.socket().local_addr().unwrap().port();
+        let filter = format!(
+            "( sport = :{} and dport = :{port} )",
+            conversation.sidecar.listen().port()
+        );
+        let listed = Command::new("ss")
+            .args(["-Htmn", &filter])
+            .output()
+            .unwrap();
+        let listed = String::from_utf8(listed.stdout).unwrap();
+        let size = listed.split(',').find_map(|it| it.strip_prefix("rb"));
+        size.unwrap().parse::<usize>().unwrap() >> 10
+    });
+    assert!(matches!(buffers, [128..=1_024, 32 | 33, 8]), "{buffers:?}");
 }
 
 const PRESSURE: &str = "sizegate_memory_pressure";

@@ -300,6 +300,7 @@ impl LentSize {
         if is_worthwhile {
             self.size = covered;
         }
+        debug_assert!(self.first <= self.size);
         self.loan.lower(self.size - self.first);
         is_worthwhile
     }

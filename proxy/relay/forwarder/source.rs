@@ -226,7 +226,7 @@ impl Source {
             }
         }
         // This comes after the wait for the sink, so that a stalled direction is still seen as one.
-        if !memory.may_read() {
+        if !memory.may_read(|| socket.hang_up().is_some()) {
             return Poll::Pending;
         }
         if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref()) {

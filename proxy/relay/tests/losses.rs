@@ -1,10 +1,8 @@
 //! The bytes that count as lost, wherever in the relay they are when the connection ends.
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-
 use super::protocols::TestProtocol;
 use super::*;
-use crate::memory::{Gauge, Memory, Usage};
+use crate::memory::testing::{Dial, LIMIT, percent};
 
 /// The value of `sizegate_lost_bytes_total`.
 pub(super) fn lost_bytes(shared: &RelayContext, direction: &str) -> usize {
@@ -84,9 +82,7 @@ async fn gathered_bytes_that_the_socket_has_not_taken_are_lost_in_a_cut() {
 
 #[tokio::test(start_paused = true)]
 async fn the_input_of_an_evicted_connection_is_lost() {
-    const LIMIT: usize = 100 << 20;
-    let (setting, used) = (Setting::default(), Arc::new(AtomicUsize::new(0)));
-    let memory = Memory::limited(None, LIMIT, Box::new(SetUse(Arc::clone(&used))));
+    let (setting, (memory, dial)) = (Setting::default(), Dial::memory());
     let mut bench = setting.join(Arc::new(RelayContext {
         client_counts: Arc::new(ClientCounts::within(memory)),
         ..Arc::into_inner(setting.shared()).unwrap()
@@ -97,7 +93,7 @@ async fn the_input_of_an_evicted_connection_is_lost() {
     broker.write_all(CONNACK_V5).await.unwrap();
 
     let written = fill(&mut bench.client, SMALL, LIMIT).await;
-    used.store(LIMIT * 96 / 100, Relaxed);
+    dial.set(percent(96));
     bench.relay.await.unwrap();
     assert!(has_closed(
         &bench.shared,
@@ -109,15 +105,4 @@ async fn the_input_of_an_evicted_connection_is_lost() {
     let held = written - 2 * setting.pipe;
     assert!(held > 0);
     assert_eq!(lost_bytes(&bench.shared, "send"), held);
-}
-
-/// A use of memory that the test sets.
-#[derive(Debug)]
-struct SetUse(Arc<AtomicUsize>);
-
-impl Gauge for SetUse {
-    fn usage(&self) -> Option<Usage> {
-        let own = self.0.load(Relaxed);
-        Some(Usage { own, others: 0 })
-    }
 }

@@ -7,7 +7,7 @@ use tokio::task::yield_now;
 
 use super::*;
 use crate::transport::SocketStream;
-use crate::transport::pipes::{MOST_LENT, SplicePipe, lent, moved};
+use crate::transport::pipes::{SplicePipe, lent, moved};
 
 /// A relay with the remote ends of its connections, after the handshake.
 struct RelaySockets {
@@ -133,10 +133,8 @@ async fn small_messages_are_not_spliced() {
 
 #[tokio::test]
 async fn without_a_free_pipe_payloads_are_copied() {
-    let taken: Vec<SplicePipe> = (0..=MOST_LENT)
-        .map_while(|_| SplicePipe::borrow())
-        .collect();
-    assert!(taken.len() <= MOST_LENT);
+    let taken: Vec<SplicePipe> = (0..=64).map_while(|_| SplicePipe::borrow()).collect();
+    assert!(taken.len() <= 64);
     let mut sockets = RelaySockets::connected().await;
     cross(&mut sockets, &traffic(), 1 << 20).await;
     assert_eq!(moved(), 0);

@@ -36,7 +36,7 @@ impl Shortage {
             shortage: self,
             start: Instant::now(),
         };
-        Memory::limited(Some(budget), LIMIT, Box::new(gauge))
+        Memory::limited(Some(budget), Some(LIMIT), Box::new(gauge))
     }
 }
 

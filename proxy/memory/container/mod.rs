@@ -9,6 +9,8 @@ use std::fs::{File, read_to_string};
 use std::os::unix::fs::FileExt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Measures the use of memory. The simulation has one of its own.
 pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
@@ -26,22 +28,40 @@ pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 pub(crate) struct Usage {
     /// sizegate's heap, and all that the kernel holds for the group, such as its sockets.
     pub(crate) own: usize,
-    /// The heaps of other programs, and shared memory.
+    /// What the heaps of other programs and shared memory take of the limit.
     pub(crate) others: usize,
 }
 
-/// sizegate's group, and the lowest limit at or above it.
+/// sizegate's group, and the limits at and above it.
+///
+/// All files stay open, because opening one allocates memory, and over the limit that would kill the process.
 #[derive(Debug)]
 pub(crate) struct Container {
-    limit: usize,
-    /// The file that has the limit.
-    limit_file: PathBuf,
-    /// These files stay open, because opening one allocates memory, and over the limit that would kill the process.
+    limits: Vec<LimitFile>,
     usage: File,
     statistics: Option<File>,
     /// `/proc/self/statm`.
     process: Option<File>,
     version: &'static Version,
+}
+
+/// The lowest limit of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Limit<'a> {
+    pub(crate) bytes: usize,
+    /// Where it is set, for the operator.
+    pub(crate) file: &'a Path,
+    /// Whether the kernel only slows the group down beyond it.
+    pub(crate) is_soft: bool,
+}
+
+#[derive(Debug)]
+struct LimitFile {
+    path: PathBuf,
+    file: File,
+    is_soft: bool,
+    /// The last value that could be read; `usize::MAX` for no limit.
+    bytes: AtomicUsize,
 }
 
 /// The names in one version of cgroups.
@@ -51,6 +71,7 @@ struct Version {
     controllers: &'static str,
     mount: &'static str,
     limit: &'static str,
+    soft_limit: Option<&'static str>,
     usage: &'static str,
     /// The keys in `memory.stat` for all heaps, the page cache, and the part of it that the kernel cannot drop.
     heap: &'static str,
@@ -61,9 +82,9 @@ struct Version {
 }
 
 impl Container {
-    /// None if the process has no memory limit, or cannot read its use.
-    pub(crate) fn find() -> Option<Self> {
-        Self::below(Path::new("/"))
+    /// None if the process cannot read its use of memory.
+    pub(crate) fn find() -> Option<Arc<Self>> {
+        Self::below(Path::new("/")).map(Arc::new)
     }
 
     fn below(root: &Path) -> Option<Self> {
@@ -82,22 +103,18 @@ impl Container {
         // do not exist are skipped.
         let mount = root.join(version.mount);
         let folders = group.ancestors().map(|group| mount.join(group));
-        let limits = folders.clone().filter_map(|folder| {
-            let file = folder.join(version.limit);
-            let limit: u64 = read_to_string(&file).ok()?.trim().parse().ok()?;
-            Some((
-                usize::try_from(limit).ok().filter(|_| limit < NO_LIMIT)?,
-                file,
-            ))
+        let limits = folders.clone().flat_map(|folder| {
+            let hard = LimitFile::open(folder.join(version.limit), false);
+            let soft = version.soft_limit.map(|name| folder.join(name));
+            [hard, soft.and_then(|path| LimitFile::open(path, true))]
         });
-        let (limit, limit_file) = limits.min_by_key(|(limit, _)| *limit)?;
+        let limits = limits.flatten().collect();
         // A group has no such file if its parent has not enabled the controller. Its use then counts for the parent.
         let own = folders
             .into_iter()
             .find(|folder| folder.join(version.usage).exists())?;
         Some(Self {
-            limit,
-            limit_file,
+            limits,
             usage: File::open(own.join(version.usage)).ok()?,
             statistics: File::open(own.join("memory.stat")).ok(),
             process: File::open(root.join("proc/self/statm")).ok(),
@@ -105,14 +122,28 @@ impl Container {
         })
     }
 
-    /// The limit in bytes.
-    pub(crate) fn limit(&self) -> usize {
-        self.limit
+    /// Reads the limits again, because Kubernetes and systemd change them while the process runs. This allocates nothing.
+    pub(crate) fn read_limit(&self) -> Option<Limit<'_>> {
+        self.limits.iter().for_each(LimitFile::read);
+        let lowest = self.limits.iter().min_by_key(|it| it.bytes())?;
+        (lowest.bytes() < usize::MAX).then(|| Limit {
+            bytes: lowest.bytes(),
+            file: &lowest.path,
+            is_soft: lowest.is_soft,
+        })
     }
 
-    /// Where the limit is set, for the operator.
-    pub(crate) fn limit_file(&self) -> &Path {
-        &self.limit_file
+    /// How far the lowest limit is below the one at which the kernel kills.
+    fn leeway(&self) -> usize {
+        let (mut hard, mut lowest) = (usize::MAX, usize::MAX);
+        for file in &self.limits {
+            let bytes = file.bytes();
+            lowest = lowest.min(bytes);
+            if !file.is_soft {
+                hard = hard.min(bytes);
+            }
+        }
+        hard - lowest
     }
 
     /// The heap and the stacks of this process: its resident pages without those of files (proc_pid_statm(5)).
@@ -124,7 +155,35 @@ impl Container {
     }
 }
 
-impl Gauge for Container {
+impl LimitFile {
+    fn open(path: PathBuf, is_soft: bool) -> Option<Self> {
+        let opened = Self {
+            file: File::open(&path).ok()?,
+            path,
+            is_soft,
+            bytes: AtomicUsize::new(usize::MAX),
+        };
+        opened.read();
+        Some(opened)
+    }
+
+    fn read(&self) {
+        let bytes = match read(&self.file, &mut [0; 32]).map(str::trim) {
+            Some("max") => Some(NO_LIMIT),
+            text => text.and_then(|it| it.parse().ok()),
+        };
+        if let Some(bytes) = bytes {
+            let limit = usize::try_from(bytes).ok().filter(|_| bytes < NO_LIMIT);
+            self.bytes.store(limit.unwrap_or(usize::MAX), Relaxed);
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes.load(Relaxed)
+    }
+}
+
+impl Gauge for Arc<Container> {
     fn usage(&self) -> Option<Usage> {
         let total: usize = read(&self.usage, &mut [0; 32])?.trim().parse().ok()?;
         let mut room = [0; 4_096];
@@ -145,6 +204,8 @@ impl Gauge for Container {
         if !self.version.counts_kernel_memory {
             own = own.min(own_heap);
         }
+        // Another program may stay beyond a soft limit for ever, and would then leave nothing for the clients.
+        let others = others.saturating_sub(self.leeway());
         Some(Usage { own, others })
     }
 
@@ -164,6 +225,7 @@ static VERSIONS: [Version; 2] = [
         controllers: "",
         mount: "sys/fs/cgroup",
         limit: "memory.max",
+        soft_limit: Some("memory.high"),
         usage: "memory.current",
         heap: "anon",
         cache: "file",
@@ -175,6 +237,7 @@ static VERSIONS: [Version; 2] = [
         controllers: "memory",
         mount: "sys/fs/cgroup/memory",
         limit: "memory.limit_in_bytes",
+        soft_limit: None,
         usage: "memory.usage_in_bytes",
         heap: "total_rss",
         cache: "total_cache",
@@ -187,130 +250,4 @@ static VERSIONS: [Version; 2] = [
 const NO_LIMIT: u64 = 1 << 62;
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::memory::{ClientCost, Memory};
-
-    /// The limit and the use that these files show.
-    fn found(groups: &str, files: &[(&str, &str)]) -> Option<(usize, Usage)> {
-        let container = container(groups, files)?;
-        Some((container.limit(), container.usage().unwrap()))
-    }
-
-    fn container(groups: &str, files: &[(&str, &str)]) -> Option<Container> {
-        let root = tempfile::tempdir().unwrap();
-        let write = |path: &str, text: &str| {
-            let path = root.path().join(path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, text).unwrap();
-        };
-        write("proc/self/cgroup", groups);
-        write("proc/self/statm", "900 7 5 1 0 1 0\n");
-        for (file, text) in files {
-            write(&format!("sys/fs/cgroup/{file}"), text);
-        }
-        Container::below(root.path())
-    }
-
-    fn usage(own: usize, others: usize) -> Usage {
-        Usage { own, others }
-    }
-
-    #[test]
-    fn the_heap_of_another_program_and_the_kernels_caches_are_not_sizegates() {
-        let own_heap = 2 * rustix::param::page_size();
-        let statistics = format!(
-            "anon {}\nsock 5000\nslab_reclaimable {}\n",
-            own_heap + 600_000,
-            own_heap + 100_000
-        );
-        let files = [
-            ("memory.max", "9000000"),
-            ("memory.current", "1000000"),
-            ("memory.stat", &statistics),
-        ];
-        let found = found("0::/\n", &files);
-        assert_eq!(found, Some((9_000_000, usage(300_000, 600_000))));
-    }
-
-    #[test]
-    fn version_1_counts_none_of_the_kernels_memory() {
-        let own_heap = 2 * rustix::param::page_size();
-        let statistics = format!("total_rss {}\n", own_heap + 600_000);
-        let files = [
-            ("memory/memory.limit_in_bytes", "9000000"),
-            ("memory/memory.usage_in_bytes", "8900000"),
-            ("memory/memory.stat", &statistics),
-        ];
-        let found = found("4:memory:/\n", &files);
-        assert_eq!(found, Some((9_000_000, usage(own_heap, 600_000))));
-    }
-
-    #[test]
-    fn sockets_limit_the_clients_also_where_the_group_does_not_count_them() {
-        let is_full = |groups, files: [&str; 2]| {
-            let files = [(files[0], "10000000"), (files[1], "0")];
-            let container = container(groups, &files).unwrap();
-            let memory = Memory::limited(None, container.limit(), Box::new(container));
-            memory.room(1_000).unwrap().is_full(ClientCost::default())
-        };
-        assert!(!is_full("0::/\n", ["memory.max", "memory.current"]));
-        assert!(is_full(
-            "4:memory:/\n",
-            [
-                "memory/memory.limit_in_bytes",
-                "memory/memory.usage_in_bytes"
-            ]
-        ));
-    }
-
-    #[test]
-    fn the_own_groups_use_counts_against_the_lowest_limit() {
-        let slice = [
-            ("a/memory.max", "800\n"),
-            ("a/memory.current", "790\n"),
-            ("a/b/memory.max", "8000\n"),
-            ("a/b/memory.current", "50\n"),
-        ];
-        assert_eq!(found("0::/a/b\n", &slice), Some((800, usage(50, 0))));
-        let large = [("memory.max", "68719476736\n"), ("memory.current", "7\n")];
-        assert_eq!(
-            found("0::/on/the/host\n", &large),
-            Some((64 << 30, usage(7, 0)))
-        );
-    }
-
-    #[test]
-    fn the_page_cache_is_no_use_but_shared_memory_is() {
-        let new = [
-            ("memory.max", "800\n"),
-            ("memory.current", "700\n"),
-            ("memory.stat", "anon 1\nfile_mapped 2\nfile 600\nshmem 30\n"),
-        ];
-        assert_eq!(found("0::/\n", &new), Some((800, usage(100, 30))));
-        let old = [
-            ("memory/memory.limit_in_bytes", "800\n"),
-            ("memory/memory.usage_in_bytes", "700\n"),
-            (
-                "memory/memory.stat",
-                "cache 1\ntotal_cache 600\ntotal_shmem 30\n",
-            ),
-        ];
-        assert_eq!(
-            found("0::/\n4:memory:/docker/c\n", &old),
-            Some((800, usage(100, 30)))
-        );
-    }
-
-    #[test]
-    fn a_group_without_a_limit_is_no_container() {
-        let new = [("memory.max", "max\n"), ("memory.current", "7\n")];
-        assert_eq!(found("0::/\n", &new), None);
-        let old = [
-            ("memory/memory.limit_in_bytes", "9223372036854771712\n"),
-            ("memory/memory.usage_in_bytes", "7\n"),
-        ];
-        assert_eq!(found("4:memory:/\n", &old), None);
-        assert_eq!(found("", &[]), None);
-    }
-}
+mod tests;

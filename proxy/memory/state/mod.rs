@@ -6,19 +6,22 @@
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::room::{IDLE_SOCKETS, PAGE};
 use super::stalls::Stalls;
-use super::{Budget, Gauge, Pressure, Reservation, Room, Stall, Usage};
+use super::{Budget, FirstBuffers, Gauge, Pressure, Reservation, Room, Stall, Usage};
 
 /// The budget of a process, and its use of a memory limit if it has one.
 #[derive(Debug)]
 pub(crate) struct Memory {
     budget: Budget,
+    /// `--buffer-memory`; none if the budget follows the limit.
+    chosen_budget: Option<usize>,
+    /// None if the process could never have a limit.
     limited: Option<Limited>,
     stalls: Stalls,
     /// The sum of all reservations.
@@ -27,7 +30,8 @@ pub(crate) struct Memory {
 
 #[derive(Debug)]
 struct Limited {
-    limit: usize,
+    /// [`NO_LIMIT`] while there is none.
+    limit: AtomicUsize,
     gauge: Box<dyn Gauge>,
     /// The last measurement: what sizegate uses, and what other programs leave of the limit.
     used: AtomicUsize,
@@ -58,31 +62,58 @@ impl Memory {
     pub(crate) fn unlimited(budget: Option<usize>) -> Self {
         Self {
             budget: budget.map(Budget::new).unwrap_or_default(),
+            chosen_budget: budget,
             limited: None,
             stalls: Stalls::default(),
             reserved: Arc::default(),
         }
     }
 
-    /// The same under a limit.
-    pub(crate) fn limited(budget: Option<usize>, limit: usize, gauge: Box<dyn Gauge>) -> Self {
+    /// The same in a group that has this limit now.
+    pub(crate) fn limited(
+        budget: Option<usize>,
+        limit: Option<usize>,
+        gauge: Box<dyn Gauge>,
+    ) -> Self {
         // The first reading of a file allocates its buffer, so it must not be left to an emergency.
         let usage = gauge.usage().unwrap_or_default();
         let limited = Limited {
-            limit,
+            limit: AtomicUsize::new(NO_LIMIT),
             used: AtomicUsize::new(usage.own),
-            available: AtomicUsize::new(limit.saturating_sub(usage.others)),
+            available: AtomicUsize::new(limit.unwrap_or(NO_LIMIT).saturating_sub(usage.others)),
             gauge,
             start: Instant::now(),
             outdated_at: AtomicU64::new(0),
             shortage: Mutex::default(),
         };
-        // Loans stop at 70 % of the limit, so all of them can be filled below the critical level.
-        let budget = budget.unwrap_or((limit / 4).min(MAX_BUDGET));
-        Self {
+        let memory = Self {
             limited: Some(limited),
-            ..Self::unlimited(Some(budget))
+            ..Self::unlimited(budget)
+        };
+        memory.set_limit(limit);
+        memory
+    }
+
+    /// Follows the group's limit. Returns whether it has changed.
+    pub(crate) fn set_limit(&self, limit: Option<usize>) -> bool {
+        let bytes = limit.unwrap_or(NO_LIMIT);
+        let is_other = |it: &&Limited| it.limit.swap(bytes, Relaxed) != bytes;
+        let changed = self.limited.as_ref().filter(is_other);
+        if let Some(limited) = changed {
+            limited.outdated_at.store(0, Relaxed);
+            *limited.shortage() = Shortage::default();
+            let budget = self.chosen_budget.unwrap_or(Budget::within(limit));
+            self.budget.resize(budget);
+            // Under a limit, the next measurement decides this.
+            self.budget.set_lending(true);
         }
+        changed.is_some()
+    }
+
+    /// None while there is no limit.
+    #[inline]
+    fn under_limit(&self) -> Option<&Limited> {
+        self.limited.as_ref().filter(|it| it.limit() != NO_LIMIT)
     }
 
     #[inline]
@@ -91,13 +122,13 @@ impl Memory {
     }
 
     pub(crate) fn is_limited(&self) -> bool {
-        self.limited.is_some()
+        self.under_limit().is_some()
     }
 
     /// The current level. This allocates nothing, and takes a lock only during a shortage.
     #[inline]
     pub(crate) fn pressure(&self) -> Pressure {
-        match &self.limited {
+        match self.under_limit() {
             None => Pressure::None,
             Some(limited) => Pressure::at(self.used_of(limited), limited.available()),
         }
@@ -105,12 +136,12 @@ impl Memory {
 
     /// The bytes that sizegate uses; 0 without a limit.
     pub(crate) fn used(&self) -> usize {
-        self.limited.as_ref().map_or(0, |it| self.used_of(it))
+        self.under_limit().map_or(0, |it| self.used_of(it))
     }
 
     /// What is left beside these clients; none without a limit.
     pub(crate) fn room(&self, connected: usize) -> Option<Room> {
-        let limited = self.limited.as_ref()?;
+        let limited = self.under_limit()?;
         let mut used = self.used_of(limited) + self.reserved.load(Relaxed);
         if !limited.gauge.counts_kernel_memory() {
             used += connected * IDLE_SOCKETS;
@@ -122,10 +153,9 @@ impl Memory {
         Reservation::new(&self.reserved, bytes)
     }
 
-    /// Whether so many clients are connected that each further one gets only its page for the broker's bytes.
-    pub(crate) fn is_crowded(&self, connected: usize) -> bool {
-        let limited = self.limited.as_ref();
-        limited.is_some_and(|it| connected > it.limit / LIMIT_FOR_EACH_EARLY_CLIENT)
+    /// The buffers of a client that connects beside these.
+    pub(crate) fn first_buffers(&self, connected: usize) -> FirstBuffers {
+        FirstBuffers::new(self.under_limit().map(Limited::limit), connected)
     }
 
     /// Lists a stalled connection whose buffers may hold this many bytes.
@@ -151,15 +181,11 @@ impl Memory {
         }
     }
 
-    /// Pending during an emergency. The task is woken at once and asks again, because a timer would have to be
-    /// allocated.
+    /// The same for a task, which has to return `Pending` during an emergency. It is woken at once and asks again,
+    /// because a timer would have to be allocated.
     #[inline]
-    pub(crate) fn poll_no_emergency(&self, cx: &Context<'_>) -> Poll<()> {
-        if self.emergency().is_none() {
-            return Poll::Ready(());
-        }
-        cx.waker().wake_by_ref();
-        Poll::Pending
+    pub(crate) fn await_emergency(&self, cx: &Context<'_>) -> Option<usize> {
+        self.emergency().inspect(|_| cx.waker().wake_by_ref())
     }
 
     /// Runs a task, but not during an emergency.
@@ -169,9 +195,9 @@ impl Memory {
     ) -> impl Future<Output = T> {
         // An `async fn` would reserve space for the task twice.
         let mut task = Box::pin(task);
-        poll_fn(move |cx| {
-            ready!(self.poll_no_emergency(cx));
-            task.as_mut().poll(cx)
+        poll_fn(move |cx| match self.await_emergency(cx) {
+            Some(_) => Poll::Pending,
+            None => task.as_mut().poll(cx),
         })
     }
 
@@ -189,7 +215,7 @@ impl Memory {
     fn measure(&self, limited: &Limited, now: Instant) {
         let before = (limited.used.load(Relaxed), limited.available());
         let (used, limit) = match limited.gauge.usage() {
-            Some(Usage { own, others }) => (own, limited.limit.saturating_sub(others)),
+            Some(Usage { own, others }) => (own, limited.limit().saturating_sub(others)),
             None => before,
         };
         let headroom = limit.saturating_sub(used) as u64;
@@ -213,12 +239,21 @@ impl Memory {
             Pressure::Resting
         };
         if level >= target {
+            debug_assert!(
+                used >= target.begins_at(limit),
+                "nobody is cut below the level"
+            );
             self.stalls.close(used - target.begins_at(limit) + 1);
         }
     }
 }
 
 impl Limited {
+    #[inline]
+    fn limit(&self) -> usize {
+        self.limit.load(Relaxed)
+    }
+
     #[inline]
     fn available(&self) -> usize {
         self.available.load(Relaxed)
@@ -239,6 +274,7 @@ impl Shortage {
             self.last_change = Some((now, used));
         }
         if level < Pressure::Resting {
+            debug_assert!(self.last_change.is_none(), "an emergency is a shortage");
             self.resting_since = None;
             return Duration::ZERO;
         }
@@ -250,10 +286,7 @@ fn microseconds(duration: Duration) -> u64 {
     duration.as_micros() as u64
 }
 
-/// A limit of many GiB is usually meant for other programs too.
-const MAX_BUDGET: usize = 512 << 20;
-/// The larger buffers of the early clients then take less than a hundredth of the limit.
-const LIMIT_FOR_EACH_EARLY_CLIENT: usize = 512 << 10;
+const NO_LIMIT: usize = usize::MAX;
 /// 10 GB/s is more than peers can send. A measurement is valid until they could have filled the rest of the limit.
 const BYTES_PER_MICROSECOND: u64 = 10_000;
 /// In microseconds. Measuring takes about a tenth of the shortest time.
@@ -264,3 +297,6 @@ const MAX_RESTING: Duration = Duration::from_secs(10);
 const EMERGENCY_STAGE: Duration = Duration::from_millis(600);
 /// More than a connection holds unless it was fast, or its client uploads.
 const FULL_SOCKETS: usize = 24 << 10;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,45 @@
+//! A use of memory that a test sets.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use super::{Gauge, Memory, Usage};
+
+pub(crate) const LIMIT: usize = 100_000_000;
+
+pub(crate) fn percent(of_the_limit: usize) -> usize {
+    LIMIT / 100 * of_the_limit
+}
+
+/// A clone sets the same use.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Dial(Arc<AtomicUsize>);
+
+impl Dial {
+    /// A memory with [`LIMIT`], and the dial for its use.
+    pub(crate) fn memory() -> (Memory, Self) {
+        let dial = Self::default();
+        (
+            Memory::limited(None, Some(LIMIT), Box::new(dial.clone())),
+            dial,
+        )
+    }
+
+    pub(crate) fn set(&self, used: usize) {
+        self.0.store(used, Relaxed);
+    }
+
+    /// Sets the use, and advances the paused clock until the last measurement is outdated.
+    pub(crate) async fn turn(&self, used: usize) {
+        self.set(used);
+        tokio::time::advance(Duration::from_millis(10)).await;
+    }
+}
+
+impl Gauge for Dial {
+    fn usage(&self) -> Option<Usage> {
+        let own = self.0.load(Relaxed);
+        Some(Usage { own, others: 0 })
+    }
+}
