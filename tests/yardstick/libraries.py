@@ -69,9 +69,10 @@ CURRENT = [
     Library("Proton", AMQP_10, "Python"),
     Library("rhea", AMQP_10, "Node.js"),
 ]
+DEVICES = Library("devices", MQTT, "Python")
 LIBRARIES = [
     *(dataclasses.replace(it, is_older=is_older) for it in CURRENT for is_older in (False, True)),
-    Library("devices", MQTT, "Python"),
+    DEVICES,
     Library("Paho Java", MQTT, "Java"),
     Library("Paho Java 5", MQTT, "Java"),
     Library("HiveMQ 5", MQTT, "Java"),

@@ -19,8 +19,8 @@ from pathlib import Path
 
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
 from libraries import LIBRARIES
-from play import DECEIVED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, broker_pauses, storm
+from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
+from scenarios import SCENARIOS, broker_pauses
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -29,6 +29,10 @@ MAX_PLAYS = 200
 MAX_JAVA_PLAYS = 6
 MAX_RUNNABLE = 3 * (os.cpu_count() or 1)
 """A play begins only while fewer threads want a processor, so that the shortened timers do not expire from load."""
+MAX_DELAY = 100
+"""The milliseconds by which a median delay may exceed that of another way. Waiting for a timer of TCP costs 200."""
+FINAL = (HUNG, DUPLICATED, LEAKED, DECEIVED)
+"""The faults that count even if a second play does not show them."""
 
 Results = dict[str, Faults]
 
@@ -45,7 +49,7 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
             if not is_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
-                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags)
+                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags, scenario.is_limited)
 
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
@@ -57,7 +61,7 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
         broker = site.broker if case.scenario is broker_pauses else shared_broker
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
-            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags)
+            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.is_limited)
     return ways
 
 
@@ -77,8 +81,8 @@ def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Cas
 
 def company(case: Case) -> int:
     """How many plays of this kind run side by side. The kinds run one after the other."""
-    if case.scenario is storm:
-        # A storm overflows the broker's queue of new connections.
+    if case.is_limited:
+        # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
     # The start of a Java program takes seconds of processor time.
     return MAX_JAVA_PLAYS if case.library.language == "Java" else MAX_PLAYS
@@ -98,7 +102,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
     # These two are wrong even if the other ways have them too.
     worse = [fault for fault in (HUNG, LEAKED) if fault in own]
     # A scenario that fails within the limit without sizegate would compare nothing.
-    if results[DIRECT] and not case.is_oversized:
+    if results[DIRECT].keys() - {DELAY} and not case.is_oversized:
         worse.append("the scenario fails directly")
     accepted = []
     # So is a false success, unless it is the library's own.
@@ -108,7 +112,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
     for way, other in results.items():
         # A client that hangs has no further faults, but is worse off than any other.
         for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED, DECEIVED}:
-            if own[fault] > other.get(fault, 0):
+            if own[fault] > other.get(fault, 0) + MAX_DELAY * (fault == DELAY):
                 reasons = [it for it in ACCEPTED if fault in it.faults and it.applies(case, way, other)]
                 accepted += reasons[:1]
                 worse += [] if reasons else [f"{fault} (not {way})"]
@@ -117,17 +121,26 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
 
 def cell(faults: Faults) -> str:
     shown = {fault: count for fault, count in faults.items() if fault != NO_REASON or UNTOLD not in faults}
-    return ", ".join(f"{count} {fault}" if count > 1 else fault for fault, count in sorted(shown.items())) or "ok"
+    return ", ".join(f"{count} {fault}" if count > 1 or fault == DELAY else fault for fault, count in sorted(shown.items())) or "ok"
 
 
-def print_table(table: dict[Case, Results]) -> None:
-    ways = list(next(iter(table.values())))
+def has_failed(case: Case, plays: list[Results]) -> bool:
+    """The last play decides, unless an earlier one has shown a fault that no busy machine explains."""
+    verdicts = [judge(case, results)[0] for results in plays]
+    return bool(verdicts[-1]) or any(it.startswith(FINAL) for worse in verdicts for it in worse)
+
+
+def print_table(table: dict[Case, list[Results]]) -> None:
+    ways = list(next(iter(table.values()))[0])
     rows = [["scenario", "size", "library", "broker", "path", *ways, "verdict"]]
-    for case, results in table.items():
-        worse, accepted = judge(case, results)
-        numbers = sorted({f"[{ACCEPTED.index(it) + 1}]" for it in accepted})
-        verdict = f"WORSE: {', '.join(worse)}" if worse else " ".join(numbers)
-        rows.append([*str(case).split(" | "), *map(cell, results.values()), verdict])
+    for case, plays in table.items():
+        for number, results in enumerate(plays):
+            worse, accepted = judge(case, results)
+            numbers = sorted({f"[{ACCEPTED.index(it) + 1}]" for it in accepted})
+            weight = "WORSE" if has_failed(case, plays) else "worse once"
+            verdict = f"{weight}: {', '.join(worse)}" if worse else " ".join(numbers)
+            name, *columns = str(case).split(" | ")
+            rows.append([name + ", again" * number, *columns, *map(cell, results.values()), verdict])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         print("  ".join(text.ljust(width) for text, width in zip(row, widths, strict=True)).rstrip())
@@ -148,14 +161,13 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     site = Site(folder)
     ways = open_ways(site, chosen, programs)
     site.wait_until_ready()
-    table = play_all(site, ways, chosen)
+    table = {case: [results] for case, results in play_all(site, ways, chosen).items()}
     # On a busy machine, a broker's shortened timer can expire in one way only. A real difference shows again.
-    doubtful = [case for case, results in table.items() if judge(case, results)[0]]
-    for case in doubtful:
-        print(f"Played again: {case}: {table[case]}")
-    table |= play_all(site, ways, doubtful)
+    doubtful = [case for case, plays in table.items() if has_failed(case, plays)]
+    for case, results in play_all(site, ways, doubtful).items():
+        table[case].append(results)
     print_table(table)
-    failed = sum(bool(judge(case, results)[0]) for case, results in table.items())
+    failed = sum(has_failed(case, plays) for case, plays in table.items())
     other_faults = site.faults() + missing_in_the_manual()
     print(*other_faults, f"yardstick: {len(table) - failed} passed, {failed + len(other_faults)} failed", sep="\n")
     return int(failed > 0 or bool(other_faults))

@@ -1,6 +1,7 @@
 """The other party of each scenario. It always connects to the broker directly, and sees what has really arrived."""
 
 import contextlib
+import os
 import queue
 import re
 import select
@@ -78,7 +79,8 @@ class MqttObserver:
         self.client.on_message = lambda _client, _data, message: self.bodies.put(message.payload)
         self.client.on_subscribe = lambda *_: self.subscribed.set()
         # With this callback, paho leaves all writing to the thread.
-        self.client.on_socket_register_write = lambda *_: None
+        self.has_output = os.eventfd(0)
+        self.client.on_socket_register_write = lambda *_: os.eventfd_write(self.has_output, 1)
         self.client.connect("127.0.0.1", port)
         self.thread = threading.Thread(target=self.serve, daemon=True)
         self.thread.start()
@@ -86,9 +88,13 @@ class MqttObserver:
     def serve(self) -> None:
         """paho's own loop uses select(), which fails for descriptors above 1,023."""
         poller = select.poll()
+        poller.register(self.has_output, select.POLLIN)
         while connection := self.client.socket():
             poller.register(connection, select.POLLIN | select.POLLOUT * self.client.want_write())
-            if poller.poll(100):
+            ready = [descriptor for descriptor, _ in poller.poll(100)]
+            if self.has_output in ready:
+                os.eventfd_read(self.has_output)
+            if ready:
                 self.client.loop_read()
                 self.client.loop_write()
             self.client.loop_misc()
@@ -114,6 +120,7 @@ class MqttObserver:
     def close(self) -> None:
         self.client.disconnect()
         self.thread.join()
+        os.close(self.has_output)
 
 
 class StompObserver:

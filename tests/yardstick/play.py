@@ -1,8 +1,11 @@
 """One scenario with one library, played one way, and what went wrong in it."""
 
+import contextlib
 import dataclasses
 import itertools
 import re
+import statistics
+import time
 from collections.abc import Callable, Iterable
 
 from libraries import Client, Hung, Library
@@ -13,6 +16,9 @@ LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "n
 """The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
 DECEIVED = "false success"
 """The sender was told a success for a message that did not arrive, although its protocol has a refusal."""
+DUPLICATED = "duplicated"
+DELAY = "ms"
+"""The median delay of the timed messages. It is a fault only in comparison with another way."""
 Faults = dict[str, int]
 
 OVERSIZED = LIMIT + 50_000
@@ -35,9 +41,12 @@ class Case:
     uses_tls: bool
     flags: str
     """What sizegate gets besides its limit."""
+    is_limited: bool
+    """Whether sizegate has the memory limit of the manifests."""
 
     def __str__(self) -> str:
         path = ("veth" if self.is_remote else "local") + (", TLS" if self.uses_tls else "")
+        path += ", 320Mi" * self.is_limited
         size = "oversized" if self.is_oversized else "within"
         return f"{self.name} | {size} | {self.library} | {self.broker} | {path}"
 
@@ -55,6 +64,9 @@ class Play:
         self.clients: list[Client] = []
         self.faults: Faults = {}
         self.has_sent_oversized = False
+        self.seen: set[tuple[str | None, str]] = set()
+        """The addresses and labels of all messages that the observer has got."""
+        self.delays: list[float] = []
         number = next(numbers)
         self.inbox, self.outbox = f"in-{number}", f"out-{number}"
         """The addresses from which the client receives, and to which it sends."""
@@ -62,14 +74,18 @@ class Play:
         self.observer.watch(self.outbox)
 
     def run(self) -> Faults:
+        group = self.entrance.group
         try:
-            self.case.scenario(self)
+            with group.followed() if group else contextlib.nullcontext():
+                self.case.scenario(self)
         except Hung:
             self.add(HUNG)
         finally:
             for client in self.clients:
                 client.end()
             self.observer.close()
+        if self.delays:
+            self.faults[DELAY] = round(statistics.median(self.delays) * 1000)
         is_cut_wanted = self.has_sent_oversized and self.case.flags == CLOSE
         self.add(CUT, any(client.is_cut for client in self.clients) and not is_cut_wanted)
         errors = " ".join(error for client in self.clients for error in client.errors)
@@ -88,9 +104,9 @@ class Play:
         if count:
             self.faults[fault] = self.faults.get(fault, 0) + count
 
-    def connect(self, *, acknowledged: bool) -> Client:
+    def connect(self, *, acknowledged: bool, library: Library | None = None) -> Client:
         case = self.case
-        client = Client(case.library, self.site.on_client_host if case.is_remote else [])
+        client = Client(library or case.library, self.site.on_client_host if case.is_remote else [])
         self.clients.append(client)
         port, ca = (self.entrance.tls, str(self.site.ca)) if case.uses_tls else (self.entrance.plain, None)
         client.call("connect", BROKER_HOST if case.is_remote else "127.0.0.1", port, ca, acknowledged)
@@ -125,10 +141,19 @@ class Play:
     def receive(self, client: Client, count: int) -> list[str]:
         return [label(start) for start in client.call("receive", count, QUIET)]
 
+    def deliver(self, client: Client, name: str, size: int) -> None:
+        """Sends one message to the client's inbox, and records its delay."""
+        began = time.monotonic()
+        self.observer.send(self.inbox, [name], size)
+        self.add(LOST, self.receive(client, 1) != [name])
+        self.delays.append(time.monotonic() - began)
+
     def arrived(self, names: Iterable[str], address: str | None = None) -> set[str]:
         """The labels that the observer gets while it waits for these."""
         awaited, arrived = set(names), set()
         for name in self.observer.arrivals(address or self.outbox, QUIET) if awaited else []:
+            self.add(DUPLICATED, (address, name) in self.seen)
+            self.seen.add((address, name))
             arrived.add(name)
             awaited.discard(name)
             if not awaited:

@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from libraries import AMQP_091, MQTT, Client
+from libraries import AMQP_091, DEVICES, MQTT, Client
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
 from sites import HEARTBEAT, LIMIT
@@ -32,6 +32,8 @@ class Scenario:
     """Pairs of `is_remote` and `uses_tls` that are always played. Otherwise the cases take the four paths in turn."""
     flags: str = ""
     """What sizegate gets besides its limit."""
+    is_limited: bool = False
+    """Whether sizegate has the memory limit of the manifests. Such scenarios are played alone."""
 
 
 def end_with_a_large_message(play: Play, client: Client) -> None:
@@ -306,6 +308,24 @@ def storm(play: Play) -> None:
     play.expect([f"device-{number}" for number in range(3_000)])
 
 
+def burst(play: Play) -> None:
+    """Thousands of devices send their stored readings at once, and the broker keeps up."""
+    client = play.connect(acknowledged=True)
+    client.call("join", 3_000)
+    play.add(LOST, client.call("burst", 200, 1_000) or 0)
+
+
+def paced_subscriber(play: Play) -> None:
+    """Beside an idle fleet, one subscriber gets a message now and then. No traffic hides a wait for a timer of TCP."""
+    play.connect(acknowledged=False, library=DEVICES).call("join", 3_000)
+    client = play.connect(acknowledged=False)
+    client.call("subscribe", play.inbox, 0)
+    client.call("sync")
+    for number, size in enumerate([1_200, 4_000, 30_000, 90_000] * 3):
+        time.sleep(0.3)
+        play.deliver(client, f"reading-{number}", size)
+
+
 def slow_modem(play: Play) -> None:
     client = play.connect(acknowledged=True)
     client.call("storm", 1, 0, 12, play.outbox)
@@ -337,7 +357,9 @@ SCENARIOS = [
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
-    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,)),
+    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), is_limited=True),
+    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), is_limited=True),
+    Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), is_limited=True),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
@@ -352,7 +374,7 @@ SCENARIOS = [
     Scenario(poll_a_queue, AMQP_CLIENTS),
     Scenario(remote_calls, CLIENTS + JAVA_AND_GO),
     Scenario(transaction, [*TRANSACTORS, "Qpid JMS"]),
-    Scenario(fleet, ["MQTT.js", "MQTT.js 5"]),
+    Scenario(fleet, ["MQTT.js", "MQTT.js 5"], is_limited=True),
     Scenario(job_with_unread_confirms, ["py-amqp"]),
     Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),
     Scenario(retry_beside_an_exclusive_queue, ["kombu"]),

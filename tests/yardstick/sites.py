@@ -13,6 +13,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from groups import Group
+
 ROOT = Path(__file__).resolve().parents[2]
 LIMIT = 1 << 20
 """The largest message, both for sizegate and for the brokers that are used directly."""
@@ -36,6 +38,8 @@ class Entrance:
     tls: int
     broker: int
     broker_process: int
+    group: Group | None = None
+    """The cgroup of a sizegate under a memory limit."""
 
 
 class Site:
@@ -154,15 +158,21 @@ class Site:
         }
         return self.start("rabbitmq", tls, [str(program)], environment)
 
-    def sizegate(self, program: Path, broker: Entrance, further_flags: str) -> Entrance:
+    def sizegate(self, program: Path, broker: Entrance, further_flags: str, is_limited: bool) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""
         plain, tls = next(ports), next(ports)
         flags = (
             f"--listen tcp://0.0.0.0:{plain} --listen tls://0.0.0.0:{tls} --upstream 127.0.0.1:{broker.plain}"
             f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT} {further_flags}"
         )
-        self.start("sizegate", tls, [str(program), *flags.split()])
-        return Entrance(plain, tls, broker.plain, broker.broker_process)
+        command, group = [str(program), *flags.split()], None
+        if is_limited:
+            sockets = f"( sport = :{plain} or sport = :{tls} or dport = :{broker.plain} )"
+            group = Group(self.folder / f"group-{plain}", sockets)
+            group.process = self.start("sizegate", tls, [*group.enter(), *command])
+        else:
+            self.start("sizegate", tls, command)
+        return Entrance(plain, tls, broker.plain, broker.broker_process, group)
 
 
 def accepts(port: int) -> bool:

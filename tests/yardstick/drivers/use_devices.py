@@ -46,6 +46,32 @@ class Library(Driver):
         self.devices = run(fleet())
         self.cut = any(isinstance(it, Exception) for it in self.devices)
 
+    def join(self, count):
+        """Connects devices one after the other, and keeps them."""
+
+        async def device():
+            reader, writer = await asyncio.open_connection(*self.broker, ssl=self.tls)
+            writer.write(CONNECT)
+            await reader.readexactly(4)
+            return reader, writer
+
+        self.devices = [run(device()) for _ in range(count)]
+
+    def burst(self, count, size):
+        """All devices send readings at once. Returns how many get no acknowledgement for a message after those."""
+        readings = packet(0x30, text("readings") + bytes(size)) * count + packet(0x32, text("readings") + b"\0\x01")
+
+        async def device(reader, writer):
+            writer.write(readings)
+            await reader.readexactly(4)
+
+        async def fleet():
+            return await asyncio.gather(*(device(*it) for it in self.devices), return_exceptions=True)
+
+        failed = sum(isinstance(it, Exception) for it in run(fleet()))
+        self.cut = failed > 0
+        return failed
+
     def abandon(self, count):
         """Opens connections that never finish their CONNECT, like devices that have lost their signal."""
         self.abandoned = [socket.create_connection(self.broker) for _ in range(count)]
