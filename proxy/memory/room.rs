@@ -121,9 +121,10 @@ const IDLE_TLS: usize = 8 << 10;
 const TLS_HANDSHAKE: usize = 20 << 10;
 /// Its window holds two segments of Ethernet.
 const MIN_FROM_CLIENT: usize = 8 << 10;
-/// A message to all clients must fit into their free pages. Linux allows 2,304 bytes, but from 6.12 on the window is
-/// then smaller than a segment, and the broker waits for its persist timer of 200 ms.
-const MIN_FROM_BROKER: usize = PAGE;
+/// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
+/// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both
+/// were measured on Linux 6.12, for window scales from 7 to 10.
+const MIN_FROM_BROKER: usize = 3 << 10;
 /// With more, the broker enlarges its own buffers for clients that stall.
 const MAX_FROM_BROKER: usize = 8 << 10;
 /// The process without clients and with few rules.
@@ -151,7 +152,7 @@ mod tests {
         }
         let sizes = [0, 159, 639, 6_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
         let in_kib = sizes.map(|it| (it.from_client.min(128 << 10) >> 10, it.from_broker >> 10));
-        assert_eq!(in_kib, [(128, 8), (128, 8), (32, 8), (8, 4)]);
+        assert_eq!(in_kib, [(128, 8), (128, 8), (32, 8), (8, 3)]);
         assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
     }
 }
