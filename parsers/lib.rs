@@ -17,6 +17,7 @@ pub mod websocket;
 /// For the gate only; these items may change.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::amqp10::annotations::annotation_text;
     pub use crate::amqp10::message::routing_key;
     pub use crate::amqp10::redirect::other_addresses;
     pub use crate::amqp10::size::size_before_body;

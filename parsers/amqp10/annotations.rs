@@ -178,6 +178,12 @@ impl<'a> Annotations<'a> {
     }
 }
 
+/// The annotation with this key, if it is a string or a symbol.
+pub fn annotation_text<'a>(annotations: &Annotations<'a>, key: &str) -> Option<&'a str> {
+    let (_, text) = text(annotations.value(key)?).ok()?;
+    Some(text)
+}
+
 /// Returns the text with this key if `value` is an encoded map that contains one.
 pub(super) fn text_in<'a>(value: &'a [u8], key: &str) -> Option<&'a str> {
     let (_, text) = text(value_in(value, key)?).ok()?;

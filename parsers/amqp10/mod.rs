@@ -7,7 +7,7 @@
 //! message-annotations are read. The gate tracks the state of links and sessions, and decides which
 //! performatives are legal.
 
-mod annotations;
+pub(crate) mod annotations;
 mod attach;
 mod connection;
 mod descriptor;

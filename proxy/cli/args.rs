@@ -50,7 +50,8 @@ pub struct Args {
     )]
     pub protocol: ProtocolChoice,
 
-    /// what to do with a client whose first bytes belong to none of these protocols [default: close]
+    /// what to do with a client whose first bytes belong to none of these protocols [default: close, but
+    /// forward while no limit is set]
     #[argh(
         option,
         arg_name = "close|forward",

@@ -27,7 +27,8 @@ pub(super) struct Device {
 /// extensions. A client that is mistaken for one of them only gets a handshake in larger records, or no ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Library {
-    /// Before version 3.6.3, it fails if a handshake message is split over two records.
+    /// Its versions 2 and early 3, which fail if a handshake message is split over two records. Later ones order their
+    /// extensions otherwise. From 3.6.3 they join such messages, and may need small records for the handshake too.
     MbedTls,
     /// It fails if the header of a handshake message is split over two records. Some builds also fail on a ticket
     /// of TLS 1.3 whose nonce has more than 8 bytes, and that of rustls has 32.
@@ -84,6 +85,7 @@ impl Library {
         loop {
             match extensions {
                 [
+                    SUPPORTED_GROUPS,
                     EC_POINT_FORMATS,
                     MAX_FRAGMENT_LENGTH | ENCRYPT_THEN_MAC | EXTENDED_MASTER_SECRET,
                     ..,
@@ -244,7 +246,8 @@ mod tests {
             (&[13, 10, 11, 1, 22, 23, 35], Library::MbedTls),
             (&[13, 11, 10, 22, 23], Library::WolfSsl),
             (&[45, 51, 43, 13, 11, 10, 22, 1, 23], Library::WolfSsl),
-            // BearSSL and OpenSSL.
+            // Mbed TLS 3.6, BearSSL and OpenSSL.
+            (&[10, 13, 11, 22, 23, 35], Library::Other),
             (&[65_281, 0, 1, 13, 10, 11], Library::Other),
             (&[1, 11, 10, 35, 22, 23, 13, 43, 45, 51], Library::Other),
         ] {

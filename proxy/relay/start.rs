@@ -345,8 +345,9 @@ async fn detect_protocol<S: Socket>(
 }
 
 /// Whether a client has paused before its first bytes. Neither the network's delay counts, nor sizegate's own.
+/// Behind a load balancer the round trip is unknown, so a client that had to wait for one has not paused.
 fn has_paused(client: &impl Socket, waited: Duration) -> bool {
-    waited >= MIN_PAUSE && {
+    waited >= MIN_PAUSE && !client.begins_after_our_handshake() && {
         let status = client.status();
         waited >= MIN_PAUSE + status.round_trip + status.since_data
     }

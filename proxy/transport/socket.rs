@@ -18,6 +18,11 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// discarded.
     fn is_plain(&self) -> bool;
 
+    /// Whether the peer's first bytes have to wait for the last message of our handshake, as in WebSocket and TLS 1.2.
+    fn begins_after_our_handshake(&self) -> bool {
+        false
+    }
+
     /// Pending if a read would be pending, and this can be found out at a lower cost.
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()>;
 

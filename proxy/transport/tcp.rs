@@ -23,6 +23,14 @@ impl Socket for SocketStream {
         system::IS_LINUX && self.plain().is_some()
     }
 
+    fn begins_after_our_handshake(&self) -> bool {
+        match self {
+            Self::Plain(_) => false,
+            Self::Tls(stream) => !stream.is_version_1_3(),
+            Self::WebSocket(_) => true,
+        }
+    }
+
     #[inline]
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()> {
         self.poll_readable(cx)

@@ -43,6 +43,10 @@ impl<S> TlsSocket<S> {
         self.1 = NonZeroUsize::new(bytes);
     }
 
+    pub(super) fn is_version_1_3(&self) -> bool {
+        self.0.get_ref().1.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3)
+    }
+
     /// The stream that carries the TLS records.
     pub fn inner(&self) -> &S {
         self.0.get_ref().0

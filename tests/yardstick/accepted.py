@@ -33,6 +33,7 @@ ACKNOWLEDGED = (
     scenarios.publish_with_acknowledgements,
     scenarios.small_large_small,
     scenarios.workers_wait_for_confirms,
+    scenarios.acknowledge_at_the_confirm,
     scenarios.idle,
     scenarios.fleet,
 )

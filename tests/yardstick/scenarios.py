@@ -161,6 +161,23 @@ def workers_wait_for_confirms(play: Play) -> None:
     play.add(CUT, client.is_cut and play.is_through_sizegate)
 
 
+def acknowledge_at_the_confirm(play: Play) -> None:
+    """The worker sends the results of all its jobs, and acknowledges each job when its confirm arrives."""
+    client = play.connect(acknowledged=False)
+    client.call("subscribe", play.inbox, 3)
+    play.observer.send(play.inbox, ["job-0", "job-1", "job-2"], 100)
+    play.receive(client, 3)
+    client.call("select_confirms")
+    play.send(client, "first")
+    large = play.send_large(client)
+    client.call("ack")
+    client.call("receive", 1, 1)
+    play.send(client, "last")
+    play.expect(["first", *large, "last"])
+    # The broker's own limit cuts the channel too, so a cut alone would pass the comparison.
+    play.add(CUT, client.is_cut and play.is_through_sizegate)
+
+
 def slow_job_among_many(play: Play) -> None:
     """A pool of threads acknowledges hundreds of later jobs out of order, while the first one is still running."""
     client = play.connect(acknowledged=False)
@@ -369,6 +386,7 @@ SCENARIOS = [
     Scenario(publish_and_exit, SENDERS),
     Scenario(listener_with_confirms, ["Spring Boot"]),
     Scenario(workers_wait_for_confirms, ["aio-pika", "amqplib"]),
+    Scenario(acknowledge_at_the_confirm, ["pika"]),
     Scenario(short_job, AMQP_CLIENTS),
     Scenario(all_jobs_done, AMQP_CLIENTS),
     Scenario(poll_a_queue, AMQP_CLIENTS),

@@ -23,6 +23,16 @@ class Library(Driver):
     def publish(self, address, body):
         self.channel.basic_publish("", address, body)
 
+    def select_confirms(self):
+        """The blocking channel would wait for each confirm, so this uses the channel below it."""
+
+        def take(frame):
+            if isinstance(frame.method, pika.spec.Basic.Nack):
+                self.errors.append("nack")
+
+        self.channel._impl.confirm_delivery(take, lambda _frame: None)
+        self.sync()
+
     def sync(self):
         self.channel.exchange_declare("amq.direct", passive=True)
 

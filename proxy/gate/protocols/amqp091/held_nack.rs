@@ -67,9 +67,11 @@ impl Connection {
             self.guard.workers(),
         ) {
             (None, _) | (_, Workers::AwaitConfirms) => return self.send_nack(channel, nack.number),
-            // The later jobs are only prefetched.
-            (Some(open), Workers::OneAtATime) => *open.start()..=*open.start(),
-            (Some(open), Workers::Unknown) => open,
+            // The later jobs are only prefetched. After other results, the oldest job may just be waiting for a confirm.
+            (Some(open), Workers::OneAtATime) if nack.number == state.last_result + 1 => {
+                *open.start()..=*open.start()
+            }
+            (Some(open), Workers::OneAtATime | Workers::Unknown) => open,
         };
         state.held_nack = Some(Box::new(HeldNack { nack, jobs }));
         state.timer = Timer::default();

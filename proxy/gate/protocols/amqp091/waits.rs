@@ -113,5 +113,6 @@ impl Connection {
 
 /// A healthy broker confirms within milliseconds. One that is blocked would never let the sender learn of the refusal.
 const CONFIRM_WAIT: Duration = Duration::from_secs(2);
-/// A worker that does not wait acknowledges within milliseconds, unless its runtime pauses.
-const NACK_WAIT: Duration = Duration::from_secs(1);
+/// A worker that does not wait acknowledges within milliseconds, unless its runtime pauses. One that waits often gives
+/// up after a second.
+const NACK_WAIT: Duration = Duration::from_millis(500);

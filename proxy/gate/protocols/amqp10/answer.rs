@@ -2,6 +2,7 @@
 
 use parsers::Parsed;
 use parsers::amqp10::{Performative, annotations};
+use parsers::internal::annotation_text;
 
 use super::Halt;
 use super::incoming::IncomingTransfer;
@@ -59,7 +60,8 @@ impl BrokerKind {
             (Side::Broker, Self::BrokerJ) => Answer::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
             (Side::Broker, Self::Artemis)
-                if address.contains("DLQ") || is_dead_letter(incoming, ceiling)? =>
+                if address.split(['.', ':']).next() == Some("DLQ")
+                    || has_returned(incoming, address, ceiling)? =>
             {
                 Answer::Undeliverable
             }
@@ -73,12 +75,23 @@ impl BrokerKind {
     }
 }
 
-/// Whether Artemis has moved the message here from another queue.
-fn is_dead_letter(incoming: &IncomingTransfer<'_>, ceiling: usize) -> Result<bool, Halt> {
+/// Whether Artemis has moved the message from this very address or queue to itself. Diverted and expired messages
+/// name another origin.
+fn has_returned(
+    incoming: &IncomingTransfer<'_>,
+    address: &str,
+    ceiling: usize,
+) -> Result<bool, Halt> {
     let max_len = ceiling.min(incoming.payload_len());
     let payload = incoming.payload();
     match annotations(payload.get(..max_len).unwrap_or(payload)) {
-        Ok(Parsed::Value(found)) => Ok(found.value("x-opt-ORIG-QUEUE").is_some()),
+        Ok(Parsed::Value(found)) => {
+            let origins =
+                ["x-opt-ORIG-ADDRESS", "x-opt-ORIG-QUEUE"].map(|key| annotation_text(&found, key));
+            Ok(address
+                .split("::")
+                .any(|name| origins.contains(&Some(name))))
+        }
         Ok(Parsed::NeedMore(len)) if len <= max_len => {
             Err(Halt::NeedMore(incoming.transfer.payload_at + len))
         }

@@ -145,6 +145,27 @@ fn a_worker_that_waits_for_its_nack_keeps_its_channel_and_waits_only_once() {
 }
 
 #[test]
+fn the_oldest_job_is_at_stake_only_if_it_has_no_earlier_result() {
+    for (results, acknowledged, is_closed) in
+        [(2, 0, false), (2, 1, false), (2, 2, true), (3, 2, false)]
+    {
+        let mut gate = announcing(Terms::DEFAULT.limits([100, 0]), "RabbitMQ", "1");
+        // This one is no result.
+        gate.forwards(Client, [publish(10), consume(1, "c", false, true)].concat());
+        (1..=5).for_each(|tag| gate.forwards(Broker, deliver(10, "c", tag)));
+        gate.forwards(Client, publish(10).repeat(results));
+        (1..=acknowledged).for_each(|tag| gate.forwards(Client, ack(1, tag, false)));
+        gate.drops(Client, publish(101));
+        gate.feed(Client, &ack(1, acknowledged + 1, false));
+        assert_eq!(
+            gate.gate.take_notice().is_some(),
+            is_closed,
+            "{results} {acknowledged}"
+        );
+    }
+}
+
+#[test]
 fn no_nack_is_held_without_a_job_for_aiormq_or_against_the_operators_choice() {
     let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
     for (terms, product, jobs) in [

@@ -64,13 +64,20 @@ impl LinkLimit {
                 let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
                 let parts = [start.unwrap_or(QUEUE), "/", key.unwrap_or_default()];
                 let limit = limits.apply(direction, replace(address, &parts));
+                let without_address = limits.limit(direction, b"");
+                // A rule for the link itself still lowers the limit of subjects that have no rule.
+                let may_lower =
+                    limit == without_address && (**link == *QUEUE || link.ends_with('/'));
+                let limit = match may_lower {
+                    true => lower(limit, limits.limit(direction, link.as_bytes())),
+                    false => limit,
+                };
                 // Before its open, the broker may prove to be one that ignores the subject. In an address, `%2F`
                 // stands for a slash, but not in a subject.
                 if guard.phase() == Phase::Accepted && key.is_some_and(|it| !it.contains("%2F")) {
                     limit
                 } else {
-                    let without_address = limits.limit(direction, b"");
-                    std::cmp::min_by_key(limit, without_address, |it| it.ceiling())
+                    lower(limit, without_address)
                 }
             }
             Self::BySubject(link) if !link.is_empty() => {
@@ -136,6 +143,10 @@ pub(super) fn named_limit(sender: Side, address: &str, limits: &Limits) -> LinkL
         return LinkLimit::BySubject(address.into());
     }
     LinkLimit::One(limits.apply(direction, address.as_bytes()).clone())
+}
+
+fn lower<'a>(first: &'a Limit, second: &'a Limit) -> &'a Limit {
+    std::cmp::min_by_key(first, second, |it| it.ceiling())
 }
 
 /// Sets an address to the joined parts, and returns it. Allocates memory only if the address changes.

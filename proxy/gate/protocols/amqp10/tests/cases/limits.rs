@@ -101,6 +101,8 @@ fn is_allowed(broker: &[u8], target: Option<&str>, payload: &[u8]) -> bool {
         "address:/a/b=200",
         "address:x/=200",
         "address:x/tight=50",
+        "address:/exchange/y/=50",
+        "address:y/big=200",
     ];
     let mut raw = Raw {
         gate: under(&rules),
@@ -130,6 +132,9 @@ fn a_message_gets_the_limit_of_the_address_that_its_broker_uses() {
         (rabbitmq, Some("/exchange/x/"), "", Some("tight"), 50),
         (rabbitmq, Some("/exchange/x/"), "", Some("other"), 100),
         (rabbitmq, Some("/exchange/x/"), "", None, 200),
+        (rabbitmq, Some("/exchange/y/"), "", Some("other"), 50),
+        (rabbitmq, Some("/exchange/y/"), "", Some("big"), 200),
+        (rabbitmq, Some("/exchange/y"), "", Some("other"), 100),
         (rabbitmq, Some("/exchanges/x"), "", Some("tight"), 200),
         (rabbitmq, Some("/reply-queue/tight"), "", Some("big"), 50),
         (rabbitmq, None, "/queues/big", Some("tight"), 200),
