@@ -25,9 +25,9 @@ public final class UseSpring extends Driver {
     static class Application {}
 
     /** Answers each job with a result that has the job's label. Only the result of the first job has the given size. */
-    public record Worker(Driver driver, String inbox, String outbox, int size) {
-        @RabbitListener(queues = "#{__listener.inbox()}")
-        @SendTo("/#{@worker.outbox()}")
+    public record Worker(Driver driver, int size) {
+        @RabbitListener(queues = "${inbox}")
+        @SendTo("/${outbox}")
         public byte[] work(byte[] job) {
             driver.bodies.add(job);
             return new String(job).startsWith("<job>") ? padded("<large>", size) : job;
@@ -99,7 +99,9 @@ public final class UseSpring extends Driver {
     }
 
     public void work(String inbox, String outbox, int size) {
-        ((GenericApplicationContext) context).registerBean("worker", Worker.class, () -> new Worker(this, inbox, outbox, size));
+        System.setProperty("inbox", inbox);
+        System.setProperty("outbox", outbox);
+        ((GenericApplicationContext) context).registerBean("worker", Worker.class, () -> new Worker(this, size));
         context.getBean("worker");
         context.getBean(RabbitListenerEndpointRegistry.class).start();
     }

@@ -53,6 +53,21 @@ fn a_failed_job_keeps_its_stack_trace_if_only_bodies_count() {
     assert_eq!(client.ok(json!(["drain", "failed"])), json!([1_045_000]));
 }
 
+/// The messages are small, so that a nack overtakes the broker's confirms of earlier ones.
+#[test]
+fn go_is_told_no_success_for_a_refused_message() {
+    let broker = RabbitMq::shared(Release::V4).address;
+    let sidecar = Sidecar::start(broker, &["--max-message-size", "1Ki"]);
+    let _queue = spring(&sidecar, "pipelined");
+    let mut go = Driver::go("amqp091_go");
+    go.connect(sidecar.listen());
+    let messages = json!([["<first>", 100], ["<large>", 2_000], ["<last>", 100]]);
+    for _ in 0..50 {
+        let (confirmed, _) = go.call(json!(["pipeline", "pipelined", messages]));
+        assert_eq!(confirmed, json!(["<first>", "<last>"]));
+    }
+}
+
 #[test]
 fn the_message_before_a_closing_refusal_is_confirmed() {
     for mode in ["detach", "close"] {

@@ -139,7 +139,7 @@ def listener_with_confirms(play: Play) -> None:
     play.observer.send(play.inbox, ["job", "job-1", "job-2"], 100)
     client.call("work", play.inbox, play.outbox, play.large_size(client))
     # A job that stays is delivered again.
-    play.receive(client, 3)
+    play.add(LOST, "job" not in play.receive(client, 3))
     client.call("close")
     client.process.kill()
     if play.case.is_oversized:

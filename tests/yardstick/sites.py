@@ -50,6 +50,8 @@ class Site:
         self.certificate, self.key = folder / "server.crt", folder / "server.key"
         self.ca = folder / "ca.crt"
         self.servers: list[tuple[subprocess.Popen[bytes], Path, int]] = []
+        # The default of Linux up to 6.15. It sets the window scale, on which the delays of small windows depend.
+        Path("/proc/sys/net/ipv4/tcp_rmem").write_text("4096 131072 6291456")
         self.create_certificates()
         self.on_client_host = self.create_hosts()
 
