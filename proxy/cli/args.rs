@@ -50,8 +50,8 @@ pub struct Args {
     )]
     pub protocol: ProtocolChoice,
 
-    /// what to do with a client whose first bytes belong to none of these protocols [default: close, but
-    /// forward while no limit is set]
+    /// what to do with a client whose first bytes belong to none of these protocols. Without this flag and
+    /// without any limit, it is forwarded [default: close]
     #[argh(
         option,
         arg_name = "close|forward",

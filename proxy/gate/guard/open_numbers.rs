@@ -65,22 +65,28 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
     #[inline]
     pub(crate) fn add(&mut self, number: u64, source: Source) {
         match self.runs.back_mut() {
-            // Only a faulty broker repeats a number.
-            Some(newest) if number <= newest.last => {}
-            Some(newest) if number - 1 == newest.last && newest.source == source => {
+            Some(newest)
+                if number.checked_sub(1) == Some(newest.last) && newest.source == source =>
+            {
                 newest.last = number;
             }
-            _ => {
-                let (first, last) = (number, number);
-                self.insert(
-                    self.runs.len(),
-                    Run {
-                        first,
-                        last,
-                        source,
-                    },
-                );
-            }
+            _ => self.begin_run(number, source),
+        }
+    }
+
+    #[inline(never)]
+    fn begin_run(&mut self, number: u64, source: Source) {
+        // Only a faulty broker repeats a number.
+        if self.runs.back().is_none_or(|newest| number > newest.last) {
+            let (first, last) = (number, number);
+            self.insert(
+                self.runs.len(),
+                Run {
+                    first,
+                    last,
+                    source,
+                },
+            );
         }
     }
 

@@ -241,7 +241,7 @@ impl Memory {
         if level >= target {
             debug_assert!(
                 used >= target.begins_at(limit),
-                "nobody is cut below the level"
+                "no stall is closed below the level"
             );
             self.stalls.close(used - target.begins_at(limit) + 1);
         }

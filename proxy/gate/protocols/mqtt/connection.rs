@@ -179,6 +179,25 @@ impl Connection {
             !it.awaits_answers || self.guard.phase() == Phase::Accepted && self.answers.is_empty()
         })
     }
+
+    /// The next tick of the two watches that Paho Java needs.
+    #[cold]
+    fn next_tick_for_paho(&mut self, now: Instant) -> Option<Instant> {
+        let mut next = self.long_delivery.as_mut().and_then(|it| it.next_tick(now));
+        let keep_alive = &mut self.sides.client.walk.keep_alive;
+        if let Some(paho) = &mut self.paho_java {
+            if keep_alive.take_sent() {
+                paho.sent(now);
+            }
+            next = earliest(
+                next,
+                keep_alive
+                    .period()
+                    .and_then(|period| paho.next_tick(period)),
+            );
+        }
+        next
+    }
 }
 
 impl FrameHandler for Connection {
@@ -301,24 +320,13 @@ impl FrameHandler for Connection {
         self.advertised.map(u64::from)
     }
 
+    #[inline]
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
-        let mut next = self.answers.next_tick(now);
-        if let Some(delivery) = &mut self.long_delivery {
-            next = earliest(next, delivery.next_tick(now));
+        let next = self.answers.next_tick(now);
+        match self.long_delivery.is_none() && self.paho_java.is_none() {
+            true => next,
+            false => earliest(next, self.next_tick_for_paho(now)),
         }
-        let keep_alive = &mut self.sides.client.walk.keep_alive;
-        if let Some(paho) = &mut self.paho_java {
-            if keep_alive.take_sent() {
-                paho.sent(now);
-            }
-            next = earliest(
-                next,
-                keep_alive
-                    .period()
-                    .and_then(|period| paho.next_tick(period)),
-            );
-        }
-        next
     }
 
     fn tick(&mut self, now: Instant) {
