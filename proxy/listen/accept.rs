@@ -148,9 +148,6 @@ impl<R: Reception> Acceptor<R> {
             }
         }
         if self.wait_for_memory(&client).await {
-            // Other listeners and threads may have accepted many clients meanwhile.
-            self.window
-                .set(&self.listener, self.reception.first_buffer());
             self.window.keep(&client);
             self.reception.serve(client, peer);
         } else {

@@ -67,7 +67,7 @@ impl Room {
 ///
 /// Peers can fill all their windows before sizegate has a turn, and beyond the limit only resets free memory. So the
 /// windows have to fit into the limit together. Each client gets a share that falls with the number of connected ones:
-/// the first ones begin as they would directly, and all shares above the smallest take a quarter of the limit at most.
+/// the first ones begin as they would directly, and all shares above the smallest take a third of the limit at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FirstBuffers {
     /// The system's own size applies if it is smaller.
@@ -77,10 +77,17 @@ pub(crate) struct FirstBuffers {
 
 impl FirstBuffers {
     pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
-        let share = limit.map_or(usize::MAX, |limit| limit / 16 / (connected + 1));
+        // A listener's size must change rarely: a client whose SYN arrives during a change gets no window scale.
+        let share = limit.map_or(usize::MAX, |limit| {
+            (limit / 16 / (connected + 1)).next_power_of_two()
+        });
         Self {
             from_client: share.max(MIN_FROM_CLIENT),
-            from_broker: (share / 4).clamp(MIN_FROM_BROKER, MAX_FROM_BROKER),
+            from_broker: if share >= EARLY_SHARE {
+                MAX_FROM_BROKER
+            } else {
+                MIN_FROM_BROKER
+            },
         }
     }
 }
@@ -119,6 +126,8 @@ pub(super) const IDLE_SOCKETS: usize = 8 << 10;
 const IDLE_TLS: usize = 8 << 10;
 /// TLS also holds certificates and keys until its handshake is over.
 const TLS_HANDSHAKE: usize = 20 << 10;
+/// The share of the first two clients for each MiB of the limit.
+const EARLY_SHARE: usize = 64 << 10;
 /// Its window holds two segments of Ethernet.
 const MIN_FROM_CLIENT: usize = 8 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
@@ -148,11 +157,11 @@ mod tests {
         for limit in [32 << 20, 128 << 20, 320 << 20] {
             let window = |connected| FirstBuffers::new(Some(limit), connected).from_client;
             let beyond_the_smallest = (0..100_000).map(|it| window(it).min(128 << 10) - (8 << 10));
-            assert!(beyond_the_smallest.sum::<usize>() < limit / 4);
+            assert!(beyond_the_smallest.sum::<usize>() < limit / 3);
         }
-        let sizes = [0, 159, 639, 6_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
+        let sizes = [318, 320, 640, 1_280, 2_560].map(|it| FirstBuffers::new(Some(320 << 20), it));
         let in_kib = sizes.map(|it| (it.from_client.min(128 << 10) >> 10, it.from_broker >> 10));
-        assert_eq!(in_kib, [(128, 8), (128, 8), (32, 8), (8, 3)]);
+        assert_eq!(in_kib, [(128, 8), (64, 8), (32, 3), (16, 3), (8, 3)]);
         assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
 use super::Metrics;
-use crate::memory::{ClientCost, Container, Limit, Pressure, Room};
+use crate::memory::{ClientCost, Container, Gauge, Limit, Pressure, Room};
 use crate::relay::ClientCounts;
 
 /// The memory limit as the operator knows it.
@@ -46,6 +46,7 @@ impl MemoryLimit {
             level: ShortageLevel::None,
             at: Instant::now(),
         };
+        let mut is_throttled = false;
         loop {
             let limit = self.container.read_limit();
             let bytes = limit.map(|it| it.bytes);
@@ -66,8 +67,35 @@ impl MemoryLimit {
                     logged.level = ShortageLevel::None;
                 }
             }
+            is_throttled = self.report_soft_limit(is_throttled, &metrics);
             sleep(if limit.is_some() { PAUSE } else { LONG_PAUSE }).await;
         }
+    }
+
+    /// Warns when the group is near its `memory.high`, and returns whether it is.
+    ///
+    /// No measure against clients follows. Nothing is killed beyond it, and some tools lower it to the use on purpose.
+    fn report_soft_limit(&self, was_near: bool, metrics: &Metrics) -> bool {
+        let percent = if was_near { 80 } else { 90 };
+        let near = self.container.read_soft_limit().and_then(|limit| {
+            let used = self.container.usage().map(|it| it.own + it.others)?;
+            (used >= limit.bytes / 100 * percent).then_some((limit, used))
+        });
+        if near.is_some() != was_near {
+            let hint = near.map(|(limit, used_bytes)| {
+                let hint = format!(
+                    "the kernel delays all clients beyond {}; raise it (MemoryHigh in systemd), or set only memory.max",
+                    name(limit)
+                );
+                warn!(used_bytes, limit = limit.bytes, hint, "{NEAR_HIGH}");
+                hint
+            });
+            metrics
+                .traffic()
+                .problems()
+                .replace(NEAR_HIGH, hint.into_iter());
+        }
+        near.is_some()
     }
 
     fn report(
@@ -114,13 +142,8 @@ fn hint(limit: Limit<'_>, fitting_clients: usize) -> String {
         1 => "client fits",
         _ => "clients fit",
     };
-    let systemd = if limit.is_soft {
-        "MemoryHigh"
-    } else {
-        "MemoryMax"
-    };
     format!(
-        "{fitting_clients} {fit}; raise the memory limit of {} (resources.limits.memory in Kubernetes, {systemd} in systemd)",
+        "{fitting_clients} {fit}; raise the memory limit of {} (resources.limits.memory in Kubernetes, MemoryMax in systemd)",
         name(limit)
     )
 }
@@ -149,6 +172,7 @@ fn short_size(bytes: usize) -> String {
 }
 
 const SHORT: &str = "memory short";
+const NEAR_HIGH: &str = "memory near memory.high";
 const PAUSE: Duration = Duration::from_millis(100);
 /// Without a limit, sizegate only looks whether one has been set.
 const LONG_PAUSE: Duration = Duration::from_secs(1);

@@ -226,11 +226,13 @@ impl FirstWindow {
             return;
         }
         // In a storm, thousands wait in the queue with the window of an earlier time. If such a client fills that
-        // window, it is better that it has to send some segments again than that all are reset.
+        // window, it is better that it has to send some segments again than that all are reset. But
+        // segments as large as loopback's would never fit again, and each would wait for a timer.
         let socket = SockRef::from(client);
         if socket
             .recv_buffer_size()
             .is_ok_and(|size| size / 2 > self.current)
+            && segment_len(client).is_some_and(|len| len <= ETHERNET_SEGMENT)
         {
             system::begin_with_receive_size(&socket, self.current);
         }

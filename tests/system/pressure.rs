@@ -156,23 +156,31 @@ fn at_the_limit_itself_even_a_slow_reader_is_closed() {
 
 #[test]
 fn a_limit_is_followed_as_it_falls_and_rises() {
-    for (file, setting) in [("memory.max", "MemoryMax"), ("memory.high", "MemoryHigh")] {
-        let group = Group::new();
-        group.charge(89_000_000);
-        let conversation = group.start(&[]);
-        let sidecar = &conversation.sidecar;
-        group.set(file, 100_000_000);
-        let line = sidecar.nth_line("memory short", 1).to_string();
-        assert!(line.contains(file) && line.contains(setting), "{line}");
-        sidecar.metric_becomes(PRESSURE, &[], 2.0);
-        group.set(file, 200_000_000);
-        assert_eq!(
-            sidecar.nth_line("memory limit changed", 2)["limit"],
-            200_000_000
-        );
-        sidecar.metric_becomes(PRESSURE, &[], 0.0);
-        conversation.client(Version::V5, "later");
-    }
+    let group = Group::new();
+    group.charge(89_000_000);
+    let conversation = group.start(&[]);
+    let sidecar = &conversation.sidecar;
+    group.set("memory.max", 100_000_000);
+    sidecar.metric_becomes(PRESSURE, &[], 2.0);
+    group.set("memory.max", 200_000_000);
+    assert_eq!(
+        sidecar.nth_line("memory limit changed", 2)["limit"],
+        200_000_000
+    );
+    sidecar.metric_becomes(PRESSURE, &[], 0.0);
+    conversation.client(Version::V5, "later");
+}
+
+#[test]
+fn a_soft_limit_is_named_and_costs_no_client_its_place() {
+    let group = Group::new();
+    let conversation = group.start(&[]);
+    group.charge(100_000_000);
+    group.set("memory.high", 100_000_000);
+    let line = conversation.sidecar.nth_line("memory near memory.high", 1);
+    assert!(line.to_string().contains("MemoryHigh"), "{line}");
+    let (mut client, mut broker) = conversation.client(Version::V5, "later");
+    expect_quiet(&mut client, &mut broker);
 }
 
 #[test]
@@ -197,7 +205,7 @@ fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
     let clients: Vec<_> = (0..200)
         .map(|_| conversation.client(Version::V5, "device"))
         .collect();
-    let buffers = [0, 31, 199].map(|number| {
+    let buffers = [0, 48, 199].map(|number| {
         let port = clients[number].0.socket().local_addr().unwrap().port();
         let filter = format!(
             "( sport = :{} and dport = :{port} )",
@@ -211,7 +219,7 @@ fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
         let size = listed.split(',').find_map(|it| it.strip_prefix("rb"));
         size.unwrap().parse::<usize>().unwrap() >> 10
     });
-    assert!(matches!(buffers, [128..=1_024, 32 | 33, 8]), "{buffers:?}");
+    assert!(matches!(buffers, [128..=1_024, 32, 8]), "{buffers:?}");
 }
 
 const PRESSURE: &str = "sizegate_memory_pressure";

@@ -28,7 +28,7 @@ pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 pub(crate) struct Usage {
     /// sizegate's heap, and all that the kernel holds for the group, such as its sockets.
     pub(crate) own: usize,
-    /// What the heaps of other programs and shared memory take of the limit.
+    /// The heaps of other programs, and shared memory.
     pub(crate) others: usize,
 }
 
@@ -38,6 +38,8 @@ pub(crate) struct Usage {
 #[derive(Debug)]
 pub(crate) struct Container {
     limits: Vec<LimitFile>,
+    /// Beyond these, the kernel only slows the group down.
+    soft_limits: Vec<LimitFile>,
     usage: File,
     statistics: Option<File>,
     /// `/proc/self/statm`.
@@ -51,15 +53,12 @@ pub(crate) struct Limit<'a> {
     pub(crate) bytes: usize,
     /// Where it is set, for the operator.
     pub(crate) file: &'a Path,
-    /// Whether the kernel only slows the group down beyond it.
-    pub(crate) is_soft: bool,
 }
 
 #[derive(Debug)]
 struct LimitFile {
     path: PathBuf,
     file: File,
-    is_soft: bool,
     /// The last value that could be read; `usize::MAX` for no limit.
     bytes: AtomicUsize,
 }
@@ -103,18 +102,19 @@ impl Container {
         // do not exist are skipped.
         let mount = root.join(version.mount);
         let folders = group.ancestors().map(|group| mount.join(group));
-        let limits = folders.clone().flat_map(|folder| {
-            let hard = LimitFile::open(folder.join(version.limit), false);
-            let soft = version.soft_limit.map(|name| folder.join(name));
-            [hard, soft.and_then(|path| LimitFile::open(path, true))]
-        });
-        let limits = limits.flatten().collect();
+        let open_all = |name| {
+            let paths = folders.clone().map(|folder| folder.join(name));
+            paths.filter_map(LimitFile::open).collect()
+        };
+        let limits = open_all(version.limit);
+        let soft_limits = version.soft_limit.map(open_all).unwrap_or_default();
         // A group has no such file if its parent has not enabled the controller. Its use then counts for the parent.
         let own = folders
             .into_iter()
             .find(|folder| folder.join(version.usage).exists())?;
         Some(Self {
             limits,
+            soft_limits,
             usage: File::open(own.join(version.usage)).ok()?,
             statistics: File::open(own.join("memory.stat")).ok(),
             process: File::open(root.join("proc/self/statm")).ok(),
@@ -124,26 +124,12 @@ impl Container {
 
     /// Reads the limits again, because Kubernetes and systemd change them while the process runs. This allocates nothing.
     pub(crate) fn read_limit(&self) -> Option<Limit<'_>> {
-        self.limits.iter().for_each(LimitFile::read);
-        let lowest = self.limits.iter().min_by_key(|it| it.bytes())?;
-        (lowest.bytes() < usize::MAX).then(|| Limit {
-            bytes: lowest.bytes(),
-            file: &lowest.path,
-            is_soft: lowest.is_soft,
-        })
+        read_lowest(&self.limits)
     }
 
-    /// How far the lowest limit is below the one at which the kernel kills.
-    fn leeway(&self) -> usize {
-        let (mut hard, mut lowest) = (usize::MAX, usize::MAX);
-        for file in &self.limits {
-            let bytes = file.bytes();
-            lowest = lowest.min(bytes);
-            if !file.is_soft {
-                hard = hard.min(bytes);
-            }
-        }
-        hard - lowest
+    /// The same for `memory.high`.
+    pub(crate) fn read_soft_limit(&self) -> Option<Limit<'_>> {
+        read_lowest(&self.soft_limits)
     }
 
     /// The heap and the stacks of this process: its resident pages without those of files (proc_pid_statm(5)).
@@ -156,11 +142,10 @@ impl Container {
 }
 
 impl LimitFile {
-    fn open(path: PathBuf, is_soft: bool) -> Option<Self> {
+    fn open(path: PathBuf) -> Option<Self> {
         let opened = Self {
             file: File::open(&path).ok()?,
             path,
-            is_soft,
             bytes: AtomicUsize::new(usize::MAX),
         };
         opened.read();
@@ -204,14 +189,21 @@ impl Gauge for Arc<Container> {
         if !self.version.counts_kernel_memory {
             own = own.min(own_heap);
         }
-        // Another program may stay beyond a soft limit for ever, and would then leave nothing for the clients.
-        let others = others.saturating_sub(self.leeway());
         Some(Usage { own, others })
     }
 
     fn counts_kernel_memory(&self) -> bool {
         self.version.counts_kernel_memory
     }
+}
+
+fn read_lowest(files: &[LimitFile]) -> Option<Limit<'_>> {
+    files.iter().for_each(LimitFile::read);
+    let lowest = files.iter().min_by_key(|it| it.bytes())?;
+    (lowest.bytes() < usize::MAX).then(|| Limit {
+        bytes: lowest.bytes(),
+        file: &lowest.path,
+    })
 }
 
 /// The start of an open file.

@@ -146,20 +146,14 @@ fn a_limit_is_followed_as_it_appears_changes_and_goes() {
 }
 
 #[test]
-fn a_soft_limit_counts_but_other_programs_take_only_from_the_hard_one() {
-    for (max, high, limit, others) in [
-        ("max", "500", 500, 0),
-        ("2000", "500", 500, 0),
-        ("900", "500", 500, 200),
-        ("900", "max", 900, 600),
-        ("900", "1000", 900, 600),
-    ] {
-        let files = [
-            ("memory.max", max),
-            ("memory.high", high),
-            ("memory.current", "700"),
-            ("memory.stat", "file 600\nshmem 600\n"),
-        ];
-        assert_eq!(found("0::/\n", &files), Some((limit, usage(100, others))));
-    }
+fn a_soft_limit_is_kept_apart() {
+    let files = [
+        ("a/memory.high", "500"),
+        ("a/b/memory.high", "max"),
+        ("a/b/memory.max", "900"),
+        ("a/b/memory.current", "7"),
+    ];
+    let container = container("0::/a/b\n", &files).unwrap();
+    let limits = [container.read_limit(), container.read_soft_limit()];
+    assert_eq!(limits.map(|it| it.unwrap().bytes), [900, 500]);
 }
