@@ -2,7 +2,10 @@
 
 use std::fs::File;
 use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::process::Command;
+
+use socket2::{Domain, Socket, Type};
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
@@ -205,21 +208,38 @@ fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
     let clients: Vec<_> = (0..200)
         .map(|_| conversation.client(Version::V5, "device"))
         .collect();
-    let buffers = [0, 48, 199].map(|number| {
-        let port = clients[number].0.socket().local_addr().unwrap().port();
-        let filter = format!(
-            "( sport = :{} and dport = :{port} )",
-            conversation.sidecar.listen().port()
-        );
-        let listed = Command::new("ss")
-            .args(["-Htmn", &filter])
-            .output()
-            .unwrap();
-        let listed = String::from_utf8(listed.stdout).unwrap();
-        let size = listed.split(',').find_map(|it| it.strip_prefix("rb"));
-        size.unwrap().parse::<usize>().unwrap() >> 10
-    });
+    let buffers = [0, 48, 199].map(|it| buffer_in_kib(&conversation, clients[it].0.socket()));
     assert!(matches!(buffers, [128..=1_024, 32, 8]), "{buffers:?}");
+}
+
+#[test]
+fn after_a_storm_only_clients_with_small_segments_lose_their_promised_window() {
+    let group = Group::new();
+    group.set("memory.max", 16 << 20);
+    let conversation = group.start(&[]);
+    let sidecar = &conversation.sidecar;
+    sidecar.signal("STOP");
+    let storm: Vec<_> = (0..200).map(|_| conversation.connect()).collect();
+    let remote = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    remote.set_tcp_mss(1_460).unwrap();
+    remote.connect(&sidecar.listen().into()).unwrap();
+    sidecar.signal("CONT");
+    let _accepted_after_them = conversation.client(Version::V5, "last");
+    assert_eq!(buffer_in_kib(&conversation, &remote.into()), 8);
+    assert!(buffer_in_kib(&conversation, storm[199].socket()) >= 128);
+}
+
+/// The receive buffer of sizegate's socket for this client.
+fn buffer_in_kib(conversation: &Conversation, client: &TcpStream) -> usize {
+    let ports = [conversation.sidecar.listen(), client.local_addr().unwrap()].map(|it| it.port());
+    let filter = format!("( sport = :{} and dport = :{} )", ports[0], ports[1]);
+    let listed = Command::new("ss")
+        .args(["-Htmn", &filter])
+        .output()
+        .unwrap();
+    let listed = String::from_utf8(listed.stdout).unwrap();
+    let size = listed.split(',').find_map(|it| it.strip_prefix("rb"));
+    size.unwrap().parse::<usize>().unwrap() >> 10
 }
 
 const PRESSURE: &str = "sizegate_memory_pressure";
