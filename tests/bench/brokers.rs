@@ -3,83 +3,140 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
+use wire::amqp10::{self, DISPOSITION, FLOW, Link};
 use wire::amqp091::{self, Frame};
 use wire::mqtt::{Connect, Version::V311, sized_publish};
 
 use crate::proxies::Proxy;
 
-/// A broker. RabbitMQ's clients use AMQP 0-9-1.
+/// A broker. RabbitMQ's clients use AMQP 0-9-1, and those of Artemis use AMQP 1.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Broker {
     Mosquitto,
     RabbitMq,
+    Artemis,
 }
 
 impl Broker {
     /// Starts the broker with a line of configuration. Also returns RabbitMQ's name service.
     pub(crate) fn start(self, setting: &str) -> (Proxy, Option<Proxy>) {
-        if self == Self::Mosquitto {
-            return (
-                Proxy::spawn(|folder, address| mosquitto(folder, address, setting)),
-                None,
-            );
-        }
-        let names = Proxy::spawn(|_, address| {
-            let mut command = Command::new("/usr/bin/epmd");
-            command.args([
-                "-address",
-                "127.0.0.1",
-                "-port",
-                &address.port().to_string(),
-            ]);
-            command
+        let names = (self == Self::RabbitMq).then(|| Proxy::spawn(|_, address| epmd(address)));
+        let broker = Proxy::spawn(|folder, address| match self {
+            Self::Mosquitto => mosquitto(folder, address, setting),
+            Self::RabbitMq => rabbitmq(folder, address, setting, names.as_ref().unwrap().address),
+            Self::Artemis => artemis(folder, address, setting),
         });
-        let broker =
-            Proxy::spawn(|folder, address| rabbitmq(folder, address, setting, names.address));
-        (broker, Some(names))
+        (broker, names)
     }
 
     /// A client that is ready to publish.
-    pub(crate) fn connect(self, address: SocketAddr, id: &str) -> TcpStream {
-        let mut client = TcpStream::connect(address).unwrap();
-        client.set_nodelay(true).unwrap();
-        if self == Self::Mosquitto {
-            client.write_all(&Connect::new(V311, id).encode()).unwrap();
-            client.read_exact(&mut [0; 4]).unwrap();
-            return client;
+    pub(crate) fn connect(self, address: SocketAddr, id: &'static str) -> Publisher {
+        let mut socket = TcpStream::connect(address).unwrap();
+        socket.set_nodelay(true).unwrap();
+        match self {
+            Self::Mosquitto => {
+                socket.write_all(&Connect::new(V311, id).encode()).unwrap();
+                socket.read_exact(&mut [0; 4]).unwrap();
+            }
+            Self::RabbitMq => {
+                for request in [
+                    amqp091::HEADER.to_vec(),
+                    amqp091::start_ok("guest", "guest", id),
+                    [amqp091::tune_ok(FRAME_MAX), amqp091::open("/")].concat(),
+                    amqp091::open_channel(),
+                ] {
+                    socket.write_all(&request).unwrap();
+                    Frame::read(&mut socket);
+                }
+                Frame::expect(&mut socket, CONFIRM_SELECT_OK);
+            }
+            Self::Artemis => {
+                let greeting = [
+                    amqp10::HEADER.to_vec(),
+                    amqp10::open(id, FRAME_MAX),
+                    amqp10::begin(None),
+                    amqp10::attach_sender(link(id)),
+                ];
+                socket.write_all(&greeting.concat()).unwrap();
+                socket.read_exact(&mut [0; 8]).unwrap();
+                amqp10::Frame::read_until(&mut socket, FLOW);
+            }
         }
-        for request in [
-            amqp091::HEADER.to_vec(),
-            amqp091::start_ok("guest", "guest", id),
-            [amqp091::tune_ok(FRAME_MAX), amqp091::open("/")].concat(),
-            amqp091::open_channel(),
-        ] {
-            client.write_all(&request).unwrap();
-            Frame::read(&mut client);
+        Publisher {
+            broker: self,
+            socket,
+            sent: 0,
         }
-        Frame::expect(&mut client, CONFIRM_SELECT_OK);
-        client
     }
 
-    /// A message that needs an acknowledgement.
-    pub(crate) fn message(self, address: &str, size: usize) -> Vec<u8> {
+    /// A message that needs an acknowledgement. In AMQP 1.0, it goes to the address of the client's link.
+    pub(crate) fn message(self, address: &'static str, size: usize) -> Vec<u8> {
         match self {
             Self::Mosquitto => sized_publish(V311, 1, address, size),
             Self::RabbitMq => amqp091::publish(address, &vec![b'm'; size], FRAME_MAX as usize),
+            Self::Artemis => {
+                amqp10::delivery(link(address), 0, false, &amqp10::message(size), FRAME_MAX)
+            }
         }
     }
+}
 
+/// A connected client.
+pub(crate) struct Publisher {
+    broker: Broker,
+    socket: TcpStream,
+    sent: u32,
+}
+
+impl Publisher {
     /// Sends a message and waits for the answer; `false` if the connection or the channel was closed.
-    pub(crate) fn publish(self, client: &mut TcpStream, message: &[u8]) -> bool {
-        client.write_all(message).is_ok()
-            && match self {
-                Self::Mosquitto => client.read_exact(&mut [0; 4]).is_ok(),
-                Self::RabbitMq => Frame::read(client).payload.starts_with(CLASS_BASIC),
+    pub(crate) fn publish(&mut self, message: &mut [u8]) -> bool {
+        if self.broker == Broker::Artemis {
+            // All frames but the last have the largest size.
+            for frame in message.chunks_mut(FRAME_MAX as usize) {
+                frame[DELIVERY_ID].copy_from_slice(&self.sent.to_be_bytes());
             }
+        }
+        self.sent += 1;
+        if self.socket.write_all(message).is_err() {
+            return false;
+        }
+        match self.broker {
+            Broker::Mosquitto => self.socket.read_exact(&mut [0; 4]).is_ok(),
+            Broker::RabbitMq => Frame::read(&mut self.socket)
+                .payload
+                .starts_with(CLASS_BASIC),
+            Broker::Artemis => loop {
+                match amqp10::Frame::read(&mut self.socket).code {
+                    None | Some(FLOW) => {}
+                    Some(code) => break code == DISPOSITION,
+                }
+            },
+        }
     }
+}
+
+fn link(address: &'static str) -> Link {
+    Link { handle: 0, address }
+}
+
+/// Artemis comes from `tests/tools`.
+fn artemis(folder: &Path, address: SocketAddr, setting: &str) -> Command {
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/run"));
+    command.arg("Artemis").arg(folder).arg(setting);
+    command.arg(format!("tcp://{address}"));
+    command
+}
+
+fn epmd(address: SocketAddr) -> Command {
+    let mut command = Command::new("/usr/bin/epmd");
+    let port = address.port().to_string();
+    command.args(["-address", "127.0.0.1", "-port", &port]);
+    command
 }
 
 fn mosquitto(folder: &Path, address: SocketAddr, setting: &str) -> Command {
@@ -109,7 +166,9 @@ fn rabbitmq(folder: &Path, address: SocketAddr, setting: &str, names: SocketAddr
     command
 }
 
-/// RabbitMQ's default.
+/// The default of RabbitMQ and of Artemis.
 const FRAME_MAX: u32 = 128 << 10;
+/// In a transfer: after the frame header, the descriptor, the list header, the handle and a constructor.
+const DELIVERY_ID: Range<usize> = 26..30;
 const CONFIRM_SELECT_OK: (u16, u16) = (85, 11);
 const CLASS_BASIC: &[u8] = &[0, 60];

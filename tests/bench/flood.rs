@@ -2,37 +2,51 @@
 
 use std::time::{Duration, Instant};
 
-use crate::brokers::Broker::{self, Mosquitto, RabbitMq};
+use crate::brokers::Broker::{self, Artemis, Mosquitto, RabbitMq};
 use crate::proxies::Proxy;
 use crate::table::{median, rounds};
 
-/// The title, the broker and the broker's setting of each row.
+/// Who refuses the large messages.
+#[derive(Clone, Copy)]
+enum Limit {
+    None,
+    /// The broker, with this line in its configuration.
+    Own(&'static str),
+    Sizegate,
+}
+
+/// The title, the broker and the limit of each row.
 #[rustfmt::skip]
-const REFUSERS: [(&str, Broker, &str); 5] = [
-    ("mosquitto's `message_size_limit`", Mosquitto, "message_size_limit 2097152"),
-    ("mosquitto's `max_packet_size`", Mosquitto, "max_packet_size 2097152"),
-    ("sizegate in front of mosquitto", Mosquitto, ""),
-    ("RabbitMQ's `max_message_size`", RabbitMq, "max_message_size = 2097152"),
-    ("sizegate in front of RabbitMQ", RabbitMq, ""),
+const ROWS: [(&str, Broker, Limit); 7] = [
+    ("mosquitto's `message_size_limit`", Mosquitto, Limit::Own("message_size_limit 2097152")),
+    ("mosquitto's `max_packet_size`", Mosquitto, Limit::Own("max_packet_size 2097152")),
+    ("sizegate in front of mosquitto", Mosquitto, Limit::Sizegate),
+    ("RabbitMQ's `max_message_size`", RabbitMq, Limit::Own("max_message_size = 2097152")),
+    ("sizegate in front of RabbitMQ", RabbitMq, Limit::Sizegate),
+    ("none: Artemis stores the messages", Artemis, Limit::None),
+    ("sizegate in front of Artemis", Artemis, Limit::Sizegate),
 ];
 
 /// The duration of a flood.
 const SPAN: Duration = Duration::from_secs(2);
 
+/// The number of small messages before a flood, so that Java has compiled their path.
+const WARM_UP: usize = 2_000;
+
 /// Prints the first table of docs/performance.md.
 pub(crate) fn print() {
-    let round = |_| REFUSERS.map(|(_, kind, setting)| measure(kind, setting));
+    let round = |_| ROWS.map(|(_, kind, limit)| measure(kind, limit));
     let rounds: Vec<_> = (0..rounds()).map(round).collect();
     println!(
-        "| who refuses | broker's peak memory | CPU for each message | another client's p99 | sender is cut |"
+        "| limit | broker's peak memory | CPU for each message | another client's p99 | sender is cut |"
     );
     println!("| --- | ---: | ---: | ---: | ---: |");
-    for (row, (name, ..)) in REFUSERS.iter().enumerate() {
+    for (row, (name, ..)) in ROWS.iter().enumerate() {
         let of = |column| {
             median(
                 rounds
                     .iter()
-                    .map(|it: &[[f64; 4]; REFUSERS.len()]| it[row][column])
+                    .map(|it: &[[f64; 4]; ROWS.len()]| it[row][column])
                     .collect(),
             )
         };
@@ -42,17 +56,21 @@ pub(crate) fn print() {
 }
 
 /// The columns of a row.
-fn measure(kind: Broker, setting: &str) -> [f64; 4] {
+fn measure(kind: Broker, limit: Limit) -> [f64; 4] {
     // Two addresses, because sizegate closes a channel on which the same refused message is repeated.
-    let large = ["a", "b"].map(|address| kind.message(address, 100_000_000));
-    let (broker, _names) = kind.start(setting);
-    let proxy = setting
-        .is_empty()
-        .then(|| Proxy::start("sizegate", broker.address, false));
+    let mut large = ["a", "b"].map(|address| kind.message(address, 100_000_000));
+    let (broker, _names) = kind.start(match limit {
+        Limit::Own(setting) => setting,
+        Limit::None | Limit::Sizegate => "",
+    });
+    let proxy =
+        matches!(limit, Limit::Sizegate).then(|| Proxy::start("sizegate", broker.address, false));
     let address = proxy.as_ref().unwrap_or(&broker).address;
     let (mut sent, mut cut, mut waits) = (0.0, 0.0, Vec::new());
-    let (mut other, small) = (kind.connect(address, "other"), kind.message("small", 64));
-    assert!(kind.publish(&mut other, &small), "the broker is not ready");
+    let (mut other, mut small) = (kind.connect(address, "other"), kind.message("small", 64));
+    for _ in 0..WARM_UP {
+        assert!(other.publish(&mut small), "the broker is not ready");
+    }
     let cpu = || {
         proxy
             .iter()
@@ -65,9 +83,10 @@ fn measure(kind: Broker, setting: &str) -> [f64; 4] {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             let mut sender = kind.connect(address, "flood");
-            for large in large.iter().cycle().take_while(|_| Instant::now() < end) {
+            while Instant::now() < end {
                 sent += 1.0;
-                if !kind.publish(&mut sender, large) {
+                large.rotate_left(1);
+                if !sender.publish(&mut large[0]) {
                     cut += 1.0;
                     sender = kind.connect(address, "flood");
                 }
@@ -75,7 +94,7 @@ fn measure(kind: Broker, setting: &str) -> [f64; 4] {
         });
         while Instant::now() < end {
             let start = Instant::now();
-            assert!(kind.publish(&mut other, &small), "the other client was cut");
+            assert!(other.publish(&mut small), "the other client was cut");
             waits.push(start.elapsed());
             std::thread::sleep(Duration::from_millis(2));
         }
