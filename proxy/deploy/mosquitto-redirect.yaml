@@ -110,7 +110,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.2
+          image: registry.example/sizegate:0.1.3
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
