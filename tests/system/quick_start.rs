@@ -1,9 +1,13 @@
 //! The commands of the quick starts print what the pages show.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{Release, Running, python};
+use crate::support::{Release, Running, program, python};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 #[test]
 fn mosquitto() {
@@ -21,10 +25,59 @@ fn rabbitmq() {
     );
 }
 
+#[test]
+fn spring() {
+    let page = include_str!("../../docs/quick-start-spring.md");
+    check_libraries_and_flags(page);
+    follow(page, [5672, 5680]);
+}
+
+#[test]
+fn artemis() {
+    let page = include_str!("../../docs/quick-start-artemis.md");
+    check_libraries_and_flags(page);
+
+    // The tests have the broker without its scripts. This one starts it with the page's acceptors.
+    let acceptors = blocks(page, "```xml\n").flat_map(str::lines);
+    let urls = acceptors.map(|line| format!("'{}'", line.split(['>', '<']).nth(2).unwrap()));
+    let urls = urls.collect::<Vec<_>>().join(" ");
+    let folder = tempfile::tempdir().unwrap();
+    let script = folder.path().join("bin/artemis");
+    fs::create_dir(folder.path().join("bin")).unwrap();
+    let text = format!("#!/bin/sh\nexec '{ROOT}/tests/java/run' Artemis . '' {urls}\n");
+    fs::write(&script, text).unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    follow_in(folder.path(), page, [5673, 5672]);
+}
+
+/// The page's library must be the installed one, and `--check` must accept the command lines that are not run.
+fn check_libraries_and_flags(page: &str) {
+    let (_, dependency) = page.split_once("<dependency>").unwrap();
+    let (dependency, _) = dependency.split_once("</dependency>").unwrap();
+    let installed = include_str!("../java/pom.xml");
+    assert!(installed.contains(dependency), "{dependency}");
+
+    let indented = page.lines().filter(|line| line.starts_with("    "));
+    let commands = indented.filter_map(|line| line.trim().strip_prefix("sizegate "));
+    let commands: Vec<_> = commands.collect();
+    assert!(!commands.is_empty());
+    for flags in commands {
+        let output = program().arg("--check").args(flags.split(' ')).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{flags}: {output:?}");
+    }
+}
+
+fn follow(page: &str, ports: [u16; 2]) {
+    follow_in(tempfile::tempdir().unwrap().path(), page, ports);
+}
+
 /// Runs the `sh` blocks, of which the first two open these ports. The output must contain each line of
 /// the `text` blocks, where `...` stands for any text.
-fn follow(page: &str, ports: [u16; 2]) {
+fn follow_in(folder: &Path, page: &str, ports: [u16; 2]) {
     let mut script = "ip link set lo up\n".to_owned();
+    // Maven cannot reach its repository from here, so it provides the installed libraries instead.
+    script += &format!("mvn() {{ ln -s '{ROOT}/target/test-java/libraries' lib; }}\n");
     let mut ports = ports.into_iter();
     for block in blocks(page, "```sh\n") {
         script += block;
@@ -36,24 +89,28 @@ fn follow(page: &str, ports: [u16; 2]) {
     // sizegate writes the rest of its log when it ends.
     script += "kill $!; wait $!";
 
-    let folder = tempfile::tempdir().unwrap();
     // The namespaces keep the fixed ports private, and end all programs with the shell.
     let mut shell = Command::new("unshare");
     shell.args(["--net", "--pid", "--kill-child", "bash", "-ec", &script]);
     shell
-        .current_dir(&folder)
-        .env("HOME", folder.path())
+        .current_dir(folder)
+        .env("HOME", folder)
         .env("PATH", path());
+    // The Java programs run for seconds, so a fast start matters most.
+    shell.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1");
     shell.env("RABBITMQ_NODENAME", "rabbit@localhost");
     for name in ["MNESIA_BASE", "LOG_BASE", "ENABLED_PLUGINS_FILE"] {
-        shell.env(format!("RABBITMQ_{name}"), folder.path().join(name));
+        shell.env(format!("RABBITMQ_{name}"), folder.join(name));
     }
     let output = Running::start_by(shell).finish();
     let printed = output.lines.join("\n") + "\n" + &output.errors;
     assert_eq!(output.code, Some(0), "{printed}");
+    // A line that the page shows twice must be printed twice.
+    let mut unmatched: Vec<_> = printed.lines().collect();
     for shown in blocks(page, "```text\n").flat_map(str::lines) {
-        let matches = |line: &str| shown.split("...").all(|part| line.contains(part));
-        assert!(printed.lines().any(matches), "{shown}\n{printed}");
+        let matches = |line: &&str| shown.split("...").all(|part| line.contains(part));
+        let at = unmatched.iter().position(matches);
+        unmatched.remove(at.unwrap_or_else(|| panic!("{shown}\n{printed}")));
     }
 }
 
