@@ -134,9 +134,12 @@ fn kubernetes_and_sizegate_accept_the_sidecar_for_every_chart() {
     let script = format!("{TESTS}/clients/snippets.py");
     let limits = tempfile::NamedTempFile::new().unwrap();
     for file in fs::read_dir(format!("{FOLDER}/charts")).unwrap() {
-        let read = run(Command::new(python())
-            .arg(&script)
-            .arg(file.unwrap().path()));
+        let text = fs::read_to_string(file.unwrap().path()).unwrap();
+        // The operator for Artemis takes the sidecar as a patch, which is the rest of its file.
+        let patch = text.split_once(" patch:\n").map(|(_, patch)| patch);
+        let snippet = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&snippet, patch.unwrap_or(&text)).unwrap();
+        let read = run(Command::new(python()).arg(&script).arg(snippet.path()));
         let read = read.replace("/limits/limits", limits.path().to_str().unwrap());
         let arguments: Vec<String> =
             serde_json::from_str(&read.replace("$(POD_IP)", "192.0.2.1")).unwrap();

@@ -1,0 +1,45 @@
+# A broker of the ArkMQ operator for Artemis with sizegate; see docs/charts.md.
+apiVersion: broker.amq.io/v1beta1
+kind: ActiveMQArtemis
+metadata: {name: artemis}
+spec:
+  # The operator's Services lead to this port, which sizegate takes.
+  acceptors: [{name: amqp, port: 5672, protocols: amqp}]
+  # These override the acceptor in the broker, but not in the Services.
+  brokerProperties:
+    - acceptorConfigurations.amqp.params.host=127.0.0.1
+    - acceptorConfigurations.amqp.params.port=5673
+  resourceTemplates:
+    - selector: {kind: StatefulSet}
+      patch:
+        kind: StatefulSet
+        spec:
+          template:
+            spec:
+              initContainers:
+                - name: sizegate
+                  image: registry.example/sizegate:0.1.3
+                  restartPolicy: Always
+                  args:
+                    - --listen=[::]:5672
+                    - --upstream=127.0.0.1:5673
+                    - --connect-timeout=1s
+                    - --admin=[::]:9090
+                    - --limits-file=/limits/limits
+                  volumeMounts: [{name: sizegate, mountPath: /limits}]
+                  terminationMessagePolicy: FallbackToLogsOnError
+                  startupProbe:
+                    httpGet: {path: /readyz, port: 9090}
+                    periodSeconds: 1
+                    failureThreshold: 30
+                  resources:
+                    requests: {cpu: 100m, memory: 64Mi}
+                    limits: {memory: 320Mi}
+                  securityContext:
+                    runAsNonRoot: true
+                    runAsUser: 65532
+                    allowPrivilegeEscalation: false
+                    readOnlyRootFilesystem: true
+                    capabilities: {drop: [ALL]}
+                    seccompProfile: {type: RuntimeDefault}
+              volumes: [{name: sizegate, configMap: {name: sizegate}}]
