@@ -1,11 +1,14 @@
 //! Decides what a command line asks for: a subcommand, a check, or the proxy itself.
 
 use std::ffi::OsString;
+use std::io::{Write, stderr};
 
 use argh::{FromArgs, SubCommands};
 
-use crate::cli::{self, Command, EarlyExit};
-use crate::config::{self, Config};
+use crate::cli::subcommands::{Command, SuggestArgs};
+use crate::cli::{self, EarlyExit};
+use crate::config::{self, Config, IDLE};
+use crate::live;
 use crate::memory::Container;
 use crate::telemetry::MemoryLimit;
 
@@ -29,10 +32,36 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
     match Command::from_args(&["sizegate", name], &Vec::from_iter(words))
         .map_err(EarlyExit::of_argh)?
     {
-        Command::Top(top) => top.run()?,
-        Command::Suggest(suggest) => suggest.run()?,
+        Command::Top(args) => live::top::show(&args)?,
+        Command::Suggest(args) => suggest(&args)?,
     }
     Ok(None)
+}
+
+/// Prints the suggestion of a running sizegate, or the merge of several files.
+fn suggest(args: &SuggestArgs) -> Result<(), EarlyExit> {
+    let (file, remarks) = match (args.listen.as_deref(), &args.merge[..]) {
+        (listen, []) => live::suggest::fetch(listen)?,
+        (None, files) => match config::merge(files)? {
+            Some(merged) => (merged.file, merged.remarks),
+            None => (IDLE.to_owned(), vec![IDLE.to_owned()]),
+        },
+        (Some(word), _) => {
+            return Err(EarlyExit::usage([format!(
+                "{word:?}: write --merge before each file"
+            )]));
+        }
+    };
+    // The output is usually redirected, so its reader would miss these. They are comments, because a
+    // terminal such as that of `docker exec -t` mixes both streams.
+    for remark in remarks {
+        _ = writeln!(stderr(), "{}", printable(&remark));
+    }
+    Err(EarlyExit::done(printable(file.trim_end())))
+}
+
+fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && !"\n\t".contains(c), "\u{FFFD}")
 }
 
 fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {

@@ -26,7 +26,7 @@ mod plural;
 mod private_argh;
 mod public_traits;
 mod stop;
-mod subcommands;
+pub(crate) mod subcommands;
 mod values;
 
 use std::ffi::OsString;
@@ -40,7 +40,6 @@ pub(crate) use later::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use limits_file::with_limits_file;
 pub(crate) use plural::counted;
 pub use stop::{EarlyExit, FAILED, OutputStream};
-pub(crate) use subcommands::Command;
 pub(crate) use values::{LONGEST_DURATION, ambiguous_month, duration, on_oversize};
 pub use values::{Shell, server_name};
 

@@ -1,10 +1,10 @@
-//! The list of subcommands. [`crate::commands`] runs them.
+//! The subcommands and their flags. [`crate::commands`] runs them.
+
+use std::path::PathBuf;
 
 use argh::{ArgsInfo, FromArgs};
 
 use super::flags::{Flag, flags};
-use crate::live::suggest::SuggestArgs;
-use crate::live::top::TopArgs;
 
 /// The subcommands that argh parses. `explain` is not among them, because it takes the flags of the proxy.
 #[derive(Debug, FromArgs, ArgsInfo)]
@@ -12,6 +12,36 @@ use crate::live::top::TopArgs;
 pub(crate) enum Command {
     Top(TopArgs),
     Suggest(SuggestArgs),
+}
+
+/// Show who sends what through a running sizegate.
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromArgs, ArgsInfo)]
+#[argh(subcommand, name = "top", help_triggers("-h", "--help", "help"))]
+pub struct TopArgs {
+    /// print everything once and exit
+    #[argh(switch)]
+    pub(crate) once: bool,
+
+    /// print the facts as JSON and exit
+    #[argh(switch)]
+    pub(crate) json: bool,
+
+    /// the address of the first listener, if several sizegates are running
+    #[argh(positional, arg_name = "ADDR:PORT")]
+    pub(crate) listen: Option<String>,
+}
+
+/// Print a replacement for the limits file of a running sizegate, fitted to the traffic that it has seen.
+#[derive(Debug, FromArgs, ArgsInfo)]
+#[argh(subcommand, name = "suggest", help_triggers("-h", "--help", "help"))]
+pub(crate) struct SuggestArgs {
+    /// instead, print one file that permits what any of these files permits; needs no running sizegate. Repeatable
+    #[argh(option, arg_name = "FILE")]
+    pub(crate) merge: Vec<PathBuf>,
+
+    /// the address of the first listener, if several sizegates are running
+    #[argh(positional, arg_name = "ADDR:PORT")]
+    pub(crate) listen: Option<String>,
 }
 
 /// A subcommand, as a shell completes it.

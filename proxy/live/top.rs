@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write, stdin, stdout};
 use std::time::Duration;
 
-use argh::{ArgsInfo, FromArgs};
+use argh::FromArgs;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
@@ -11,44 +11,26 @@ use super::ask::Instance;
 use super::collect::Suggestion;
 use super::view::{View, everything};
 use crate::cli::EarlyExit;
-
-/// Show who sends what through a running sizegate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, FromArgs, ArgsInfo)]
-#[argh(subcommand, name = "top", help_triggers("-h", "--help", "help"))]
-pub struct TopArgs {
-    /// print everything once and exit
-    #[argh(switch)]
-    once: bool,
-
-    /// print the facts as JSON and exit
-    #[argh(switch)]
-    json: bool,
-
-    /// the address of the first listener, if several sizegates are running
-    #[argh(positional, arg_name = "ADDR:PORT")]
-    listen: Option<String>,
-}
+pub use crate::cli::subcommands::TopArgs;
 
 /// Runs `sizegate top` with the words after `top`.
 pub fn run(words: &[&str]) -> Result<(), EarlyExit> {
-    TopArgs::from_args(&["sizegate", "top"], words)
-        .map_err(EarlyExit::of_argh)?
-        .run()
+    let args = TopArgs::from_args(&["sizegate", "top"], words).map_err(EarlyExit::of_argh)?;
+    show(&args)
 }
 
-impl TopArgs {
-    pub(crate) fn run(self) -> Result<(), EarlyExit> {
-        let instance = Instance::find("top", self.listen.as_deref())?;
-        if self.json {
-            return Err(EarlyExit::done(instance.json(Suggestion::Included)?));
-        }
-        if self.once || !stdin().is_terminal() || !stdout().is_terminal() {
-            let text = everything(&instance.report(Suggestion::Omitted)?);
-            return Err(EarlyExit::done(text.join("\n")));
-        }
-        let _terminal = KeyMode::enter().map_err(failed)?;
-        watch(&instance)
+/// Runs `sizegate top` with parsed flags.
+pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
+    let instance = Instance::find("top", args.listen.as_deref())?;
+    if args.json {
+        return Err(EarlyExit::done(instance.json(Suggestion::Included)?));
     }
+    if args.once || !stdin().is_terminal() || !stdout().is_terminal() {
+        let text = everything(&instance.report(Suggestion::Omitted)?);
+        return Err(EarlyExit::done(text.join("\n")));
+    }
+    let _terminal = KeyMode::enter().map_err(failed)?;
+    watch(&instance)
 }
 
 /// Draws the facts again and again until the user quits.

@@ -6,7 +6,7 @@ use gate::policy::AddressSyntax::{self, Name, Node, Topic};
 use gate::policy::{ByteSize, Direction::ToBroker, Limit, Limits};
 
 use super::*;
-use crate::config::Config;
+use crate::config::{Config, IDLE, merge};
 use crate::telemetry::traffic::tests::{Message, fields_of, judged, message};
 use crate::telemetry::{ConnectionFields, Traffic};
 
