@@ -2,7 +2,7 @@
 //!
 //! The comment of a field is its text in the help, the man page and the completions, and ends with its default
 //! as a user would type it. A new field would break programs that build or match [`Args`], so new flags belong
-//! in `later.rs`.
+//! in `extra_args.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;

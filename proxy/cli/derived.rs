@@ -5,8 +5,8 @@
 
 use std::iter;
 
+use super::extra_args::ExtraArgs;
 use super::flags::{Holder, definition};
-use super::later::LaterArgs;
 use super::private_argh::FromArgs;
 use super::{Args, TypedFlag, without_password};
 
@@ -32,7 +32,7 @@ pub(super) fn parse_alone<T: FromArgs>(typed: &TypedFlag) -> Result<T, String> {
 pub(super) fn check(typed: &TypedFlag) -> Result<(), String> {
     match holder(typed) {
         Holder::Args => parse_alone::<Args>(typed).map(drop),
-        Holder::LaterArgs => parse_alone::<LaterArgs>(typed).map(drop),
+        Holder::ExtraArgs => parse_alone::<ExtraArgs>(typed).map(drop),
         Holder::None => Ok(()),
     }
 }

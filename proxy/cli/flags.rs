@@ -1,4 +1,4 @@
-//! The list of all flags, made from what argh knows about [`Args`] and [`LaterArgs`], and how a flag is
+//! The list of all flags, made from what argh knows about [`Args`] and [`ExtraArgs`], and how a flag is
 //! written for a shell.
 
 use std::sync::LazyLock;
@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use argh::{FlagInfo, FlagInfoKind, Optionality};
 
 use super::argv::TypedFlag;
-use super::later::{FOLLOWS, LaterArgs};
+use super::extra_args::{ExtraArgs, FOLLOWS};
 use super::private_argh::ArgsInfo;
 use super::{Args, values};
 
@@ -87,7 +87,7 @@ pub(super) enum Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Holder {
     Args,
-    LaterArgs,
+    ExtraArgs,
     /// `--help` has no field.
     None,
 }
@@ -115,14 +115,14 @@ pub(super) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
         if let Some(section) = SECTIONS.iter().find(|(first, ..)| *first == info.long) {
             (_, topic, scope) = *section;
         }
-        let later = infos::<LaterArgs>().filter(|later| FOLLOWS.contains(&(later.long, info.long)));
+        let extra = infos::<ExtraArgs>().filter(|extra| FOLLOWS.contains(&(extra.long, info.long)));
         let define = |info, holder| Definition {
             flag: Flag::of(info, topic),
             scope,
             holder,
         };
         all.push(define(info, Holder::Args));
-        all.extend(later.map(|info| define(info, Holder::LaterArgs)));
+        all.extend(extra.map(|info| define(info, Holder::ExtraArgs)));
     }
     all.extend(help.into_iter().map(|info| Definition {
         flag: Flag::of(info, "operation"),

@@ -1,4 +1,4 @@
-//! The help text. argh's own has no sections, and would not list the later flags.
+//! The help text. argh's own has no sections, and would not list the extra flags.
 
 use super::Args;
 use super::flags::flags;

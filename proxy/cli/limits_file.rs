@@ -53,7 +53,7 @@ pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<Str
 fn add(line: &mut CommandLine, typed: TypedFlag) -> Result<(), String> {
     match holder(&typed) {
         Holder::Args => take_field(&mut line.args, typed.flag, parse_alone(&typed)?),
-        Holder::LaterArgs | Holder::None => check(&typed)?,
+        Holder::ExtraArgs | Holder::None => check(&typed)?,
     }
     line.typed.push(typed);
     Ok(())

@@ -3,22 +3,22 @@
 //! This module converts words to typed values, and keeps where each flag was written. [`crate::config`] checks
 //! whether the values fit together.
 //!
-//! argh derives the parsers of [`Args`] and of the later flags. A splitter stands in front of them (`argv.rs`), and
+//! argh derives the parsers of [`Args`] and of the extra flags. A splitter stands in front of them (`argv.rs`), and
 //! hands them one flag at a time (`derived.rs`), so that all errors are reported at once, each with its line.
 //!
-//! A new flag needs a field in `later.rs`, because the fields of [`Args`] are released. It also needs
+//! A new flag needs a field in `extra_args.rs`, because the fields of [`Args`] are released. It also needs
 //! a line in [`crate::config`] that uses it, and a row in the manual.
 
 mod addresses;
 mod advice;
+mod aliases;
 mod args;
 mod argv;
 mod completions;
 mod derived;
-mod earlier;
+mod extra_args;
 mod flags;
 mod help;
-mod later;
 mod limits_file;
 mod man;
 mod passwords;
@@ -35,8 +35,8 @@ pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;
+pub(crate) use extra_args::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use flags::{Flag, flags, in_effect, typed_flags};
-pub(crate) use later::{ON_OVERSIZE_FOR, TLS_CLIENT_AUTH};
 pub use limits_file::with_limits_file;
 pub(crate) use plural::counted;
 pub use stop::{EarlyExit, FAILED, OutputStream};
@@ -97,7 +97,7 @@ pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (CommandLine, Vec<S
         .next_if(|word| word == "help")
         .map(|_| flags::HELP.into());
     let (mut typed, mut faults) = argv::Splitter::default().split(help.into_iter().chain(words));
-    faults.extend(earlier::translate(&mut typed).err());
+    faults.extend(aliases::translate(&mut typed).err());
     faults.extend(addresses::imply_tls(&mut typed).err());
     let asks_for_help = typed.iter().any(|typed| typed.flag == flags::HELP);
     typed.retain(|typed| {

@@ -424,7 +424,7 @@ fn the_default_in_the_help_is_the_value_without_the_flag() {
     let line = |words: &[&str]| {
         let (line, faults) = read(words.iter().map(OsString::from));
         assert_eq!(faults, [""; 0]);
-        (line.later(), line.args)
+        (line.extra_args(), line.args)
     };
     let defaults = flags::DEFINITIONS
         .iter()
@@ -442,7 +442,7 @@ fn each_derived_flag_is_in_the_list() {
 
     let derived = [
         <Args as ArgsInfo>::get_args_info(),
-        later::LaterArgs::get_args_info(),
+        extra_args::ExtraArgs::get_args_info(),
     ];
     for info in derived.iter().flat_map(|it| it.flags) {
         let listed = flags::definition(info.long).expect(info.long);
@@ -466,10 +466,13 @@ fn a_flag_in_the_limits_file_means_what_it_means_on_the_command_line() {
         let (typed, _) = read(words.iter().map(OsString::from));
         let (merged, faults) = with_limits_file(&empty, &words.join(" "));
         assert_eq!(faults, [""; 0]);
-        assert_eq!((&merged.args, merged.later()), (&typed.args, typed.later()));
+        assert_eq!(
+            (&merged.args, merged.extra_args()),
+            (&typed.args, typed.extra_args())
+        );
         assert_ne!(
-            (&merged.args, merged.later()),
-            (&empty.args, empty.later()),
+            (&merged.args, merged.extra_args()),
+            (&empty.args, empty.extra_args()),
             "{words:?}"
         );
     }
@@ -504,7 +507,10 @@ fn a_program_may_override_a_later_flag() {
             value: Some(value.to_owned()),
             line: None,
         });
-        assert_eq!(line.later().tcp_keepalive.map(|it| it.as_secs()), seconds);
+        assert_eq!(
+            line.extra_args().tcp_keepalive.map(|it| it.as_secs()),
+            seconds
+        );
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn read(
             value,
         })
     };
-    let texts = line.later().on_oversize_for;
+    let texts = line.extra_args().on_oversize_for;
     parse_each(line, ON_OVERSIZE_FOR, &texts, problems, |text| {
         rule(text).map_err(|fault: String| Problem::Setting {
             flag: ON_OVERSIZE_FOR,

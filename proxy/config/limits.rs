@@ -107,10 +107,10 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
     if args.mqtt_vhost == VhostSource::ServerName {
         policy = policy.with_server_names();
     }
-    if line.later().tls_client_auth == ClientAuth::Optional {
+    if line.extra_args().tls_client_auth == ClientAuth::Optional {
         policy = with_optional_certificates(policy);
     }
-    policy = with_amqp_size(policy, line.later().amqp_size);
+    policy = with_amqp_size(policy, line.extra_args().amqp_size);
     if line.lines_of("--on-unknown").next().is_none() && args.local_user.is_empty() {
         policy = tolerating_unknown(policy);
     }

@@ -131,7 +131,7 @@ impl Config {
             warnings,
             reload_interval: Some(args.reload_interval).filter(|it| !it.is_zero()),
             limits: limits.spec,
-            tcp_keepalive: merged.later().tcp_keepalive,
+            tcp_keepalive: merged.extra_args().tcp_keepalive,
             typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
             connect_timeout: args.connect_timeout,

@@ -13,7 +13,7 @@ use crate::cli::CommandLine;
 
 /// A warning for each rule and group that has a wildcard before the type of an attribute.
 pub(super) fn warnings(line: &CommandLine, rules: &Rules) -> Vec<Warning> {
-    if line.later().tls_client_auth != ClientAuth::Optional {
+    if line.extra_args().tls_client_auth != ClientAuth::Optional {
         return Vec::new();
     }
     let groups = rules.spec.groups.iter().zip(&line.args.group);

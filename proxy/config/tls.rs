@@ -70,7 +70,7 @@ pub(super) fn warnings(
         ISSUER,
         "no client has a verified certificate, so none is issued; add --tls-client-ca",
     ));
-    let is_optional = line.later().tls_client_auth == ClientAuth::Optional;
+    let is_optional = line.extra_args().tls_client_auth == ClientAuth::Optional;
     let lent = (is_optional && args.upstream_tls_cert.is_some()).then_some((
         "--tls-client-auth optional",
         "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
@@ -117,7 +117,8 @@ fn distrusted(args: &Args, listeners: &[Listener], upstream: Option<&UpstreamTls
 /// Violations of the rules between TLS flags.
 fn violations(line: &CommandLine) -> Vec<Problem> {
     let args = &line.args;
-    let client_auth = (line.later().tls_client_auth == ClientAuth::Optional).then_some("optional");
+    let client_auth =
+        (line.extra_args().tls_client_auth == ClientAuth::Optional).then_some("optional");
     let min_version = (args.tls_min_version == MinVersion::Tls13).then_some("1.3");
     let name = args.upstream_tls_name.as_ref().map(ServerName::to_str);
     let name = name.as_deref();
@@ -248,8 +249,8 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
     let Some(identity) = identity(args.tls_cert.as_ref(), args.tls_key.as_ref()) else {
         return;
     };
-    let later = line.later();
-    let tickets = match later.no_tls_tickets {
+    let extra = line.extra_args();
+    let tickets = match extra.no_tls_tickets {
         true => Tickets::Withheld,
         false => Tickets::Sent,
     };
@@ -270,7 +271,7 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
             client_crl: client_ca.and(args.tls_client_crl.clone()),
             max_record: args.tls_max_record,
         };
-        listener.tls = match load_listener(files.clone(), options, later.tls_client_auth, tickets) {
+        listener.tls = match load_listener(files.clone(), options, extra.tls_client_auth, tickets) {
             Ok(certificates) => Some(Arc::new(certificates)),
             Err(error) if ListenerTls::load(files.clone()).is_ok() => {
                 let flag = "--tls-client-crl";

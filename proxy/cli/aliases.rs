@@ -1,4 +1,4 @@
-//! Translates the command lines of earlier releases to today's flags.
+//! Translates alternative spellings, such as the deprecated name of a flag, to the usual ones.
 
 use super::TypedFlag;
 

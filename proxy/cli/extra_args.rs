@@ -1,4 +1,4 @@
-//! The flags that were added after the fields of [`Args`](super::Args) were released.
+//! The flags that have no field in [`Args`](super::Args), because a new field would break programs that construct it.
 //!
 //! They are written like those in `args.rs`. [`CommandLine`] cannot get a new field either, so their values are
 //! parsed again from [`CommandLine::typed`] when they are needed.
@@ -13,9 +13,9 @@ use super::flags::{Holder, definition};
 use super::private_argh::{self as argh, ArgsInfo, FromArgs};
 use super::{CommandLine, TypedFlag, values};
 
-/// The values of the later flags.
+/// The values of the extra flags.
 #[derive(Debug, PartialEq, Eq, FromArgs, ArgsInfo)]
-pub(crate) struct LaterArgs {
+pub(crate) struct ExtraArgs {
     /// which bytes of an AMQP 0-9-1 message count as its size: the body with its properties, or only the body
     /// [default: message]
     #[argh(
@@ -50,7 +50,7 @@ pub(crate) struct LaterArgs {
     pub(crate) no_tls_tickets: bool,
 }
 
-/// Each later flag, and the flag that it follows in the help. It belongs to the section of that flag.
+/// Each extra flag, and the flag that it follows in the help. It belongs to the section of that flag.
 pub(super) const FOLLOWS: [(&str, &str); 5] = [
     ("--amqp-size", "--mqtt-size"),
     (ON_OVERSIZE_FOR, "--on-oversize"),
@@ -63,23 +63,23 @@ pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
 pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
 
 impl CommandLine {
-    /// The values of the later flags.
+    /// The values of the extra flags.
     ///
     /// A program may have changed `typed`. So an invalid value is ignored, and the last value of a flag wins.
-    pub(crate) fn later(&self) -> LaterArgs {
-        let mut later: Vec<&TypedFlag> = Vec::new();
+    pub(crate) fn extra_args(&self) -> ExtraArgs {
+        let mut extra: Vec<&TypedFlag> = Vec::new();
         for typed in &self.typed {
-            let Some(known) = definition(typed.flag).filter(|it| it.holder == Holder::LaterArgs)
+            let Some(known) = definition(typed.flag).filter(|it| it.holder == Holder::ExtraArgs)
             else {
                 continue;
             };
             if !known.flag.repeats {
-                later.retain(|earlier| earlier.flag != typed.flag);
+                extra.retain(|earlier| earlier.flag != typed.flag);
             }
             if check(typed).is_ok() {
-                later.push(typed);
+                extra.push(typed);
             }
         }
-        parse_valid(later)
+        parse_valid(extra)
     }
 }
