@@ -11,7 +11,7 @@
 //!    | no place         |   | no place                     |
 //!    +-----> held ------+   +-----------> held ------------+
 //!              |                            |
-//!              +--> rejected after max_hold <
+//!              +--> Rejected after max_hold <
 //! ```
 
 use std::hash::BuildHasher;
@@ -38,14 +38,22 @@ pub(super) struct Admission {
     connection: u64,
     /// How long the client may be held.
     max_hold: Duration,
-    /// The standing with which the client was last admitted.
-    standing: Standing,
+    last_decision: LastDecision,
     /// None unless its latest request has failed.
     hold: Option<Hold>,
     /// One for each connection limit that applies to it.
     places: Vec<Place>,
     /// Whether a rate applies to it, or will once the broker has accepted it.
     expects_rates: bool,
+}
+
+/// The last decision on a client. A hold leaves it unchanged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LastDecision {
+    /// The client was admitted with this standing.
+    Admitted(Standing),
+    /// Its hold has expired, and its connection is being closed.
+    Rejected,
 }
 
 /// A client that waits for a place.
@@ -88,7 +96,7 @@ impl Admission {
             policy,
             connection,
             max_hold,
-            standing: Standing::Unnamed,
+            last_decision: LastDecision::Admitted(Standing::Unnamed),
             hold: None,
             places: Vec::new(),
             expects_rates: false,
@@ -114,8 +122,11 @@ impl Admission {
     /// Whether the client has come further than it has been admitted.
     #[inline]
     pub(super) fn is_due(&self, gate: &dyn Paced) -> bool {
-        // The first comparison saves a call for each message.
-        self.standing < Standing::Accepted && gate.standing() > self.standing
+        match self.last_decision {
+            // This case saves a call for each message.
+            LastDecision::Admitted(Standing::Accepted) | LastDecision::Rejected => false,
+            LastDecision::Admitted(standing) => gate.standing() > standing,
+        }
     }
 
     /// Admits the client and returns its rates, or holds it.
@@ -125,7 +136,9 @@ impl Admission {
         match self.admit(gate, self.leniency(now), events) {
             Ok(Admitted { rates, exceeded }) => {
                 // A dry run reports the hold that it has skipped. It does so once, in the second request.
-                if let (Some(rule), Standing::Accepted) = (exceeded, self.standing) {
+                if let Some(rule) = exceeded
+                    && self.last_decision == LastDecision::Admitted(Standing::Accepted)
+                {
                     events.report(Restraint::Held, rule);
                 }
                 Some(rates)
@@ -146,8 +159,7 @@ impl Admission {
         if hold.is_reported {
             events.report(Restraint::HoldExpired, Arc::clone(&hold.rule));
         }
-        // No request is due from the last standing, so the client does not ask again.
-        self.standing = Standing::Accepted;
+        self.last_decision = LastDecision::Rejected;
         Some(hold.rule)
     }
 
@@ -163,9 +175,13 @@ impl Admission {
         Some(expiry.min(Instant::now() + RETRY))
     }
 
+    /// Whether the client makes no further request, because it is fully admitted or rejected.
     #[inline]
-    pub(super) fn standing(&self) -> Standing {
-        self.standing
+    pub(super) fn is_decided(&self) -> bool {
+        matches!(
+            self.last_decision,
+            LastDecision::Admitted(Standing::Accepted) | LastDecision::Rejected
+        )
     }
 
     #[inline]
@@ -242,12 +258,12 @@ impl Admission {
             Standing::Unnamed | Standing::Claimed => Rates::default(),
         };
         debug_assert!(
-            self.hold.is_none() || standing > self.standing,
+            self.hold.is_none() || self.is_due(gate),
             "a held client asks for more"
         );
         // The old places are freed only now, so that no other client can take them in between.
         self.places = places;
-        self.standing = standing;
+        self.last_decision = LastDecision::Admitted(standing);
         self.hold = None;
         Ok(Admitted { rates, exceeded })
     }

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
-use gate::contract::{Paced, Standing};
+use gate::contract::Paced;
 use gate::policy::Policy;
 use tokio::time::Instant;
 
@@ -100,15 +100,15 @@ impl Tenant {
         self.admission.leave_places();
     }
 
-    /// Whether no rule applies to the client. That is certain only once the broker has accepted it.
+    /// Whether no rule applies to the client. That is certain only once its admission is decided.
     pub(super) fn is_exempt(&self) -> bool {
-        self.is_accepted() && !self.admission.has_places() && !self.throttle.has_rates()
+        self.admission.is_decided() && !self.admission.has_places() && !self.throttle.has_rates()
     }
 
     /// A number of bytes that the gate may be given, whatever they contain.
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
-        if self.is_accepted() {
+        if self.admission.is_decided() {
             self.throttle.safe_len(now)
         } else {
             // The next frame may hold the names, and the client may have to be held after it.
@@ -119,7 +119,9 @@ impl Tenant {
     /// Whether the next message has to wait for the broker to accept the client. It could otherwise not be
     /// charged, and each new connection would bring free messages.
     pub(super) fn awaits_acceptance(&self) -> bool {
-        self.admission.expects_rates() && !self.is_accepted() && !self.throttle.is_dry_run()
+        self.admission.expects_rates()
+            && !self.admission.is_decided()
+            && !self.throttle.is_dry_run()
     }
 
     /// See [`Throttle::poll_delay`].
@@ -153,10 +155,5 @@ impl Tenant {
     /// What has happened since the last call.
     pub(super) fn take_events(&mut self) -> Vec<QuotaEvent> {
         self.events.take()
-    }
-
-    #[inline]
-    fn is_accepted(&self) -> bool {
-        self.admission.standing() == Standing::Accepted
     }
 }
