@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Context;
 
 use gate::contract::{FrameKind, FrameRole, Outline, Paced};
-use gate::{Ending, Gate, Meter, Reason, Side, Step};
+use gate::{Direction, Ending, Gate, Meter, Reason, Side, Step, VerdictKind};
 use tokio::time::Instant;
 
 use super::Awaited;
@@ -24,8 +24,8 @@ pub(in crate::relay) struct Pacer {
     held_step: Option<(Step, Vec<u8>)>,
     /// The role of the first frame that the gate was shown, if the input began with a frame and that mattered.
     role: Option<FrameRole>,
-    /// The [`passed`] messages and bytes before the gate was asked.
-    passed: [u64; 2],
+    /// The counts before the gate was asked.
+    passed: Passed,
     /// The bytes of the current step that belong to no message, and are not charged.
     free: u64,
     /// The rule by which the client is behind, or was when it left.
@@ -81,7 +81,7 @@ impl Pacer {
                     tenant: Tenant::new(usage, Arc::clone(policy), connection, max_hold),
                     held_step: None,
                     role: None,
-                    passed: [0; 2],
+                    passed: Passed::default(),
                     free: 0,
                     lag: None,
                     has_overflowed: false,
@@ -135,7 +135,7 @@ impl Pacer {
             *inject = own;
             return Permit::Step(step);
         }
-        (self.role, self.passed) = (None, passed(meter, gate));
+        (self.role, self.passed) = (None, Passed::read(meter, gate));
         if input.is_empty() {
             return Permit::Bytes(0);
         }
@@ -171,19 +171,20 @@ impl Pacer {
         meter: &Meter,
         inject: &mut Vec<u8>,
     ) -> Step {
-        let (gate, role, [messages, released]) = (paced(gate), self.role, self.passed);
+        let (gate, role, before) = (paced(gate), self.role, self.passed);
         let has_begun = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
         if has_begun && role == Some(FrameRole::Message) {
             self.tenant.throttle().begun();
         }
-        let [now_messages, now_released] = passed(meter, gate);
+        let after = Passed::read(meter, gate);
         debug_assert!(
-            now_messages >= messages,
+            after.messages >= before.messages,
             "a message that has passed stays charged"
         );
-        self.tenant
-            .throttle()
-            .charge(now_messages - messages, now_released - released);
+        self.tenant.throttle().charge(
+            after.messages - before.messages,
+            after.released - before.released,
+        );
         let needs_free = self.tenant.throttle().counts_bytes() || self.has_overflowed;
         self.free = match step {
             Step::Forward(len) if role.is_some() && needs_free => control_len(gate, shown, len),
@@ -316,11 +317,26 @@ pub(super) fn paced(gate: &mut dyn Gate) -> &mut dyn Paced {
         .expect("only a gate that can be paced gets a pacer")
 }
 
-/// The client's messages that have begun to pass, and its bytes that the gate has forwarded as its own. Only the
-/// difference across one step has a meaning.
-fn passed(meter: &Meter, gate: &dyn Paced) -> [u64; 2] {
-    let ([[allowed, _, would_deny], _], [released, _]) = (meter.messages, meter.released);
-    [allowed + would_deny + gate.uncounted(), released]
+/// What the gate has let pass to the broker. Only the difference across one step has a meaning.
+#[derive(Clone, Copy, Debug, Default)]
+struct Passed {
+    /// The messages that have begun to pass.
+    messages: u64,
+    /// The client's bytes that the gate has held back, and then forwarded as its own.
+    released: u64,
+}
+
+impl Passed {
+    #[expect(clippy::indexing_slicing, reason = "an entry for each variant")]
+    fn read(meter: &Meter, gate: &dyn Paced) -> Self {
+        let by_verdict = meter.messages[Direction::ToBroker as usize];
+        let allowed = by_verdict[VerdictKind::Allowed as usize];
+        let would_deny = by_verdict[VerdictKind::WouldDeny as usize];
+        Self {
+            messages: allowed + would_deny + gate.uncounted(),
+            released: meter.released[Direction::ToBroker as usize],
+        }
+    }
 }
 
 /// How many of the first `len` bytes belong to no message. The input begins with a frame.
