@@ -7,13 +7,13 @@ use std::io::IoSlice;
 
 use super::End;
 use super::header::{BINARY, CLOSE, HeaderBytes, PONG};
-use super::packets::{Frame, Packets};
+use super::packets::{Packets, UnsentFrame};
 
 /// Writes the frames of a server.
 #[derive(Debug, Default)]
 pub struct Framer {
     /// The current binary frame.
-    frame: Frame,
+    frame: UnsentFrame,
     /// Where the frames after it begin.
     packets: Packets,
     /// Unsent control frames; at most [`MAX_CONTROL`] bytes, one more Pong and a Close.

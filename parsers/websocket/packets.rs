@@ -13,7 +13,7 @@ use crate::mqtt::fixed_header;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Packets {
     /// None before the first byte.
-    grammar: Option<Grammar>,
+    format: Option<PacketFormat>,
     /// The bytes of the current packet that are in no frame yet.
     left: usize,
     /// The first bytes of the next packet, while they do not show its length; fewer than [`MAX_START`].
@@ -21,7 +21,7 @@ pub(super) struct Packets {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Grammar {
+enum PacketFormat {
     Mqtt,
     Amqp10,
     /// Each write counts as a packet.
@@ -30,7 +30,7 @@ enum Grammar {
 
 /// The unsent part of a binary frame.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Frame {
+pub(super) struct UnsentFrame {
     /// Its header, followed by the bytes of the stream that were held.
     pub(super) start: HeaderBytes,
     /// The number of further bytes of the stream.
@@ -40,7 +40,7 @@ pub(super) struct Frame {
 impl Packets {
     /// The frame for a stream that continues with `bytes`. `None` if these are too few to show the length of their
     /// packet: then they are held, and the stream continues after them.
-    pub(super) fn next_frame(&mut self, bytes: &[u8]) -> Option<Frame> {
+    pub(super) fn next_frame(&mut self, bytes: &[u8]) -> Option<UnsentFrame> {
         if self.left == 0 {
             let Some(len) = self.packet_len(bytes) else {
                 self.held.extend(bytes);
@@ -54,33 +54,33 @@ impl Packets {
         let mut start = HeaderBytes::encode(BINARY, len);
         start.extend(held.bytes());
         let left = len - held.bytes().len();
-        Some(Frame { start, left })
+        Some(UnsentFrame { start, left })
     }
 
     /// The length of the packet that begins with the held bytes and continues with `bytes`.
     fn packet_len(&mut self, bytes: &[u8]) -> Option<usize> {
-        let grammar = *self.grammar.get_or_insert(match bytes.first()? {
+        let format = *self.format.get_or_insert(match bytes.first()? {
             // CONNACK and AUTH.
-            0x20 | 0xF0 => Grammar::Mqtt,
-            b'A' => Grammar::Amqp10,
-            _ => Grammar::Other,
+            0x20 | 0xF0 => PacketFormat::Mqtt,
+            b'A' => PacketFormat::Amqp10,
+            _ => PacketFormat::Other,
         });
         let mut start = self.held;
         start.extend(bytes.get(..MAX_START).unwrap_or(bytes));
-        let len = match grammar {
-            Grammar::Mqtt => match fixed_header(start.bytes()) {
+        let len = match format {
+            PacketFormat::Mqtt => match fixed_header(start.bytes()) {
                 Ok(Parsed::Value(header)) => Some(header.packet_len()),
                 Ok(Parsed::NeedMore(_)) => return None,
                 Err(_) => None,
             },
-            Grammar::Amqp10 => match start.bytes().first_chunk()? {
+            PacketFormat::Amqp10 => match start.bytes().first_chunk()? {
                 b"AMQP" => Some(AMQP_HEADER),
                 size => Some(u32::from_be_bytes(*size) as usize).filter(|&it| it >= AMQP_HEADER),
             },
-            Grammar::Other => None,
+            PacketFormat::Other => None,
         };
         if len.is_none() {
-            self.grammar = Some(Grammar::Other);
+            self.format = Some(PacketFormat::Other);
         }
         len.or(Some(self.held.bytes().len() + bytes.len()))
     }

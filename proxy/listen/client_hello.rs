@@ -20,13 +20,13 @@ use tokio_rustls::rustls::server::{Accepted, Acceptor};
 pub(super) struct Device {
     /// The largest record that it accepts, in bytes.
     max_record: Option<usize>,
-    library: Library,
+    library: TlsLibrary,
 }
 
 /// The libraries that fail on something that rustls does and OpenSSL does not. They are known by the order of their
 /// extensions. A client that is mistaken for one of them only gets a handshake in larger records, or no ticket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Library {
+enum TlsLibrary {
     /// Its versions 2 and early 3, which fail if a handshake message is split over two records. Later ones order their
     /// extensions otherwise. From 3.6.3 they join such messages, and may need small records for the handshake too.
     MbedTls,
@@ -43,13 +43,13 @@ impl Device {
         let requested = self.max_record.map(|it| it - ENCRYPTION);
         let smallest = requested.into_iter().chain(config.max_fragment_size).min();
         let (for_all, after_handshake) = match self.library {
-            Library::MbedTls | Library::WolfSsl => (None, smallest),
-            Library::Other => (smallest, None),
+            TlsLibrary::MbedTls | TlsLibrary::WolfSsl => (None, smallest),
+            TlsLibrary::Other => (smallest, None),
         };
         if config.max_fragment_size != for_all {
             Arc::make_mut(config).max_fragment_size = for_all;
         }
-        if self.library == Library::WolfSsl {
+        if self.library == TlsLibrary::WolfSsl {
             Arc::make_mut(config).send_tls13_tickets = 0;
         }
         after_handshake.map(|it| it.saturating_sub(RECORD_HEADER))
@@ -74,12 +74,12 @@ impl Device {
         let small = sizes.into_iter().filter(|it| SMALL_RECORDS.contains(it));
         Self {
             max_record: small.min(),
-            library: Library::of(&kinds),
+            library: TlsLibrary::of(&kinds),
         }
     }
 }
 
-impl Library {
+impl TlsLibrary {
     /// OpenSSL, BearSSL and GnuTLS write none of these sequences.
     fn of(mut extensions: &[[u8; 2]]) -> Self {
         loop {
@@ -242,17 +242,17 @@ mod tests {
     #[test]
     fn a_library_is_known_by_the_order_of_its_extensions() {
         for (extensions, expected) in [
-            (&[13, 10, 11, 22, 23, 35][..], Library::MbedTls),
-            (&[13, 10, 11, 1, 22, 23, 35], Library::MbedTls),
-            (&[13, 11, 10, 22, 23], Library::WolfSsl),
-            (&[45, 51, 43, 13, 11, 10, 22, 1, 23], Library::WolfSsl),
+            (&[13, 10, 11, 22, 23, 35][..], TlsLibrary::MbedTls),
+            (&[13, 10, 11, 1, 22, 23, 35], TlsLibrary::MbedTls),
+            (&[13, 11, 10, 22, 23], TlsLibrary::WolfSsl),
+            (&[45, 51, 43, 13, 11, 10, 22, 1, 23], TlsLibrary::WolfSsl),
             // Mbed TLS 3.6, BearSSL and OpenSSL.
-            (&[10, 13, 11, 22, 23, 35], Library::Other),
-            (&[65_281, 0, 1, 13, 10, 11], Library::Other),
-            (&[1, 11, 10, 35, 22, 23, 13, 43, 45, 51], Library::Other),
+            (&[10, 13, 11, 22, 23, 35], TlsLibrary::Other),
+            (&[65_281, 0, 1, 13, 10, 11], TlsLibrary::Other),
+            (&[1, 11, 10, 35, 22, 23, 13, 43, 45, 51], TlsLibrary::Other),
         ] {
             let kinds = Vec::from_iter(extensions.iter().copied().map(u16::to_be_bytes));
-            assert_eq!(Library::of(&kinds), expected, "{extensions:?}");
+            assert_eq!(TlsLibrary::of(&kinds), expected, "{extensions:?}");
         }
     }
 

@@ -18,7 +18,7 @@ mod state;
 pub(crate) mod testing;
 
 pub(crate) use budget::{Budget, Loan, Priority};
-pub(crate) use container::{Container, Gauge, Limit, Usage};
+pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
 pub(crate) use pressure::{Allowance, Pressure, Rest};
 pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;

@@ -130,7 +130,7 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
-    use crate::memory::testing::{Dial, LIMIT, percent};
+    use crate::memory::testing::{LIMIT, TestGauge, percent};
 
     #[test]
     fn each_level_begins_at_its_share_of_the_limit() {
@@ -143,8 +143,8 @@ mod tests {
 
     /// The milliseconds for which a connection rests before each of two reads; none if that is over a minute.
     async fn rests(used: usize, has_left: bool) -> [Option<u128>; 2] {
-        let ((memory, dial), mut rest) = (Dial::memory(), Rest::default());
-        dial.turn(percent(used)).await;
+        let ((memory, gauge), mut rest) = (TestGauge::memory(), Rest::default());
+        gauge.set_and_wait(percent(used)).await;
         let mut next_read = async || {
             let began = Instant::now();
             while began.elapsed().as_secs() < 60 {

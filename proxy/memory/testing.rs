@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::{Gauge, Memory, Usage};
+use super::{Gauge, Memory, MemoryUsage};
 
 pub(crate) const LIMIT: usize = 100_000_000;
 
@@ -14,15 +14,15 @@ pub(crate) fn percent(of_the_limit: usize) -> usize {
 
 /// A clone sets the same use.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Dial(Arc<AtomicUsize>);
+pub(crate) struct TestGauge(Arc<AtomicUsize>);
 
-impl Dial {
-    /// A memory with [`LIMIT`], and the dial for its use.
+impl TestGauge {
+    /// A memory with [`LIMIT`], and the gauge for its use.
     pub(crate) fn memory() -> (Memory, Self) {
-        let dial = Self::default();
+        let gauge = Self::default();
         (
-            Memory::limited(None, Some(LIMIT), Box::new(dial.clone())),
-            dial,
+            Memory::limited(None, Some(LIMIT), Box::new(gauge.clone())),
+            gauge,
         )
     }
 
@@ -31,15 +31,15 @@ impl Dial {
     }
 
     /// Sets the use, and advances the paused clock until the last measurement is outdated.
-    pub(crate) async fn turn(&self, used: usize) {
+    pub(crate) async fn set_and_wait(&self, used: usize) {
         self.set(used);
         tokio::time::advance(Duration::from_millis(10)).await;
     }
 }
 
-impl Gauge for Dial {
-    fn usage(&self) -> Option<Usage> {
+impl Gauge for TestGauge {
+    fn usage(&self) -> Option<MemoryUsage> {
         let own = self.0.load(Relaxed);
-        Some(Usage { own, others: 0 })
+        Some(MemoryUsage { own, others: 0 })
     }
 }

@@ -15,7 +15,7 @@ use std::task::Context;
 use gate::{Gate, PerSide, Reason, Side};
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
-use super::watch::Sample;
+use super::watch::DirectionSnapshot;
 use crate::memory::Budget;
 use crate::transport::{Socket, SocketOption};
 
@@ -148,14 +148,17 @@ impl<S: Socket> Directions<S> {
     }
 
     /// The state of both. Asking TCP about a blocked receiver takes a system call, so `acknowledged` does that.
-    pub(super) fn samples(&mut self, acknowledged: impl Fn(&S) -> u64) -> PerSide<Sample> {
+    pub(super) fn snapshots(
+        &mut self,
+        acknowledged: impl Fn(&S) -> u64,
+    ) -> PerSide<DirectionSnapshot> {
         let [client, broker] = SIDES.map(|from| {
             let (forwarder, sockets) = self.split(from);
             let acknowledged = match (forwarder.awaits(), sockets.receiver) {
                 (Awaited::Sink, Some(receiver)) => acknowledged(receiver),
                 _ => 0,
             };
-            Sample {
+            DirectionSnapshot {
                 awaits: forwarder.awaits(),
                 received: forwarder.source().received(),
                 acknowledged,

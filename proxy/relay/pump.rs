@@ -437,7 +437,7 @@ impl<S: Socket> Pump<S> {
             let awaits = self.directions.both().map(Forwarder::awaits);
             let watch = self
                 .watch
-                .get_or_insert_with(|| Watch::new(self.directions.samples(|_| 0), now));
+                .get_or_insert_with(|| Watch::new(self.directions.snapshots(|_| 0), now));
             self.timers
                 .set_at_latest(Deadline::Watch, now + watch.pause(awaits));
             if self.is_chosen_stall(cx) {
@@ -514,9 +514,9 @@ impl<S: Socket> Pump<S> {
         let Some(watch) = &mut self.watch else {
             return;
         };
-        let samples = self.directions.samples(|it| it.status().acknowledged);
+        let snapshots = self.directions.snapshots(|it| it.status().acknowledged);
         let findings = watch.look(
-            &samples,
+            &snapshots,
             self.gate.broker_patience(),
             self.shared.memory(),
             now,

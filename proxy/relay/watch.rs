@@ -15,7 +15,7 @@ use crate::memory::{Memory, Stall};
 /// What the last look has shown.
 #[derive(Debug)]
 pub(super) struct Watch {
-    last: PerSide<Sample>,
+    last: PerSide<DirectionSnapshot>,
     /// The last look that showed that the client is there, or could not show it.
     client_seen: Instant,
     pause: Duration,
@@ -25,7 +25,7 @@ pub(super) struct Watch {
 
 /// The state of one direction.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sample {
+pub(super) struct DirectionSnapshot {
     pub(super) awaits: Awaited,
     /// All bytes that were read from the sender.
     pub(super) received: u64,
@@ -56,7 +56,7 @@ pub(super) enum ClientState {
 }
 
 impl Watch {
-    pub(super) fn new(first: PerSide<Sample>, now: Instant) -> Box<Self> {
+    pub(super) fn new(first: PerSide<DirectionSnapshot>, now: Instant) -> Box<Self> {
         Box::new(Self {
             last: first,
             client_seen: now,
@@ -78,21 +78,21 @@ impl Watch {
 
     pub(super) fn look(
         &mut self,
-        samples: &PerSide<Sample>,
+        snapshots: &PerSide<DirectionSnapshot>,
         broker_patience: Option<Duration>,
         memory: &Memory,
         now: Instant,
     ) -> Findings {
-        let last = std::mem::replace(&mut self.last, samples.clone());
+        let last = std::mem::replace(&mut self.last, snapshots.clone());
         self.pause = MAX_PAUSE.min(2 * self.pause);
-        let received = |side| samples.of(side).received - last.of(side).received;
+        let received = |side| snapshots.of(side).received - last.of(side).received;
         let has_moved = |side| {
-            received(side) > 0 || samples.of(side).acknowledged != last.of(side).acknowledged
+            received(side) > 0 || snapshots.of(side).acknowledged != last.of(side).acknowledged
         };
-        let is_blocked = |side| samples.of(side).awaits == Awaited::Sink;
+        let is_blocked = |side| snapshots.of(side).awaits == Awaited::Sink;
         // The client's bytes may be waiting for a broker that does not read. Under a rate, the broker still gets them.
         let is_unheard = matches!(
-            samples.client.awaits,
+            snapshots.client.awaits,
             Awaited::Sink | Awaited::Rate | Awaited::RateAndMemory
         );
         if is_unheard
@@ -102,7 +102,7 @@ impl Watch {
             self.client_seen = now;
         }
 
-        let held = |side| samples.of(side).held;
+        let held = |side| snapshots.of(side).held;
         let stalled = [Side::Client, Side::Broker].into_iter();
         let stalled =
             stalled.filter(|&side| is_blocked(side) && received(side) < held(side) as u64);

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
 use super::Metrics;
-use crate::memory::{ClientCost, Container, Gauge, Limit, Pressure, Room};
+use crate::memory::{CgroupLimit, ClientCost, Container, Gauge, Pressure, Room};
 use crate::relay::ClientCounts;
 
 /// The memory limit as the operator knows it.
@@ -100,7 +100,7 @@ impl MemoryLimit {
 
     fn report(
         &self,
-        limit: Limit<'_>,
+        limit: CgroupLimit<'_>,
         room: Room,
         counts: &ClientCounts,
         metrics: &Metrics,
@@ -137,7 +137,7 @@ impl MemoryLimit {
     }
 }
 
-fn hint(limit: Limit<'_>, fitting_clients: usize) -> String {
+fn hint(limit: CgroupLimit<'_>, fitting_clients: usize) -> String {
     let fit = match fitting_clients {
         1 => "client fits",
         _ => "clients fit",
@@ -149,7 +149,7 @@ fn hint(limit: Limit<'_>, fitting_clients: usize) -> String {
 }
 
 /// The limit and its source, such as `320Mi in /sys/fs/cgroup/memory.max`.
-fn name(limit: Limit<'_>) -> String {
+fn name(limit: CgroupLimit<'_>) -> String {
     format!("{} in {}", short_size(limit.bytes), limit.file.display())
 }
 

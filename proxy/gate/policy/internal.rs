@@ -9,8 +9,8 @@ pub use super::explain::{Choice, Relevance, explain_action, explain_quotas};
 pub use super::limit_spec::selectors;
 pub use super::mistakes::mistake;
 pub use super::overlap::{
-    Difference, Effect, Guard, Origin, RuleList, RulesInForce, Surplus, UnitedRule, differences,
-    lifted_quotas, united,
+    Difference, Effect, GuardRule, Origin, RuleList, RulesInForce, Surplus, UnitedRule,
+    differences, lifted_quotas, united,
 };
 pub use super::quota::Share;
 pub use super::rule::AnyRule;
@@ -160,3 +160,7 @@ pub fn deciding_rules(limits: &Limits, address: &[u8]) -> (Option<RuleId>, Vec<R
     let (own, others) = limits.rules(Direction::ToBroker, &addresses);
     (own, others.collect())
 }
+
+#[allow(missing_docs, reason = "it names its successor")]
+#[deprecated = "use `GuardRule`"]
+pub type Guard = GuardRule;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::clients::{KnownClient, Labels, Reading};
 use super::management::ManagementNodes;
 use super::rule_set::RuleId;
-use super::size_rules::{Reach, SizeRules};
+use super::size_rules::{ApplicableRules, SizeRules};
 use super::subject::Both;
 use super::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
 
@@ -20,9 +20,9 @@ pub struct Limits {
     /// How the addresses of the connection are interpreted.
     syntax: AddressSyntax,
     /// The limits that can apply to the client, for each direction.
-    reach: Both<Reach>,
+    applicable: Both<ApplicableRules>,
     /// The same for the other names under which the broker may know the client.
-    others: Box<[Both<Reach>]>,
+    others: Box<[Both<ApplicableRules>]>,
     /// The labels under which the client is counted.
     labels: Labels,
     has_unverified_user: bool,
@@ -40,7 +40,7 @@ impl Limits {
         Self {
             policy: Arc::clone(policy),
             syntax,
-            reach: Both::new(|it| policy.sizes.get(it).reach(client, syntax)),
+            applicable: Both::new(|it| policy.sizes.get(it).applicable_to(client, syntax)),
             others: Box::default(),
             labels: client.labels(),
             has_unverified_user: false,
@@ -52,10 +52,12 @@ impl Limits {
     /// message, the smallest of the limits applies.
     pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
         let client = self.policy.clients.know(Reading::complete(*who));
-        let other = Self::of(&self.policy, &client, self.syntax).reach;
-        let lower = |own: &mut Reach, other: &Reach| own.floor = own.floor.min(other.floor);
-        lower(&mut self.reach.to_broker, &other.to_broker);
-        lower(&mut self.reach.to_client, &other.to_client);
+        let other = Self::of(&self.policy, &client, self.syntax).applicable;
+        let lower = |own: &mut ApplicableRules, other: &ApplicableRules| {
+            own.floor = own.floor.min(other.floor)
+        };
+        lower(&mut self.applicable.to_broker, &other.to_broker);
+        lower(&mut self.applicable.to_client, &other.to_client);
         self.others = self.others.into_iter().chain([other]).collect();
         self
     }
@@ -109,14 +111,15 @@ impl Limits {
     /// The largest size that is allowed anywhere.
     #[inline]
     pub(crate) fn floor(&self, direction: Direction) -> u64 {
-        self.reach.get(direction).floor
+        self.applicable.get(direction).floor
     }
 
     /// Whether the limit in this direction can depend on the address.
     #[inline]
     pub fn heeds_addresses(&self, direction: Direction) -> bool {
-        let heeds = |reach: &Both<Reach>| !reach.get(direction).scopes.is_empty();
-        heeds(&self.reach) || self.others.iter().any(heeds)
+        let heeds =
+            |applicable: &Both<ApplicableRules>| !applicable.get(direction).scopes.is_empty();
+        heeds(&self.applicable) || self.others.iter().any(heeds)
     }
 
     /// The limit for messages to or from `address`.
@@ -208,9 +211,13 @@ impl Limits {
         addresses: &[&[u8]],
     ) -> (Option<RuleId>, impl Iterator<Item = RuleId>) {
         let sizes = self.sizes(direction);
-        let decide =
-            move |reach: &Both<Reach>| sizes.decide(reach.get(direction), addresses, self.syntax);
-        (decide(&self.reach), self.others.iter().filter_map(decide))
+        let decide = move |applicable: &Both<ApplicableRules>| {
+            sizes.decide(applicable.get(direction), addresses, self.syntax)
+        };
+        (
+            decide(&self.applicable),
+            self.others.iter().filter_map(decide),
+        )
     }
 
     /// Judges a message of `size` bytes by a limit from [`Limits::limit`].
@@ -229,7 +236,7 @@ impl Limits {
     /// The limits that actually apply may all be smaller, if there is a rule for every address.
     pub fn largest(&self, direction: Direction) -> &Limit {
         self.sizes(direction)
-            .largest(self.reach.get(direction), self.syntax)
+            .largest(self.applicable.get(direction), self.syntax)
     }
 
     /// The virtual host under which this client is counted: one of [`Policy::vhost_labels`].
@@ -257,7 +264,7 @@ impl Limits {
     pub(super) fn scope_count(&self) -> usize {
         Direction::ALL
             .iter()
-            .map(|&direction| self.reach.get(direction).scopes.len())
+            .map(|&direction| self.applicable.get(direction).scopes.len())
             .sum()
     }
 

@@ -1,7 +1,7 @@
 //! The rules for the sizes of messages in one direction.
 //!
 //! Unlike other rules, these can depend on the address, so they are consulted for each message. A connection
-//! keeps a [`Reach`], which decides on most messages with one comparison.
+//! keeps its [`ApplicableRules`], which decide on most messages with one comparison.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::management::names_management;
 use super::rule_set::{RuleId, RuleSet, with_ids};
 use super::scopes::ScopeId;
 use super::table::Position;
-use super::usage::Usage;
+use super::usage::UsageByRule;
 use super::{AddressSyntax, Limit, Rule};
 
 /// The rules and the default of one direction. Where a rule is optional, `None` is the default.
@@ -18,7 +18,7 @@ use super::{AddressSyntax, Limit, Rule};
 pub(super) struct SizeRules {
     pub(super) set: RuleSet<Limit>,
     /// What each rule has done.
-    pub(super) usage: Usage,
+    pub(super) usage: UsageByRule,
     default: Limit,
     /// The rules that name a management address, sorted.
     management: Box<[RuleId]>,
@@ -26,7 +26,7 @@ pub(super) struct SizeRules {
 
 /// The limits that can apply to one client in one direction.
 #[derive(Debug)]
-pub(super) struct Reach {
+pub(super) struct ApplicableRules {
     /// The smallest of these limits. A message of this size is always allowed.
     pub(super) floor: u64,
     /// The rule with the largest of these limits.
@@ -45,7 +45,7 @@ impl SizeRules {
             .filter(|(_, rule)| rule.address().is_some_and(names_management))
             .map(|(id, _)| id);
         Self {
-            usage: Usage::new(set.values(), default),
+            usage: UsageByRule::new(set.values(), default),
             default: default.clone(),
             management: management.collect(),
             set,
@@ -53,7 +53,11 @@ impl SizeRules {
     }
 
     /// The limits that can apply to a client.
-    pub(super) fn reach(&self, client: &KnownClient<'_>, syntax: AddressSyntax) -> Reach {
+    pub(super) fn applicable_to(
+        &self,
+        client: &KnownClient<'_>,
+        syntax: AddressSyntax,
+    ) -> ApplicableRules {
         let table = self.set.table(syntax);
         let ceiling = |position| self.limit(table.rule(position)).ceiling();
         let mut scopes = self.set.scopes_of(client);
@@ -68,7 +72,7 @@ impl SizeRules {
                 largest = position;
             }
         }
-        Reach {
+        ApplicableRules {
             floor,
             largest,
             everywhere,
@@ -79,20 +83,20 @@ impl SizeRules {
     /// The first rule for any of the addresses of a message.
     pub(super) fn decide(
         &self,
-        reach: &Reach,
+        applicable: &ApplicableRules,
         addresses: &[&[u8]],
         syntax: AddressSyntax,
     ) -> Option<RuleId> {
         let table = self.set.table(syntax);
         let found = addresses
             .iter()
-            .map(|address| table.first_by_address(&reach.scopes, address, syntax));
-        table.rule(found.fold(reach.everywhere, Position::min))
+            .map(|address| table.first_by_address(&applicable.scopes, address, syntax));
+        table.rule(found.fold(applicable.everywhere, Position::min))
     }
 
     /// The largest limit that can apply to a client.
-    pub(super) fn largest(&self, reach: &Reach, syntax: AddressSyntax) -> &Limit {
-        self.limit(self.set.table(syntax).rule(reach.largest))
+    pub(super) fn largest(&self, applicable: &ApplicableRules, syntax: AddressSyntax) -> &Limit {
+        self.limit(self.set.table(syntax).rule(applicable.largest))
     }
 
     #[inline]

@@ -113,7 +113,7 @@ impl Policy {
 
 /// The usage of the rules of one direction. Where a rule is optional, `None` is the default.
 #[derive(Debug)]
-pub(super) struct Usage {
+pub(super) struct UsageByRule {
     /// The limits of the rules, by id.
     limits: Arc<[Limit]>,
     /// Their counts, by id.
@@ -125,7 +125,7 @@ pub(super) struct Usage {
     unapplied: AtomicUsize,
 }
 
-impl Usage {
+impl UsageByRule {
     pub(super) fn new(limits: &Arc<[Limit]>, default: &Limit) -> Self {
         let mut by_text = Vec::from_iter(with_ids(limits));
         by_text.sort_by_key(|(_, limit)| &limit.rule);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::VerdictKind;
-use gate::internal::{Guard, source_path};
+use gate::internal::{GuardRule, source_path};
 use gate::policy::Policy;
 
 use super::plan::{Plan, Target};
@@ -109,7 +109,7 @@ impl Writer<'_> {
         }
         for (target, rule) in self.plan.added() {
             let line = match rule.keeps {
-                Some(keeps) => self.guard_line(&Guard {
+                Some(keeps) => self.guard_line(&GuardRule {
                     selectors: rule.selectors.clone(),
                     keeps,
                 }),
@@ -155,7 +155,7 @@ impl Writer<'_> {
         }
     }
 
-    fn guard_line(&mut self, guard: &Guard) -> Line {
+    fn guard_line(&mut self, guard: &GuardRule) -> Line {
         let mut line = Line::new(&guard.selectors, self.guard_size(guard));
         line.comment(format!(
             "# Keeps the limit of {}, which a rule below would outrank.",
@@ -165,7 +165,7 @@ impl Writer<'_> {
     }
 
     /// A rule on the command line keeps its size until the operator changes it, so its guard is not lowered.
-    fn guard_size(&mut self, guard: &Guard) -> u64 {
+    fn guard_size(&mut self, guard: &GuardRule) -> u64 {
         let kept = Target::InForce(guard.keeps);
         match self.command_line.line(SendLimit::Rule(guard.keeps)) {
             Some(_) => self.plan.size(kept).max(self.plan.old_size(kept)),
@@ -173,7 +173,7 @@ impl Writer<'_> {
         }
     }
 
-    fn kept(&self, guard: &Guard) -> String {
+    fn kept(&self, guard: &GuardRule) -> String {
         let rule = self.plan.configured.rules.get(guard.keeps.index());
         rule.map(|it| selectors_text(it.selectors()))
             .unwrap_or_default()

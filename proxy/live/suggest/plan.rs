@@ -17,13 +17,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gate::internal::{Guard, RuleId, RulesInForce};
+use gate::internal::{GuardRule, RuleId, RulesInForce};
 use gate::policy::{Direction, Policy, Selector};
 
 use super::observations::{Observation, observe};
 use super::selectors::{self, SYNTAXES, Selectors};
 use super::trial::Trial;
-use super::wishes::{Remedy, Wish, wishes};
+use super::wishes::{LimitChange, Wish, wishes};
 use crate::config::{SendRules, selectors_text};
 use crate::telemetry::traffic::{SizeClass, with_room};
 
@@ -96,9 +96,9 @@ impl<'a> Plan<'a> {
             self.needs.insert(Target::Default, 0);
         }
         let mut wishes = wishes(&evidence, classes);
-        wishes.sort_by_cached_key(|wish| match &wish.remedy {
-            Remedy::NewRule(selectors) => selectors_text(selectors),
-            Remedy::Resize(_) | Remedy::RaiseDefault => String::new(),
+        wishes.sort_by_cached_key(|wish| match &wish.change {
+            LimitChange::NewRule(selectors) => selectors_text(selectors),
+            LimitChange::Resize(_) | LimitChange::RaiseDefault => String::new(),
         });
         wishes
     }
@@ -106,10 +106,10 @@ impl<'a> Plan<'a> {
     /// Step 2: raises the limit of a wish, after adding its rule if that is new.
     fn grant(&mut self, wish: &Wish) {
         let class = self.observation(wish).class;
-        let target = match &wish.remedy {
-            Remedy::Resize(id) => Target::InForce(*id),
-            Remedy::RaiseDefault => Target::Default,
-            Remedy::NewRule(new) => {
+        let target = match &wish.change {
+            LimitChange::Resize(id) => Target::InForce(*id),
+            LimitChange::RaiseDefault => Target::Default,
+            LimitChange::NewRule(new) => {
                 // Within one vhost, a rule outranks fewer others, so it may be possible to guard it there.
                 let in_vhost = |plan: &mut Self| plan.add(&selectors::in_vhost(new, class)?);
                 let added = self.add(new).or_else(|| in_vhost(self));
@@ -159,7 +159,7 @@ impl<'a> Plan<'a> {
         if let Some(known) = self.find_added(new) {
             return Some(known);
         }
-        for Guard { selectors, keeps } in self.in_force.guards(new)? {
+        for GuardRule { selectors, keeps } in self.in_force.guards(new)? {
             if self.find_added(&selectors).is_none() {
                 let keeps = Some(keeps);
                 self.added.push(AddedRule { selectors, keeps });

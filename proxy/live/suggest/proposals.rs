@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use gate::internal::Guard;
+use gate::internal::GuardRule;
 
 use super::observations::Observation;
 use super::plan::{Plan, Target};
@@ -35,7 +35,7 @@ pub(super) enum Change {
 pub(super) struct Exception {
     pub(super) selectors: Selectors,
     /// `None` if it cannot be guarded with a few lines. It is proposed all the same, because the operator decides.
-    pub(super) guards: Option<Vec<Guard>>,
+    pub(super) guards: Option<Vec<GuardRule>>,
 }
 
 /// A rule of the trial with all exceptions.

@@ -23,13 +23,13 @@ use crate::telemetry::traffic::shape::stem;
 pub(super) struct Wish {
     /// Its index among all observations.
     pub(super) observation: usize,
-    pub(super) remedy: Remedy,
+    pub(super) change: LimitChange,
     /// Whether it is too large, for too few senders, to raise the default for everybody.
     pub(super) is_lone: bool,
 }
 
 /// The limit that is to permit it.
-pub(super) enum Remedy {
+pub(super) enum LimitChange {
     /// The rule in force that it already has.
     Resize(RuleId),
     NewRule(Selectors),
@@ -62,11 +62,11 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
         let for_fleet = selectors::for_fleet(usual, peers.pattern);
         for &(observation, class) in members.iter().skip(outliers) {
             if is_large(class)
-                && let Some(remedy) = peers.remedy(class, for_fleet.as_ref(), all)
+                && let Some(change) = peers.change(class, for_fleet.as_ref(), all)
             {
                 wishes.push(Wish {
                     observation,
-                    remedy,
+                    change,
                     is_lone: is_lone(class, usual),
                 });
             }
@@ -86,22 +86,22 @@ impl<'a> Peers<'a> {
     }
 
     /// The widest limit that fits one of these peers; `None` if no selector can name its user or its address.
-    fn remedy(
+    fn change(
         &self,
         class: &SizeClass,
         for_fleet: Option<&Selectors>,
         all: &[SizeClass],
-    ) -> Option<Remedy> {
+    ) -> Option<LimitChange> {
         if let Some(id) = self.rule {
-            return Some(Remedy::Resize(id));
+            return Some(LimitChange::Resize(id));
         }
         let selectors = for_fleet
             .cloned()
             .or_else(|| selectors::for_user(class, self.pattern, all))
             .or_else(|| selectors::for_pattern(class, self.pattern))?;
         if selectors.is_empty() {
-            return Some(Remedy::RaiseDefault);
+            return Some(LimitChange::RaiseDefault);
         }
-        Some(Remedy::NewRule(selectors))
+        Some(LimitChange::NewRule(selectors))
     }
 }

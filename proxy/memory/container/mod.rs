@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 /// Measures the use of memory. The simulation has one of its own.
 pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// None if it cannot be read now. This must not allocate.
-    fn usage(&self) -> Option<Usage>;
+    fn usage(&self) -> Option<MemoryUsage>;
 
     /// Whether that includes what the kernel holds for the process, such as its sockets.
     fn counts_kernel_memory(&self) -> bool {
@@ -25,7 +25,7 @@ pub(crate) trait Gauge: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
 
 /// The bytes that a group uses, without its caches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
+pub(crate) struct MemoryUsage {
     /// sizegate's heap, and all that the kernel holds for the group, such as its sockets.
     pub(crate) own: usize,
     /// The heaps of other programs, and shared memory.
@@ -49,7 +49,7 @@ pub(crate) struct Container {
 
 /// The lowest limit of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Limit<'a> {
+pub(crate) struct CgroupLimit<'a> {
     pub(crate) bytes: usize,
     /// Where it is set, for the operator.
     pub(crate) file: &'a Path,
@@ -123,12 +123,12 @@ impl Container {
     }
 
     /// Reads the limits again, because Kubernetes and systemd change them while the process runs. This allocates nothing.
-    pub(crate) fn read_limit(&self) -> Option<Limit<'_>> {
+    pub(crate) fn read_limit(&self) -> Option<CgroupLimit<'_>> {
         read_lowest(&self.limits)
     }
 
     /// The same for `memory.high`.
-    pub(crate) fn read_soft_limit(&self) -> Option<Limit<'_>> {
+    pub(crate) fn read_soft_limit(&self) -> Option<CgroupLimit<'_>> {
         read_lowest(&self.soft_limits)
     }
 
@@ -169,7 +169,7 @@ impl LimitFile {
 }
 
 impl Gauge for Arc<Container> {
-    fn usage(&self) -> Option<Usage> {
+    fn usage(&self) -> Option<MemoryUsage> {
         let total: usize = read(&self.usage, &mut [0; 32])?.trim().parse().ok()?;
         let mut room = [0; 4_096];
         let statistics = self.statistics.as_ref().and_then(|it| read(it, &mut room));
@@ -189,7 +189,7 @@ impl Gauge for Arc<Container> {
         if !self.version.counts_kernel_memory {
             own = own.min(own_heap);
         }
-        Some(Usage { own, others })
+        Some(MemoryUsage { own, others })
     }
 
     fn counts_kernel_memory(&self) -> bool {
@@ -197,10 +197,10 @@ impl Gauge for Arc<Container> {
     }
 }
 
-fn read_lowest(files: &[LimitFile]) -> Option<Limit<'_>> {
+fn read_lowest(files: &[LimitFile]) -> Option<CgroupLimit<'_>> {
     files.iter().for_each(LimitFile::read);
     let lowest = files.iter().min_by_key(|it| it.bytes())?;
-    (lowest.bytes() < usize::MAX).then(|| Limit {
+    (lowest.bytes() < usize::MAX).then(|| CgroupLimit {
         bytes: lowest.bytes(),
         file: &lowest.path,
     })

@@ -2,7 +2,7 @@ use super::*;
 use crate::memory::{ClientCost, Memory};
 
 /// The limit and the use that these files show.
-fn found(groups: &str, files: &[(&str, &str)]) -> Option<(usize, Usage)> {
+fn found(groups: &str, files: &[(&str, &str)]) -> Option<(usize, MemoryUsage)> {
     let container = container(groups, files)?;
     Some((container.read_limit()?.bytes, container.usage().unwrap()))
 }
@@ -26,8 +26,8 @@ fn tree(groups: &str, files: &[(&str, &str)]) -> tempfile::TempDir {
     root
 }
 
-fn usage(own: usize, others: usize) -> Usage {
-    Usage { own, others }
+fn usage(own: usize, others: usize) -> MemoryUsage {
+    MemoryUsage { own, others }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::room::{IDLE_SOCKETS, PAGE};
 use super::stalls::Stalls;
-use super::{Budget, FirstBuffers, Gauge, Pressure, Reservation, Room, Stall, Usage};
+use super::{Budget, FirstBuffers, Gauge, MemoryUsage, Pressure, Reservation, Room, Stall};
 
 /// The budget of a process, and its use of a memory limit if it has one.
 #[derive(Debug)]
@@ -39,12 +39,12 @@ struct Limited {
     start: Instant,
     /// When that measurement is outdated, in microseconds since `start`.
     outdated_at: AtomicU64,
-    shortage: Mutex<Shortage>,
+    shortage: Mutex<ShortageTimes>,
 }
 
 /// How long memory has been short.
 #[derive(Debug, Default)]
-struct Shortage {
+struct ShortageTimes {
     /// Since when connections have rested without a break.
     resting_since: Option<Instant>,
     /// At the critical level: when the use last changed notably, and to what.
@@ -101,7 +101,7 @@ impl Memory {
         let changed = self.limited.as_ref().filter(is_other);
         if let Some(limited) = changed {
             limited.outdated_at.store(0, Relaxed);
-            *limited.shortage() = Shortage::default();
+            *limited.shortage() = ShortageTimes::default();
             let budget = self.chosen_budget.unwrap_or(Budget::within(limit));
             self.budget.resize(budget);
             // Under a limit, the next measurement decides this.
@@ -215,7 +215,7 @@ impl Memory {
     fn measure(&self, limited: &Limited, now: Instant) {
         let before = (limited.used.load(Relaxed), limited.available());
         let (used, limit) = match limited.gauge.usage() {
-            Some(Usage { own, others }) => (own, limited.limit().saturating_sub(others)),
+            Some(MemoryUsage { own, others }) => (own, limited.limit().saturating_sub(others)),
             None => before,
         };
         let headroom = limit.saturating_sub(used) as u64;
@@ -259,12 +259,12 @@ impl Limited {
         self.available.load(Relaxed)
     }
 
-    fn shortage(&self) -> MutexGuard<'_, Shortage> {
+    fn shortage(&self) -> MutexGuard<'_, ShortageTimes> {
         self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Shortage {
+impl ShortageTimes {
     /// Records a measurement. Returns how long connections have been resting.
     fn update(&mut self, level: Pressure, used: usize, limit: usize, now: Instant) -> Duration {
         let has_changed = |(_, earlier): (Instant, usize)| used.abs_diff(earlier) > limit / 100;

@@ -5,7 +5,7 @@ use std::task::{Wake, Waker};
 use tokio::time::advance;
 
 use super::*;
-use crate::memory::testing::{Dial, LIMIT, percent};
+use crate::memory::testing::{LIMIT, TestGauge, percent};
 use crate::memory::{Loan, Priority};
 
 fn is_closed(stall: &mut Stall) -> bool {
@@ -22,19 +22,19 @@ fn lends(memory: &Memory) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn loans_stop_at_their_level_and_begin_again() {
-    let (memory, dial) = Dial::memory();
+    let (memory, gauge) = TestGauge::memory();
     for (used, is_lent) in [(69, true), (70, false), (69, true)] {
-        dial.turn(percent(used)).await;
+        gauge.set_and_wait(percent(used)).await;
         assert_eq!(lends(&memory), is_lent, "{used} %");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_measurement_is_valid_until_peers_could_have_filled_the_rest() {
-    let (memory, dial) = Dial::memory();
-    dial.turn(LIMIT - 20_000_000).await;
+    let (memory, gauge) = TestGauge::memory();
+    gauge.set_and_wait(LIMIT - 20_000_000).await;
     assert_eq!(memory.pressure(), Pressure::NoLoans);
-    dial.set(LIMIT);
+    gauge.set(LIMIT);
     advance(Duration::from_millis(1)).await;
     assert_eq!(memory.pressure(), Pressure::NoLoans);
     advance(Duration::from_millis(1)).await;
@@ -43,22 +43,22 @@ async fn a_measurement_is_valid_until_peers_could_have_filled_the_rest() {
 
 #[tokio::test(start_paused = true)]
 async fn only_the_stalls_that_make_up_the_excess_are_closed() {
-    let (memory, dial) = Dial::memory();
+    let (memory, gauge) = TestGauge::memory();
     let mut stalls = [1, 3, 2].map(|share| memory.stall(percent(share)));
-    dial.turn(percent(95) - 1).await;
+    gauge.set_and_wait(percent(95) - 1).await;
     assert_eq!(memory.pressure(), Pressure::Resting);
     assert_eq!(stalls.each_mut().map(is_closed), [false; 3]);
-    dial.turn(percent(97)).await;
+    gauge.set_and_wait(percent(97)).await;
     assert_eq!(memory.pressure(), Pressure::Closing);
     assert_eq!(stalls.each_mut().map(is_closed), [false, true, false]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn stalls_are_closed_if_resting_has_not_helped_without_a_break() {
-    let (memory, dial) = Dial::memory();
+    let (memory, gauge) = TestGauge::memory();
     let mut stall = memory.stall(percent(5));
     let mut stays_at = async |used, seconds| {
-        dial.turn(percent(used)).await;
+        gauge.set_and_wait(percent(used)).await;
         memory.pressure();
         advance(Duration::from_secs(seconds)).await;
         memory.pressure();
@@ -72,18 +72,18 @@ async fn stalls_are_closed_if_resting_has_not_helped_without_a_break() {
 
 #[tokio::test(start_paused = true)]
 async fn an_emergency_takes_full_sockets_first_and_ends_when_nothing_changes() {
-    let (memory, dial) = Dial::memory();
-    dial.turn(percent(98) - 1).await;
+    let (memory, gauge) = TestGauge::memory();
+    gauge.set_and_wait(percent(98) - 1).await;
     assert_eq!(memory.emergency(), None);
     // Each notable change begins it again.
     for used in [98, 120] {
-        dial.turn(percent(used)).await;
+        gauge.set_and_wait(percent(used)).await;
         for too_much in [Some(24 << 10), Some(4 << 10), None] {
             assert_eq!(memory.emergency(), too_much, "{used} %");
             advance(Duration::from_millis(600)).await;
         }
     }
-    dial.turn(percent(120) + percent(1) / 2).await;
+    gauge.set_and_wait(percent(120) + percent(1) / 2).await;
     assert_eq!(memory.emergency(), None);
 }
 
@@ -97,12 +97,12 @@ async fn a_task_is_woken_instead_of_run_during_an_emergency() {
         }
     }
 
-    let (memory, dial) = Dial::memory();
+    let (memory, gauge) = TestGauge::memory();
     let wakes = Arc::new(Wakes(AtomicUsize::new(0)));
     let waker = Waker::from(Arc::clone(&wakes));
     let mut task = Box::pin(Arc::new(memory).outside_emergencies(async {}));
     for (used, result) in [(99, Poll::Pending), (97, Poll::Ready(()))] {
-        dial.turn(percent(used)).await;
+        gauge.set_and_wait(percent(used)).await;
         assert_eq!(task.as_mut().poll(&mut Context::from_waker(&waker)), result);
         assert_eq!(wakes.0.load(Relaxed), 1);
     }
@@ -110,8 +110,8 @@ async fn a_task_is_woken_instead_of_run_during_an_emergency() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_limit_applies_at_once() {
-    let (memory, dial) = Dial::memory();
-    dial.turn(percent(50)).await;
+    let (memory, gauge) = TestGauge::memory();
+    gauge.set_and_wait(percent(50)).await;
     for (limit, level, budget) in [
         (Some(LIMIT), Pressure::None, LIMIT / 4),
         (Some(LIMIT / 2), Pressure::Critical, LIMIT / 8),
@@ -128,7 +128,7 @@ async fn a_new_limit_applies_at_once() {
 
 #[test]
 fn a_chosen_budget_stays_under_any_limit() {
-    let memory = Memory::limited(Some(5_000), Some(LIMIT), Box::new(Dial::default()));
+    let memory = Memory::limited(Some(5_000), Some(LIMIT), Box::new(TestGauge::default()));
     memory.set_limit(Some(2 * LIMIT));
     assert_eq!(memory.budget().size(), 5_000);
 }

@@ -24,7 +24,7 @@ use gate::policy::{Identity, Mode, Policy, Quota, QuotaKind};
 use tokio::time::Instant;
 
 use super::events::Events;
-use super::places::{Leniency, Place, PlaceRequest, Shortage};
+use super::places::{Leniency, NoPlace, Place, PlaceRequest};
 use super::rates::{Rate, Rates};
 use super::usage::QuotaUsage;
 use crate::telemetry::Restraint;
@@ -69,7 +69,7 @@ struct Hold {
 /// A rule that has no room for the client.
 #[derive(Debug)]
 struct Obstacle {
-    shortage: Shortage,
+    shortage: NoPlace,
     rule: Arc<str>,
 }
 
@@ -294,7 +294,7 @@ impl Admission {
             let key = self.bucket_key(quota, Some(owner));
             if self.usage.buckets.is_indebted(key, self.usage.now()) {
                 return Err(Obstacle {
-                    shortage: Shortage::Taken,
+                    shortage: NoPlace::Taken,
                     rule: Arc::clone(&quota.rule),
                 });
             }
@@ -310,7 +310,7 @@ impl Admission {
             rule: Arc::clone(&obstacle.rule),
             is_reported: false,
         });
-        if obstacle.shortage == Shortage::Claimed {
+        if obstacle.shortage == NoPlace::Claimed {
             return;
         }
         hold.last_taken = now;

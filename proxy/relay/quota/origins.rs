@@ -12,13 +12,13 @@ use super::buckets::Nanos;
 
 /// Where the clients under a default have come from since the start.
 #[derive(Debug, Default)]
-pub(super) struct Origins(Mutex<Seen>);
+pub(super) struct Origins(Mutex<SeenAddresses>);
 
 /// ```text
 /// Nothing --a client--> OneAddress --a client from another address--> SeveralAddresses
 /// ```
 #[derive(Debug, Default)]
-enum Seen {
+enum SeenAddresses {
     #[default]
     Nothing,
     OneAddress {
@@ -34,14 +34,14 @@ impl Origins {
     /// Records a client to which this default applies. Returns whether a warning is due.
     pub(super) fn add(&self, default: &Quota, peer: IpAddr, client: u64, now: Nanos) -> bool {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Seen::Nothing = *seen {
-            *seen = Seen::OneAddress {
+        if let SeenAddresses::Nothing = *seen {
+            *seen = SeenAddresses::OneAddress {
                 address: peer.to_canonical(),
                 clients: Vec::new(),
                 next_warning: now,
             };
         }
-        let Seen::OneAddress {
+        let SeenAddresses::OneAddress {
             address,
             clients,
             next_warning,
@@ -50,7 +50,7 @@ impl Origins {
             return false;
         };
         if *address != peer.to_canonical() {
-            *seen = Seen::SeveralAddresses;
+            *seen = SeenAddresses::SeveralAddresses;
             return false;
         }
         if clients.len() < MANY_CLIENTS && !clients.contains(&client) {

@@ -33,7 +33,7 @@ pub(super) struct PlaceRequest {
 
 /// Why no place is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shortage {
+pub(super) enum NoPlace {
     /// The broker may still refuse some of the holders.
     Claimed,
     Taken,
@@ -58,7 +58,7 @@ pub(super) struct Place {
 
 impl Places {
     /// Takes or claims a place, as the standing of the request says.
-    pub(super) fn request(self: &Arc<Self>, mut request: PlaceRequest) -> Result<Place, Shortage> {
+    pub(super) fn request(self: &Arc<Self>, mut request: PlaceRequest) -> Result<Place, NoPlace> {
         let mut owners = self.lock();
         let own = owners.entry(request.owner).or_default();
         if own.taken.contains_key(&request.holder) {
@@ -67,8 +67,7 @@ impl Places {
         }
         let shortage = own.shortage(&request);
         match (shortage, request.leniency) {
-            (None, _) | (Some(Shortage::Claimed), Leniency::OverClaims) | (_, Leniency::Always) => {
-            }
+            (None, _) | (Some(NoPlace::Claimed), Leniency::OverClaims) | (_, Leniency::Always) => {}
             (Some(shortage), _) => {
                 debug_assert!(!own.is_empty(), "no entry is left without a place");
                 return Err(shortage);
@@ -90,16 +89,16 @@ impl Places {
 
 impl OwnerPlaces {
     /// Why the limit leaves no place for a request.
-    fn shortage(&self, request: &PlaceRequest) -> Option<Shortage> {
+    fn shortage(&self, request: &PlaceRequest) -> Option<NoPlace> {
         let (taken, claimed) = (self.taken.len() as u64, self.claimed.len() as u64);
         let is_new_claim =
             request.standing < Standing::Accepted && !self.claimed.contains_key(&request.holder);
         if self.taken.contains_key(&request.holder) {
             None
         } else if taken >= request.most {
-            Some(Shortage::Taken)
+            Some(NoPlace::Taken)
         } else if is_new_claim && taken + claimed >= request.most {
-            Some(Shortage::Claimed)
+            Some(NoPlace::Claimed)
         } else {
             None
         }
@@ -157,7 +156,7 @@ mod tests {
             })
         });
         let results = claims.map(|claim| claim.map(|place| place.is_over_limit()));
-        assert_eq!(results, [Ok(false), Ok(false), Err(Shortage::Claimed)]);
+        assert_eq!(results, [Ok(false), Ok(false), Err(NoPlace::Claimed)]);
         assert!(places.lock().is_empty());
     }
 }

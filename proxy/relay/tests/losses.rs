@@ -2,7 +2,7 @@
 
 use super::protocols::TestProtocol;
 use super::*;
-use crate::memory::testing::{Dial, LIMIT, percent};
+use crate::memory::testing::{LIMIT, TestGauge, percent};
 
 /// The value of `sizegate_lost_bytes_total`.
 pub(super) fn lost_bytes(shared: &RelayContext, direction: &str) -> usize {
@@ -82,7 +82,7 @@ async fn gathered_bytes_that_the_socket_has_not_taken_are_lost_in_a_cut() {
 
 #[tokio::test(start_paused = true)]
 async fn the_input_of_an_evicted_connection_is_lost() {
-    let (setting, (memory, dial)) = (Setting::default(), Dial::memory());
+    let (setting, (memory, gauge)) = (Setting::default(), TestGauge::memory());
     let mut bench = setting.join(Arc::new(RelayContext {
         client_counts: Arc::new(ClientCounts::within(memory)),
         ..Arc::into_inner(setting.shared()).unwrap()
@@ -93,7 +93,7 @@ async fn the_input_of_an_evicted_connection_is_lost() {
     broker.write_all(CONNACK_V5).await.unwrap();
 
     let written = fill(&mut bench.client, SMALL, LIMIT).await;
-    dial.set(percent(96));
+    gauge.set(percent(96));
     bench.relay.await.unwrap();
     assert!(has_closed(
         &bench.shared,

@@ -49,7 +49,7 @@ use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
 use history::Period;
 use latest::NotedMessages;
-use note::Sample;
+use note::SampledMessage;
 use problems::ProblemList;
 use sampler::{Sampler, SharedSampling};
 use totals::Totals;
@@ -81,7 +81,7 @@ pub struct ConnectionTraffic {
     user: UserCounters,
     sampler: Sampler,
     /// The samples of the current turn.
-    samples: Vec<Sample>,
+    samples: Vec<SampledMessage>,
     /// Its notes until the broker accepts it.
     early: Vec<Arc<Note>>,
     /// The reloads of the limits before its latest turn.

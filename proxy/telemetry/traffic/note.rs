@@ -1,4 +1,4 @@
-//! The copy of a judged message: first a [`Sample`], and with its client a [`Note`] that all tables share.
+//! The copy of a judged message: first a [`SampledMessage`], and with its client a [`Note`] that all tables share.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::telemetry::report::LONGEST;
 
 /// A message with the gate's verdict on it.
 #[derive(Debug)]
-pub(super) struct Sample {
+pub(super) struct SampledMessage {
     pub(super) direction: Direction,
     pub(super) size: u64,
     pub(super) set_by: SetBy,
@@ -24,7 +24,7 @@ pub(super) struct Sample {
     is_verified: bool,
 }
 
-impl Sample {
+impl SampledMessage {
     pub(super) fn new(message: &JudgedMessage<'_>) -> Self {
         let address = message.address.get(..MAX_COPIED);
         Self {
@@ -72,7 +72,7 @@ pub(crate) struct Note {
 }
 
 impl Note {
-    pub(super) fn new(sample: Sample, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
+    pub(super) fn new(sample: SampledMessage, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
         let (direction, size) = (sample.direction, sample.size);
         Self {
             message: NotedMessage::new(fields, direction, &sample.address, size, sample.limit),

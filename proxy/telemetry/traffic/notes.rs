@@ -5,8 +5,8 @@
 //! two steps:
 //!
 //! ```text
-//! during the turn   JudgedMessage --counted for its rule, chosen by the sampler, copied--> Sample
-//! after the turn    Sample + client = Note --shared by--> clients, users, size classes, latest
+//! during the turn   JudgedMessage --counted for its rule, chosen by the sampler, copied--> SampledMessage
+//! after the turn    SampledMessage + client = Note --shared by--> clients, users, size classes, latest
 //! ```
 //!
 //! A message over its limit always becomes a sample. An allowed one that does not costs no allocation and no lock.
@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use gate::internal::{JudgedMessage, SetBy, count_message, set_by};
 use gate::{Direction, LargeMessage, Limits, VerdictKind};
 
-use super::note::{Note, Sample};
+use super::note::{Note, SampledMessage};
 use super::sampler::Novelty;
 use super::{ConnectionTraffic, Traffic, lock};
 use crate::telemetry::{ClientKey, ConnectionFields};
@@ -36,7 +36,7 @@ impl Traffic {
         count_message(message);
         let is_over_limit = message.verdict != VerdictKind::Allowed;
         if is_over_limit || connection.sampler.takes(message, &self.sampling) {
-            connection.samples.push(Sample::new(message));
+            connection.samples.push(SampledMessage::new(message));
         }
         connection
             .sampler
@@ -78,7 +78,7 @@ impl Traffic {
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
-        sample: Sample,
+        sample: SampledMessage,
     ) {
         let (direction, size) = (sample.direction, sample.size);
         let is_under_default = sample.set_by == SetBy::Default;
@@ -138,17 +138,17 @@ impl Traffic {
 }
 
 /// The sample for a report, which lacks the limit. It is looked up again.
-fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> Sample {
+fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
     let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
     let Some(limits) = limits else {
-        return Sample::of_unknown_client(large);
+        return SampledMessage::of_unknown_client(large);
     };
     let mut limit = limits.measure(direction, address, size);
     if !limit.allows(size) {
         // The gate has allowed it, so it has known more of the address, such as the queue of a delivery.
         limit = limits.largest(direction);
     }
-    Sample::new(&JudgedMessage {
+    SampledMessage::new(&JudgedMessage {
         direction,
         size,
         address,

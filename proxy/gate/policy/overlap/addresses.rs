@@ -11,7 +11,7 @@
 
 use super::ends::{Ends, WILDCARDS};
 use super::keys::further_keys;
-use super::paths::{Path, Reach, key_of, pairs, paths, with_slashes};
+use super::paths::{AddressKind, Path, key_of, pairs, paths, with_slashes};
 use super::patterns::Shared;
 use crate::policy::{AddressPattern, AddressSyntax};
 
@@ -56,7 +56,9 @@ impl Address {
         };
         let (paths, routed) = paths(pattern);
         let levels = match &paths[..] {
-            [path] if path.reach == Reach::Both && path.is_filter && !path.text.contains('.') => {
+            [path]
+                if path.kind == AddressKind::Both && path.is_filter && !path.text.contains('.') =>
+            {
                 let levels = path.text.split('/').take_while(|it| *it != "#");
                 Vec::from_iter(levels.map(|it| (it != "+").then(|| it.into())))
             }
@@ -128,20 +130,20 @@ impl Address {
     /// Whether it matches only routing keys of named exchanges, and so no queue and no topic.
     pub(super) fn is_only_for_exchanges(&self) -> bool {
         let is_for_exchange =
-            |it: &Path| it.reach == Reach::Amqp && !it.text.starts_with(['/', '*', '+', '#']);
+            |it: &Path| it.kind == AddressKind::Amqp && !it.text.starts_with(['/', '*', '+', '#']);
         !self.paths.is_empty() && self.paths.iter().all(is_for_exchange)
     }
 
     /// Whether it matches only queues and topics.
     pub(super) fn is_for_no_exchange(&self) -> bool {
-        let is_for_none = |it: &Path| it.reach == Reach::Topics || it.text.starts_with('/');
+        let is_for_none = |it: &Path| it.kind == AddressKind::Topics || it.text.starts_with('/');
         !self.paths.is_empty() && self.paths.iter().all(is_for_none)
     }
 
     /// Whether its keys of the MQTT exchange are compared with a path. For `amq.*`, they are only if this pattern names
     /// that exchange, because `amq.*` would otherwise raise the limits of all topics.
     fn is_routed_by(&self, path: &Path) -> bool {
-        let names_exchange = self.paths.iter().all(|it| it.reach == Reach::Topics);
+        let names_exchange = self.paths.iter().all(|it| it.kind == AddressKind::Topics);
         path.text.starts_with(WILDCARDS) || names_exchange && path.text.starts_with("amq.")
     }
 

@@ -34,7 +34,7 @@ struct Search<'a> {
 
 /// A rule that must have the size of a rule in force.
 #[derive(Clone, Debug)]
-pub struct Guard {
+pub struct GuardRule {
     /// From the highest rank to the lowest.
     pub selectors: Vec<Selector>,
     /// The rule in force.
@@ -54,7 +54,7 @@ impl<'a> RulesInForce<'a> {
     ///
     /// `None` if it would need too many, if no selectors can name one of its overlaps, or if a guard would change
     /// the vhost of other clients.
-    pub fn guards(&self, selectors: &[Selector]) -> Option<Vec<Guard>> {
+    pub fn guards(&self, selectors: &[Selector]) -> Option<Vec<GuardRule>> {
         let new = Extent::new(selectors);
         // A file may have 100,000 rules, so only those that matter are kept.
         let entries = || with_ids(self.rules).map(|(id, rule)| Entry::new(id, rule));
@@ -77,13 +77,13 @@ impl<'a> RulesInForce<'a> {
             members: &self.members,
         };
         let guards = search.guards(&new)?;
-        let is_harmless = |guard: &Guard| !self.changes_vhosts(guard, selectors);
+        let is_harmless = |guard: &GuardRule| !self.changes_vhosts(guard, selectors);
         (search.entries.len() <= MAX_RELATED && guards.iter().all(is_harmless)).then_some(guards)
     }
 
     /// An MQTT client leaves the vhost `/` as soon as a rule names its server name. So the guard for the second
     /// reading of `shop:backup` could take other clients away from the rules for `/`.
-    fn changes_vhosts(&self, guard: &Guard, new: &[Selector]) -> bool {
+    fn changes_vhosts(&self, guard: &GuardRule, new: &[Selector]) -> bool {
         let has_tenant =
             |it: &Selector| matches!(it, Selector::User(user) if user.text().contains(':'));
         let kept = self.rules.get(guard.keeps.index());
@@ -105,7 +105,7 @@ impl<'a> RulesInForce<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn guards(&self, new: &Extent<'_>) -> Option<Vec<Guard>> {
+    fn guards(&self, new: &Extent<'_>) -> Option<Vec<GuardRule>> {
         let mut guards = Vec::new();
         self.guard_against(new, None, &mut guards)?;
         // A guard can outrank other rules in force too, and so can the guards against it.
@@ -121,7 +121,7 @@ impl<'a> Search<'a> {
         guards.extend(split);
         // Between guards of the same precedence, the order is that of the rules that they keep.
         guards.sort_by_key(|(_, kept)| (&kept.extent.best, kept.id));
-        let guards = guards.into_iter().map(|(extent, kept)| Guard {
+        let guards = guards.into_iter().map(|(extent, kept)| GuardRule {
             selectors: extent.selectors().to_vec(),
             keeps: kept.id,
         });

@@ -26,7 +26,7 @@ mod patterns;
 mod trial;
 mod union;
 
-pub use guards::{Guard, RulesInForce};
+pub use guards::{GuardRule, RulesInForce};
 pub use lifted::lifted_quotas;
 pub use trial::{Difference, Effect, RuleList, differences};
 pub use union::{Origin, Surplus, UnitedRule, unite, united};

@@ -14,12 +14,12 @@ pub(super) struct Path {
     pub(super) text: String,
     /// Whether `+` and `#` are wildcards. Otherwise `*` is, for any characters.
     pub(super) is_filter: bool,
-    pub(super) reach: Reach,
+    pub(super) kind: AddressKind,
 }
 
 /// The addresses to which a path applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum AddressKind {
     Both,
     /// `/queues/a` is the queue `/a`, but not the topic `/a`.
     Amqp,
@@ -31,17 +31,17 @@ pub(super) enum Reach {
 pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
     let (written, canonical) = (pattern.with_hash(), pattern.canonical());
     let is_filter = pattern.has_word_wildcards();
-    let path = |reach, text: &str| Path {
+    let path = |kind, text: &str| Path {
         text: text.replace('*', if is_filter { "+" } else { "*" }),
         is_filter,
-        reach,
+        kind,
     };
     let all_keys_of = |exchange: &str| Path {
         text: format!("{exchange}/#"),
         is_filter: true,
-        reach: Reach::Amqp,
+        kind: AddressKind::Amqp,
     };
-    let routed = |key: &str| Some(path(Reach::Amqp, &format!("{MQTT_EXCHANGE}{key}")));
+    let routed = |key: &str| Some(path(AddressKind::Amqp, &format!("{MQTT_EXCHANGE}{key}")));
     let is_name = pattern.wildcard().is_none();
     if written.contains("://") || !pattern.can_match_topics() {
         return (Vec::new(), None);
@@ -51,32 +51,32 @@ pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
         return (Vec::new(), None);
     }
     if written == "#" || written == "*" {
-        return (vec![path(Reach::Both, &written)], None);
+        return (vec![path(AddressKind::Both, &written)], None);
     }
     if !written.contains('/') {
-        let topics = path(Reach::Topics, &with_slashes(&written));
-        let queues = path(Reach::Amqp, &canonical);
+        let topics = path(AddressKind::Topics, &with_slashes(&written));
+        let queues = path(AddressKind::Amqp, &canonical);
         let all = if is_filter {
             // The wildcard also matches the default exchange. Its keys are the names of the queues.
-            vec![topics, path(Reach::Amqp, &format!("+/{written}"))]
+            vec![topics, path(AddressKind::Amqp, &format!("+/{written}"))]
         } else if is_name {
             vec![topics, queues, all_keys_of(&written)]
         } else {
-            vec![path(Reach::Both, &written), queues]
+            vec![path(AddressKind::Both, &written), queues]
         };
         return (all, routed(&written));
     }
     if let Some(key) = canonical.strip_prefix(MQTT_EXCHANGE) {
         // `/topic/KEY` is also an ordinary topic filter.
         let is_plain = !written.starts_with("/topic/");
-        let topics = is_plain.then(|| path(Reach::Topics, &with_slashes(key)));
+        let topics = is_plain.then(|| path(AddressKind::Topics, &with_slashes(key)));
         return (Vec::from_iter(topics), routed(key));
     }
     let only = match canonical.strip_suffix('/') {
-        _ if written == canonical => path(Reach::Both, &canonical),
+        _ if written == canonical => path(AddressKind::Both, &canonical),
         // `/exchanges/shop` stands for all keys of that exchange.
         Some(exchange) if is_name && !written.ends_with('/') => all_keys_of(exchange),
-        _ => path(Reach::Amqp, &canonical),
+        _ => path(AddressKind::Amqp, &canonical),
     };
     (vec![only], None)
 }
@@ -87,9 +87,9 @@ impl Path {
         // A wildcard at the beginning of a filter does not match a topic that begins with `$`.
         let misses_system_topics = self.is_filter
             && self.text.starts_with(['+', '#'])
-            && narrow.reach != Reach::Amqp
+            && narrow.kind != AddressKind::Amqp
             && narrow.text.starts_with(['$', '*']);
-        if misses_system_topics || self.reach != Reach::Both && self.reach != narrow.reach {
+        if misses_system_topics || self.kind != AddressKind::Both && self.kind != narrow.kind {
             return false;
         }
         if self.text == "*" || self.text == "#" {
@@ -98,7 +98,7 @@ impl Path {
         if self.names_another_level_than(narrow) {
             return false;
         }
-        let wide = self.spelt_for(narrow.reach);
+        let wide = self.spelt_for(narrow.kind);
         if let Some((wide, narrow)) = wide.filter().zip(narrow.filter()) {
             return shared_levels(&wide, &narrow) == Some(narrow);
         }
@@ -110,7 +110,7 @@ impl Path {
     /// A quick test for a filter that cannot cover another one. It allocates nothing, which keeps long lists fast.
     fn names_another_level_than(&self, narrow: &Self) -> bool {
         // If only topics are compared, a dot begins a level too.
-        if !self.is_filter || !narrow.is_filter || narrow.reach == Reach::Topics {
+        if !self.is_filter || !narrow.is_filter || narrow.kind == AddressKind::Topics {
             return false;
         }
         let levels = |text| <[u8]>::split(text, |&byte| byte == b'/');
@@ -121,21 +121,21 @@ impl Path {
 
     /// `None` if no list of paths can name what both match.
     pub(super) fn shared(&self, other: &Self) -> Option<Vec<Self>> {
-        let reach = match (self.reach, other.reach) {
-            (Reach::Both, reach) | (reach, Reach::Both) => reach,
+        let kind = match (self.kind, other.kind) {
+            (AddressKind::Both, kind) | (kind, AddressKind::Both) => kind,
             (own, theirs) if own == theirs => own,
             _ => return Some(Vec::new()),
         };
-        let mut shared = self.shared_within(other, reach)?;
+        let mut shared = self.shared_within(other, kind)?;
         // A pattern with dots also matches the topics with slashes instead.
-        if reach == Reach::Both && (self.text.contains('.') || other.text.contains('.')) {
-            shared.extend(self.shared_within(other, Reach::Topics)?);
+        if kind == AddressKind::Both && (self.text.contains('.') || other.text.contains('.')) {
+            shared.extend(self.shared_within(other, AddressKind::Topics)?);
         }
         Some(shared)
     }
 
-    fn shared_within(&self, other: &Self, reach: Reach) -> Option<Vec<Self>> {
-        let (own, other) = (self.spelt_for(reach), other.spelt_for(reach));
+    fn shared_within(&self, other: &Self, kind: AddressKind) -> Option<Vec<Self>> {
+        let (own, other) = (self.spelt_for(kind), other.spelt_for(kind));
         let mut texts = Vec::new();
         if let Some((own, other)) = own.filter().zip(other.filter()) {
             texts.extend(shared_levels(&own, &other));
@@ -149,35 +149,35 @@ impl Path {
             texts.retain(|glob| own.has_levels_of(glob) && other.has_levels_of(glob));
         }
         // A name without a slash would stand for a queue and an exchange too.
-        let path = |text: String| match reach {
-            Reach::Both if !text.contains(['/', '*']) => Self::new(text, Reach::Topics),
-            _ => Self::new(text, reach),
+        let path = |text: String| match kind {
+            AddressKind::Both if !text.contains(['/', '*']) => Self::new(text, AddressKind::Topics),
+            _ => Self::new(text, kind),
         };
         Some(texts.into_iter().map(path).collect())
     }
 
-    fn new(text: String, reach: Reach) -> Self {
+    fn new(text: String, kind: AddressKind) -> Self {
         Self {
             is_filter: text.contains(['+', '#']),
             text,
-            reach,
+            kind,
         }
     }
 
-    /// The same path for comparisons within a reach. In topics, dots and slashes are the same.
-    fn spelt_for(&self, reach: Reach) -> Self {
-        let text = match reach {
-            Reach::Topics => with_slashes(&self.text),
-            Reach::Amqp | Reach::Both => self.text.clone(),
+    /// The same path for comparisons within one kind of address. In topics, dots and slashes are the same.
+    fn spelt_for(&self, kind: AddressKind) -> Self {
+        let text = match kind {
+            AddressKind::Topics => with_slashes(&self.text),
+            AddressKind::Amqp | AddressKind::Both => self.text.clone(),
         };
-        let reach = if self.reach == Reach::Both {
-            reach
+        let kind = if self.kind == AddressKind::Both {
+            kind
         } else {
-            self.reach
+            self.kind
         };
         Self {
             text,
-            reach,
+            kind,
             is_filter: self.is_filter,
         }
     }
@@ -185,22 +185,22 @@ impl Path {
     /// The pattern that matches only this path; `None` if it cannot be written.
     pub(super) fn written(&self) -> Option<String> {
         let text = &self.text;
-        match self.reach {
-            Reach::Both => Some(text.clone()),
+        match self.kind {
+            AddressKind::Both => Some(text.clone()),
             // A decoded `%0A` would end the line of the rule, and a decoded `%2C` its selector.
             _ if text.contains(|it: char| it.is_control() || it == ',') => None,
-            Reach::Topics => Some(format!("{MQTT_EXCHANGE}{}", text.replace('/', "."))),
+            AddressKind::Topics => Some(format!("{MQTT_EXCHANGE}{}", text.replace('/', "."))),
             // It would be decoded a second time, or would be read as an exchange without keys.
-            Reach::Amqp if text.contains('%') || !text.contains('/') => None,
-            Reach::Amqp if text.starts_with('/') => Some(format!("/queues{text}")),
-            Reach::Amqp if text.starts_with(MQTT_EXCHANGE) => Some(text.clone()),
-            Reach::Amqp => Some(format!("/exchanges/{text}")),
+            AddressKind::Amqp if text.contains('%') || !text.contains('/') => None,
+            AddressKind::Amqp if text.starts_with('/') => Some(format!("/queues{text}")),
+            AddressKind::Amqp if text.starts_with(MQTT_EXCHANGE) => Some(text.clone()),
+            AddressKind::Amqp => Some(format!("/exchanges/{text}")),
         }
     }
 
     /// Whether it may match a routing key with a dot.
     pub(super) fn may_have_dots(&self) -> bool {
-        let key = key_of(&self.text).filter(|_| self.reach != Reach::Topics);
+        let key = key_of(&self.text).filter(|_| self.kind != AddressKind::Topics);
         key.is_some_and(|it| it.contains('.') || it.contains(WILDCARDS))
     }
 
@@ -216,7 +216,7 @@ impl Path {
         }
         let (start, rest) = match self.text.strip_suffix("/*") {
             // After an exchange there is always a key, if only an empty one.
-            Some(start) if self.reach == Reach::Amqp && !start.contains('/') => (start, "/#"),
+            Some(start) if self.kind == AddressKind::Amqp && !start.contains('/') => (start, "/#"),
             Some(start) => (start, "/+/#"),
             None => (&*self.text, ""),
         };
@@ -232,7 +232,7 @@ impl Path {
         // A `#` may match no word, and then takes the separator before it along. An exchange keeps its slash.
         let without_words = text.strip_suffix("/#").or(text.strip_suffix(".#"));
         let without_words =
-            without_words.filter(|it| self.reach != Reach::Amqp || it.contains('/'));
+            without_words.filter(|it| self.kind != AddressKind::Amqp || it.contains('/'));
         let all = [&*text].into_iter().chain(without_words);
         all.map(|it| it.replace(".#.", "*").replace('#', "*"))
             .collect()

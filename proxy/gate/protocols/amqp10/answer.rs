@@ -10,7 +10,7 @@ use crate::contract::Side;
 
 /// The outcome for a refused delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum RefusalOutcome {
     /// `rejected`, with the reason. A broker dead-letters or drops the message.
     #[default]
     Rejected,
@@ -54,18 +54,18 @@ impl BrokerKind {
         incoming: &IncomingTransfer<'_>,
         address: &str,
         ceiling: usize,
-    ) -> Result<Answer, Halt> {
+    ) -> Result<RefusalOutcome, Halt> {
         Ok(match (incoming.from, self) {
-            (Side::Client, _) if self.is_mirror(address) => Answer::Accepted,
-            (Side::Broker, Self::BrokerJ) => Answer::Undeliverable,
+            (Side::Client, _) if self.is_mirror(address) => RefusalOutcome::Accepted,
+            (Side::Broker, Self::BrokerJ) => RefusalOutcome::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
             (Side::Broker, Self::Artemis)
                 if address.split(['.', ':']).next() == Some("DLQ")
                     || has_returned(incoming, address, ceiling)? =>
             {
-                Answer::Undeliverable
+                RefusalOutcome::Undeliverable
             }
-            _ => Answer::Rejected,
+            _ => RefusalOutcome::Rejected,
         })
     }
 

@@ -2,7 +2,7 @@
 
 use parsers::amqp10::{Edit, Transfer};
 
-use super::answer::Answer;
+use super::answer::RefusalOutcome;
 use super::head::Announced;
 use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
@@ -46,7 +46,7 @@ pub(super) struct Delivery {
     /// Whether its frames are dropped.
     is_refused: bool,
     /// Its outcome if it is refused.
-    answer: Answer,
+    answer: RefusalOutcome,
 }
 
 /// Whether the sender of a delivery has deliveries of the same session to settle.
@@ -94,13 +94,14 @@ impl Delivery {
             .is_some_and(|limit| !first.is_last() || is_over(limit))
     }
 
-    pub(super) fn set_answer(&mut self, answer: Answer) {
+    pub(super) fn set_answer(&mut self, answer: RefusalOutcome) {
         self.answer = answer;
     }
 
     /// Whether its sender must get its outcome before its link or connection is closed, or would send it again.
     pub(super) fn needs_outcome_first(&self, on_oversize: OnOversize) -> bool {
-        !self.settled && (on_oversize != OnOversize::Detach || self.answer == Answer::Accepted)
+        !self.settled
+            && (on_oversize != OnOversize::Detach || self.answer == RefusalOutcome::Accepted)
     }
 
     /// The size for the limit: the announced size, or the received size if that is larger. Bytes that
@@ -151,7 +152,7 @@ impl Delivery {
             (_, Some(Escalation::Detach | Escalation::ReturnJobs)) => Action::Detach,
             // The rollback follows at the commit. Until then, the receiver must not keep a part.
             (_, Some(Escalation::RollBack)) if self.received_id.is_some() => Action::Detach,
-            _ if self.settled || self.answer == Answer::Accepted => Action::Drop,
+            _ if self.settled || self.answer == RefusalOutcome::Accepted => Action::Drop,
             _ => Action::Reject,
         };
         self.action = Some(action);
@@ -207,9 +208,9 @@ impl Delivery {
         let stays_queued = sender == Side::Broker && self.action == Some(Action::Close);
         let outcome = || {
             let outcome = match self.answer {
-                Answer::Rejected => OwnOutcome::Rejected(cause.clone()),
-                Answer::Undeliverable => OwnOutcome::Undeliverable,
-                Answer::Accepted => OwnOutcome::Accepted,
+                RefusalOutcome::Rejected => OwnOutcome::Rejected(cause.clone()),
+                RefusalOutcome::Undeliverable => OwnOutcome::Undeliverable,
+                RefusalOutcome::Accepted => OwnOutcome::Accepted,
             };
             self.outcome(self.txn_id.clone(), outcome)
         };

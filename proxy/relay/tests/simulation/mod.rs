@@ -4,9 +4,10 @@
 //! `SEEDS=0..100000` many.
 //!
 //! `seeds` chooses a `scene`. `play` runs it with two `actor`s, whose `speakers` talk over the `network`, until the
-//! `director` ends it. Then the `laws` judge the result, and `reach` checks that each of them has applied often.
+//! `director` ends it. Then the `laws` judge the result, and `coverage` checks that each of them has applied often.
 
 mod actor;
+mod coverage;
 mod dial;
 mod dice;
 mod director;
@@ -15,7 +16,6 @@ mod figures;
 mod laws;
 mod network;
 mod play;
-mod reach;
 mod scene;
 mod seeds;
 mod shortage;
@@ -30,12 +30,12 @@ use std::time::Duration;
 
 use gate::policy::Mode;
 
+use self::coverage::Coverage;
 use self::laws::observing::Seen;
 use self::laws::{admission, ends, losses, messages, observing, rates};
 use self::play::{Played, play};
-use self::reach::Reach;
 use self::scene::Scene;
-use self::shortage::Shortage;
+use self::shortage::PlannedShortage;
 pub(super) use self::stream::{TestStream, WRITES};
 
 #[test]
@@ -47,9 +47,10 @@ fn every_seed_keeps_the_laws() {
     let scenes = (first..end)
         .map(seeds::scene)
         .chain([seeds::ordinary(12_172)]);
-    let mut reach = Reach::default();
-    let breaks_a_law =
-        |scene: &Scene| catch_unwind(AssertUnwindSafe(|| reach.add(&check(scene).cases))).is_err();
+    let mut coverage = Coverage::default();
+    let breaks_a_law = |scene: &Scene| {
+        catch_unwind(AssertUnwindSafe(|| coverage.add(&check(scene).cases))).is_err()
+    };
     let failed: Vec<_> = scenes
         .filter(breaks_a_law)
         .inspect(|scene| println!("{scene:?}"))
@@ -57,14 +58,14 @@ fn every_seed_keeps_the_laws() {
         .take(5)
         .collect();
     assert!(failed.is_empty(), "seeds {failed:?}");
-    reach.check(end - first);
+    coverage.check(end - first);
 }
 
 #[test]
 fn a_shortage_of_memory_delays_or_resets_and_never_loses_in_silence() {
     let (mut evictions, mut survivals) = (0, 0);
     for scene in (0..800).map(seeds::scene).filter(Scene::is_calm) {
-        let shortage = Shortage::new(scene.seed);
+        let shortage = PlannedShortage::new(scene.seed);
         let scene = Scene {
             shortage: Some(shortage),
             rules: Vec::new(),

@@ -25,7 +25,7 @@ pub(super) struct Scene {
     pub(super) splicing: Splicing,
     pub(super) budget: usize,
     /// None without a memory limit.
-    pub(super) shortage: Option<super::shortage::Shortage>,
+    pub(super) shortage: Option<super::shortage::PlannedShortage>,
     /// For both directions; 0 is no limit. Each message is at most half or at least twice as large.
     pub(super) limit: usize,
     pub(super) on_oversize: OnOversize,

@@ -1,7 +1,7 @@
 //! Chooses the scene of a seed.
 //!
 //! Some paths need many choices to coincide: a splice needs plain TCP, a pipe, a large frame and a limit above it.
-//! So most scenes are an ordinary one that is then steered towards one such path. `reach.rs` checks that it works.
+//! So most scenes are an ordinary one that is then steered towards one such path. `coverage.rs` checks that it works.
 
 use std::time::Duration;
 

@@ -5,17 +5,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::dice::Dice;
-use crate::memory::{Gauge, Memory, Usage};
+use crate::memory::{Gauge, Memory, MemoryUsage};
 
 /// Other connections take this part of the limit for a while.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shortage {
+pub(super) struct PlannedShortage {
     percent: usize,
     begins: Duration,
     lasts: Duration,
 }
 
-impl Shortage {
+impl PlannedShortage {
     pub(super) fn new(seed: u64) -> Self {
         let mut dice = Dice(seed);
         Self {
@@ -42,16 +42,16 @@ impl Shortage {
 
 #[derive(Debug)]
 struct PlannedUse {
-    shortage: Shortage,
+    shortage: PlannedShortage,
     start: Instant,
 }
 
 impl Gauge for PlannedUse {
-    fn usage(&self) -> Option<Usage> {
+    fn usage(&self) -> Option<MemoryUsage> {
         let age = self.start.elapsed().checked_sub(self.shortage.begins);
         let is_short = age.is_some_and(|age| age < self.shortage.lasts);
         let own = usize::from(is_short) * LIMIT / 100 * self.shortage.percent;
-        Some(Usage { own, others: 0 })
+        Some(MemoryUsage { own, others: 0 })
     }
 }
 

@@ -24,9 +24,9 @@ impl Cases {
 
 /// The number of scenes that have reached each case.
 #[derive(Default)]
-pub(super) struct Reach(BTreeMap<String, u64>);
+pub(super) struct Coverage(BTreeMap<String, u64>);
 
-impl Reach {
+impl Coverage {
     pub(super) fn add(&mut self, cases: &Cases) {
         for case in cases.0.take() {
             *self.0.entry(case).or_default() += 1;
