@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use super::client_rules::ClientRule;
-use super::clients::Reading;
-use super::rule::AnyRule;
-use super::rule_set::{RuleSet, with_ids};
+use super::decide::client_rules::ClientRule;
+use super::matcher::clients::Reading;
+use super::matcher::rule_set::{RuleSet, with_ids};
+use super::rules::rule::AnyRule;
 use super::{
     AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Mode, OnOversize, Policy,
     PolicySpec, Quota, QuotaKind, Quotas, Rule, Selector, internal,

@@ -2,25 +2,25 @@
 
 use std::path::{Path, PathBuf};
 
-use super::client_rules::ClientNames;
-pub use super::client_rules::ClientRule;
-use super::clients::Reading;
-pub use super::explain::{Choice, Relevance, explain_action, explain_quotas};
-pub use super::limit_spec::selectors;
-pub use super::mistakes::mistake;
-pub use super::overlap::{
-    Difference, Effect, GuardRule, Origin, RuleList, RulesInForce, Surplus, UnitedRule,
-    differences, lifted_quotas, united,
+use super::decide::client_rules::ClientNames;
+pub use super::decide::client_rules::ClientRule;
+pub use super::decide::quota::Share;
+pub use super::decide::usage::{SetBy, count_message, may_reveal_rule};
+pub use super::inspect::explain::{Choice, Relevance, explain_action, explain_quotas};
+pub use super::inspect::mistakes::mistake;
+use super::inspect::shadows;
+use super::matcher::clients::Reading;
+pub use super::matcher::rule_set::RuleId;
+use super::matcher::rule_set::RuleSet;
+pub use super::merge::{
+    Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, united,
 };
-pub use super::quota::Share;
-pub use super::rule::AnyRule;
-pub use super::rule_set::RuleId;
-use super::rule_set::RuleSet;
-pub use super::subject::split_user;
-pub use super::usage::{SetBy, count_message, may_reveal_rule};
+pub use super::overlap::{GuardRule, RulesInForce, lifted_quotas};
+pub use super::rules::limit_spec::selectors;
+pub use super::rules::rule::AnyRule;
+pub use super::rules::subject::split_user;
 use super::{
     AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, QuotaKind, Rule,
-    shadows,
 };
 pub use crate::settings::amqp091::AmqpSize;
 

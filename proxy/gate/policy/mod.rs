@@ -5,72 +5,63 @@
 //! configured action on a message over its limit, and the protocols carry it out.
 //!
 //! A [`PolicySpec`] contains the configured [`Rule`]s and is compiled into a [`Policy`]. Rules for sizes, rates,
-//! connections, actions and advertising all use one matcher (`rule_set`). Each connection searches the policy once
+//! connections, actions and advertising all use one matcher. Each connection searches the policy once
 //! by the identity of its client and keeps the resulting [`Limits`]. These are searched by address for each message
-//! that is over the smallest limit of the client (`size_rules`).
+//! that is over the smallest limit of the client.
+//!
+//! | folder | job |
+//! | --- | --- |
+//! | `rules` | defines and parses what an operator configures |
+//! | `pattern` | matches one name or address |
+//! | `matcher` | finds the first rule for a client and an address |
+//! | `decide` | applies each kind of rule to a connection |
+//! | `inspect` | explains and lists rules, and finds mistakes in them |
+//! | `overlap` | compares rules with each other |
+//! | `merge` | unites several lists of rules |
 
-mod action;
-mod catch_alls;
-mod client_rules;
-mod clients;
+mod decide;
 mod deprecated;
-mod explain;
+mod inspect;
 pub(crate) mod internal;
-mod limit;
-mod limit_spec;
-mod limits;
-mod listing;
-mod management;
-mod mistakes;
+mod matcher;
+mod merge;
 mod overlap;
 mod pattern;
-mod precedence;
-mod quota;
-mod rule;
-mod rule_set;
-mod scope_index;
-mod scopes;
-mod shadows;
-mod size;
-mod size_rules;
-mod spec;
-mod subject;
-mod table;
+mod rules;
 #[cfg(test)]
 mod tests;
-mod usage;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-pub use action::{Action, Mode, OnOversize};
+pub use decide::limits::Limits;
 #[doc(hidden)]
-pub use explain::{Explanation, Question};
-pub use limit::{ByteSize, Limit, Verdict};
-pub use limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
-pub use limits::Limits;
+pub use decide::quota::{Quota, QuotaKind, Quotas};
 #[doc(hidden)]
-pub use overlap::unite;
+pub use decide::usage::{RuleUsage, Volume};
+#[doc(hidden)]
+pub use inspect::explain::{Explanation, Question};
+#[doc(hidden)]
+pub use merge::unite;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
-#[doc(hidden)]
-pub use quota::{Quota, QuotaKind, Quotas};
-pub use rule::{Group, GroupName, GroupNameError, Rule, Selector};
-pub use size::SizeError;
-pub use spec::{PolicySpec, UndeclaredGroup};
-pub use subject::{AddressSyntax, Direction, Identity};
-#[doc(hidden)]
-pub use usage::{RuleUsage, Volume};
+pub use rules::action::{Action, Mode, OnOversize};
+pub use rules::limit::{ByteSize, Limit, Verdict};
+pub use rules::limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
+pub use rules::rule::{Group, GroupName, GroupNameError, Rule, Selector};
+pub use rules::size::SizeError;
+pub use rules::spec::{PolicySpec, UndeclaredGroup};
+pub use rules::subject::{AddressSyntax, Direction, Identity};
 
-pub(crate) use client_rules::ClientNames;
+pub(crate) use decide::client_rules::ClientNames;
 
 use crate::settings::amqp091::AmqpSize;
-use client_rules::ClientRule;
-use clients::{Clients, Reading};
-use limits::OTHER;
-use rule_set::RuleSet;
-use size_rules::SizeRules;
-use subject::Both;
+use decide::client_rules::ClientRule;
+use decide::limits::OTHER;
+use decide::size_rules::SizeRules;
+use matcher::clients::{Clients, Reading};
+use matcher::rule_set::RuleSet;
+use rules::subject::Both;
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]

@@ -12,17 +12,17 @@ use super::addresses::Address;
 use super::ends::Ends;
 use super::keys::further_keys;
 use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
+use crate::policy::matcher::precedence::{Fit, Precedence};
+use crate::policy::matcher::rule_set::RuleId;
 use crate::policy::pattern::{Pattern, matches_user};
-use crate::policy::precedence::{Fit, Precedence};
-use crate::policy::rule::{address_of, group_of, vhost_of};
-use crate::policy::rule_set::RuleId;
+use crate::policy::rules::rule::{address_of, group_of, vhost_of};
 use crate::policy::{
     AddressPattern, AddressSyntax, Glob, Group, GroupName, Selector, VhostPattern,
 };
 
 /// The messages that some selectors match.
 #[derive(Clone, Debug)]
-pub(super) struct Extent<'a> {
+pub(in crate::policy) struct Extent<'a> {
     /// From the highest rank to the lowest.
     selectors: Cow<'a, [Selector]>,
     /// Made when it is needed, because most rules of a long list are never compared by address.
@@ -31,8 +31,8 @@ pub(super) struct Extent<'a> {
     names: OnceCell<[Option<Ends>; 2]>,
     /// The range of its precedence, which depends on the member of a group and on the reading of an address.
     /// `best <= worst`, and neither includes the order on the command line.
-    pub(super) best: Precedence,
-    pub(super) worst: Precedence,
+    pub(in crate::policy) best: Precedence,
+    pub(in crate::policy) worst: Precedence,
 }
 
 /// The parts of a precedence that depend on the message: see [`Precedence::of`].
@@ -44,10 +44,10 @@ struct Fits {
 
 /// The users of each declared group.
 #[derive(Debug, Default)]
-pub(super) struct Members<'a>(HashMap<&'a GroupName, Vec<&'a Glob>>);
+pub(in crate::policy) struct Members<'a>(HashMap<&'a GroupName, Vec<&'a Glob>>);
 
 impl<'a> Extent<'a> {
-    pub(super) fn new(selectors: impl Into<Cow<'a, [Selector]>>) -> Self {
+    pub(in crate::policy) fn new(selectors: impl Into<Cow<'a, [Selector]>>) -> Self {
         let selectors = selectors.into();
         Self {
             address: OnceCell::new(),
@@ -58,7 +58,7 @@ impl<'a> Extent<'a> {
         }
     }
 
-    pub(super) fn selectors(&self) -> &[Selector] {
+    pub(in crate::policy) fn selectors(&self) -> &[Selector] {
         &self.selectors
     }
 
@@ -77,7 +77,7 @@ impl<'a> Extent<'a> {
     }
 
     /// Compares its worst precedence with the best one that a wider extent has for the same messages.
-    pub(super) fn compare_with(&self, whole: &Self, members: &Members<'_>) -> Ordering {
+    pub(in crate::policy) fn compare_with(&self, whole: &Self, members: &Members<'_>) -> Ordering {
         let (theirs, _) = whole.fits_within(self, members);
         let (_, mut own) = self.fits_within(self, members);
         // The same selector is equally specific in both rules, whatever the message.
@@ -129,7 +129,7 @@ impl<'a> Extent<'a> {
 
     /// A quick test for extents that share no message, which keeps long lists fast. It errs towards `false`.
     #[inline]
-    pub(super) fn is_apart(&self, other: &Self) -> bool {
+    pub(in crate::policy) fn is_apart(&self, other: &Self) -> bool {
         let differ = |(own, theirs): (&Option<Ends>, &Option<Ends>)| matches!((own, theirs), (Some(own), Some(theirs)) if !own.fit(theirs));
         self.names().iter().zip(other.names()).any(differ)
             || self
@@ -138,7 +138,7 @@ impl<'a> Extent<'a> {
     }
 
     /// Whether it certainly matches all messages of another extent.
-    pub(super) fn covers(&self, narrow: &Self, members: &Members<'_>) -> bool {
+    pub(in crate::policy) fn covers(&self, narrow: &Self, members: &Members<'_>) -> bool {
         use Selector::{Address, Client, Group, Peer, User, Vhost};
         !self.is_apart(narrow)
             && self
@@ -159,13 +159,17 @@ impl<'a> Extent<'a> {
     }
 
     /// Whether a message may match both extents.
-    pub(super) fn may_overlap(&self, other: &Self, members: &Members<'_>) -> bool {
+    pub(in crate::policy) fn may_overlap(&self, other: &Self, members: &Members<'_>) -> bool {
         !self.shared(other, members).is_empty()
     }
 
     /// Selectors that together match all messages of both extents. Where no selector can name what two others
     /// share, that of `self` is kept, and so the result matches more.
-    pub(super) fn shared(&self, other: &Self, members: &Members<'_>) -> Vec<Vec<Selector>> {
+    pub(in crate::policy) fn shared(
+        &self,
+        other: &Self,
+        members: &Members<'_>,
+    ) -> Vec<Vec<Selector>> {
         if self.is_apart(other) {
             return Vec::new();
         }
@@ -214,7 +218,7 @@ impl<'a> Extent<'a> {
 
     /// The same selectors, but for the address's [further keys](further_keys), if it has some. For
     /// these keys, the rule has its [worst](Extent::worst) precedence.
-    pub(super) fn for_further_keys(&self) -> Option<Extent<'static>> {
+    pub(in crate::policy) fn for_further_keys(&self) -> Option<Extent<'static>> {
         let keys = further_keys(address_of(&self.selectors)?)?;
         let selectors = self.selectors.iter().map(|selector| match selector {
             Selector::Address(_) => Selector::Address(keys.clone()),
@@ -283,7 +287,7 @@ impl<'a> Extent<'a> {
 }
 
 impl<'a> Members<'a> {
-    pub(super) fn new(groups: impl IntoIterator<Item = &'a Group>) -> Self {
+    pub(in crate::policy) fn new(groups: impl IntoIterator<Item = &'a Group>) -> Self {
         let mut members = HashMap::<_, Vec<_>>::new();
         for group in groups {
             members.entry(&group.name).or_default().extend(&group.users);

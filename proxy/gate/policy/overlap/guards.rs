@@ -12,10 +12,10 @@
 
 use super::extent::{Extent, Members};
 use super::list::{Entry, cover, rivals};
-use crate::policy::clients::DEFAULT_VHOST;
+use crate::policy::matcher::clients::DEFAULT_VHOST;
+use crate::policy::matcher::rule_set::{RuleId, with_ids};
 use crate::policy::pattern::Pattern;
-use crate::policy::rule::vhost_of;
-use crate::policy::rule_set::{RuleId, with_ids};
+use crate::policy::rules::rule::vhost_of;
 use crate::policy::{Glob, Group, Rule, Selector, VhostPattern};
 
 /// The rules that a new rule must not outrank.

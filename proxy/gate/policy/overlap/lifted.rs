@@ -9,9 +9,9 @@
 //! larger amount for one name, and any rule beside a default.
 
 use super::extent::{Extent, Members};
-use crate::policy::precedence::Fit;
-use crate::policy::rule::AnyRule;
-use crate::policy::rule_set::RuleSet;
+use crate::policy::matcher::precedence::Fit;
+use crate::policy::matcher::rule_set::RuleSet;
+use crate::policy::rules::rule::AnyRule;
 use crate::policy::{Policy, Quota, Selector};
 
 /// Each quota that another one lifts for some of its clients, with the first such rule.

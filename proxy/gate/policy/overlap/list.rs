@@ -2,30 +2,30 @@
 
 use super::extent::{Extent, Members};
 use crate::policy::Rule;
-use crate::policy::rule_set::RuleId;
+use crate::policy::matcher::rule_set::RuleId;
 
 /// A rule of the list.
 #[derive(Debug)]
-pub(super) struct Entry<'a> {
-    pub(super) id: RuleId,
-    pub(super) rule: &'a Rule,
-    pub(super) extent: Extent<'a>,
+pub(in crate::policy) struct Entry<'a> {
+    pub(in crate::policy) id: RuleId,
+    pub(in crate::policy) rule: &'a Rule,
+    pub(in crate::policy) extent: Extent<'a>,
 }
 
 impl<'a> Entry<'a> {
-    pub(super) fn new(id: RuleId, rule: &'a Rule) -> Self {
+    pub(in crate::policy) fn new(id: RuleId, rule: &'a Rule) -> Self {
         let extent = Extent::new(rule.selectors());
         Self { id, rule, extent }
     }
 
     /// The largest size that it permits.
-    pub(super) fn ceiling(&self) -> u64 {
+    pub(in crate::policy) fn ceiling(&self) -> u64 {
         self.rule.limit().ceiling()
     }
 }
 
 /// The first rule that matches all messages of an extent. It decides on them, except where a rival does.
-pub(super) fn cover<'l, 'a>(
+pub(in crate::policy) fn cover<'l, 'a>(
     list: &'l [Entry<'a>],
     extent: &Extent<'_>,
     members: &Members<'_>,
@@ -40,7 +40,7 @@ pub(super) fn cover<'l, 'a>(
 }
 
 /// The largest size among the rules that cover an extent. A rule that another one always outranks does not count.
-pub(super) fn most_permitted(
+pub(in crate::policy) fn most_permitted(
     list: &[Entry<'_>],
     extent: &Extent<'_>,
     members: &Members<'_>,
@@ -66,7 +66,7 @@ pub(super) fn rivals<'l, 'a>(
 }
 
 /// Whether a rule may come before a cover. All rules come before the default.
-pub(super) fn may_precede(rule: &Entry<'_>, cover: Option<&Entry<'_>>) -> bool {
+pub(in crate::policy) fn may_precede(rule: &Entry<'_>, cover: Option<&Entry<'_>>) -> bool {
     cover.is_none_or(|cover| {
         rule.id != cover.id && (&rule.extent.best, rule.id) < (&cover.extent.worst, cover.id)
     })

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::vhost::words_match;
 use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, destination};
 use crate::policy::AddressSyntax;
-use crate::policy::precedence::Fit;
+use crate::policy::matcher::precedence::Fit;
 
 /// A pattern for addresses.
 ///

@@ -36,7 +36,7 @@ struct PatternEntry<S, V> {
 
 /// How a translated pattern is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum PatternSyntax {
+pub(in crate::policy) enum PatternSyntax {
     Glob,
     TopicFilter,
     /// An exchange, a slash and a binding key.
@@ -177,7 +177,7 @@ fn without_slash(exchange: &[u8]) -> &[u8] {
 }
 
 /// What a pattern means for addresses of a syntax.
-pub(super) fn translations(
+pub(in crate::policy) fn translations(
     pattern: &AddressPattern,
     syntax: AddressSyntax,
 ) -> Vec<(PatternSyntax, String)> {

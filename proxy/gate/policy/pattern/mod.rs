@@ -6,18 +6,15 @@
 //! several matching patterns applies.
 
 mod address;
-mod address_map;
-mod automaton;
-mod examples;
+pub(super) mod address_map;
 mod glob;
 mod map;
-mod spelling;
+pub(super) mod spelling;
 mod user;
 mod vhost;
 
 pub use address::AddressPattern;
 pub(crate) use address_map::{AddressMap, with_key};
-pub(crate) use examples::{example_addresses, example_names, example_vhosts};
 pub use glob::Glob;
 #[cfg(test)]
 pub(crate) use map::probes;

@@ -71,7 +71,7 @@ pub(super) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) {
 }
 
 /// Splits an address after `EXCHANGE/` or `SCHEME://`. Without a slash, the first part is empty.
-pub(super) fn split_key(address: &[u8]) -> (&[u8], &[u8]) {
+pub(in crate::policy) fn split_key(address: &[u8]) -> (&[u8], &[u8]) {
     let at = address
         .iter()
         .position(|&byte| byte == b'/')

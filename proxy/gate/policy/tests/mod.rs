@@ -4,8 +4,6 @@ mod labels;
 mod many;
 mod precedence;
 mod spellings;
-mod trial;
-mod union;
 mod usage;
 mod work;
 

@@ -1,0 +1,286 @@
+//! The limits that apply to one connection.
+
+use std::sync::Arc;
+
+use super::management::ManagementNodes;
+use super::size_rules::{ApplicableRules, SizeRules};
+use crate::policy::matcher::clients::{KnownClient, Labels, Reading};
+use crate::policy::matcher::rule_set::RuleId;
+use crate::policy::rules::subject::Both;
+use crate::policy::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
+
+/// The limits that apply to one connection.
+///
+/// This is small, because the rules stay in the policy: about 100 bytes, and 8 bytes for each scope of
+/// the client that has rules with an address.
+#[derive(Debug)]
+pub struct Limits {
+    /// The policy with the rules.
+    policy: Arc<Policy>,
+    /// How the addresses of the connection are interpreted.
+    syntax: AddressSyntax,
+    /// The limits that can apply to the client, for each direction.
+    applicable: Both<ApplicableRules>,
+    /// The same for the other names under which the broker may know the client.
+    others: Box<[Both<ApplicableRules>]>,
+    /// The labels under which the client is counted.
+    labels: Labels,
+    has_unverified_user: bool,
+    management_nodes: ManagementNodes,
+}
+
+impl Limits {
+    /// Finds the rules that apply to a client.
+    pub(in crate::policy) fn new(
+        policy: &Arc<Policy>,
+        who: &Identity<'_>,
+        syntax: AddressSyntax,
+    ) -> Self {
+        let client = policy.clients.know(policy.reading(who, syntax));
+        Self::of(policy, &client, syntax)
+    }
+
+    fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
+        Self {
+            policy: Arc::clone(policy),
+            syntax,
+            applicable: Both::new(|it| policy.sizes.get(it).applicable_to(client, syntax)),
+            others: Box::default(),
+            labels: client.labels(),
+            has_unverified_user: false,
+            management_nodes: ManagementNodes::OfAnyBroker,
+        }
+    }
+
+    /// Also applies the rules for other names under which the broker may know the client. For each
+    /// message, the smallest of the limits applies.
+    pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
+        let client = self.policy.clients.know(Reading::complete(*who));
+        let other = Self::of(&self.policy, &client, self.syntax).applicable;
+        let lower = |own: &mut ApplicableRules, other: &ApplicableRules| {
+            own.floor = own.floor.min(other.floor)
+        };
+        lower(&mut self.applicable.to_broker, &other.to_broker);
+        lower(&mut self.applicable.to_client, &other.to_client);
+        self.others = self.others.into_iter().chain([other]).collect();
+        self
+    }
+
+    pub(crate) fn with_unverified_user(self) -> Self {
+        Self {
+            has_unverified_user: true,
+            ..self
+        }
+    }
+
+    /// The same limits in front of RabbitMQ, which has only one management address.
+    pub(crate) fn for_rabbitmq(self) -> Self {
+        Self {
+            management_nodes: ManagementNodes::OfRabbitMq,
+            ..self
+        }
+    }
+
+    /// Whether a rule for the user name of the client can only lower its limits.
+    #[doc(hidden)]
+    pub fn has_unverified_user(&self) -> bool {
+        self.has_unverified_user
+    }
+
+    /// Whether a small message of this client could show that a further rule applies.
+    pub(super) fn may_reveal_rule(&self, direction: Direction) -> bool {
+        self.heeds_addresses(direction) && self.sizes(direction).usage.has_unapplied()
+    }
+
+    /// Judges a message of `size` bytes to or from `address`.
+    ///
+    /// This neither allocates memory nor locks anything. The address is looked up only if the message
+    /// is larger than the smallest limit of the client.
+    #[inline]
+    pub fn judge(&self, direction: Direction, address: &[u8], size: u64) -> Verdict<'_> {
+        if self.allow_anywhere(direction, size) {
+            return Verdict::Allowed;
+        }
+        self.weigh(self.measure(direction, address, size), size)
+    }
+
+    /// Whether a message of `size` bytes is within every limit that can apply to this client.
+    ///
+    /// This is enough for nearly all messages. [`Limits::judge`] decides about larger ones.
+    #[inline]
+    pub fn allow_anywhere(&self, direction: Direction, size: u64) -> bool {
+        size <= self.floor(direction)
+    }
+
+    /// The largest size that is allowed anywhere.
+    #[inline]
+    pub(crate) fn floor(&self, direction: Direction) -> u64 {
+        self.applicable.get(direction).floor
+    }
+
+    /// Whether the limit in this direction can depend on the address.
+    #[inline]
+    pub fn heeds_addresses(&self, direction: Direction) -> bool {
+        let heeds =
+            |applicable: &Both<ApplicableRules>| !applicable.get(direction).scopes.is_empty();
+        heeds(&self.applicable) || self.others.iter().any(heeds)
+    }
+
+    /// The limit for messages to or from `address`.
+    ///
+    /// For protocols in which many messages share an address. [`Limits::weigh`] then compares each
+    /// message with this limit.
+    pub fn limit(&self, direction: Direction, address: &[u8]) -> &Limit {
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.sizes(direction).limit(rule))
+    }
+
+    /// The same, and records that the rule has applied.
+    pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.applied(direction, rule))
+    }
+
+    /// The limit of a management address, if it replaces the limit of a rule.
+    #[inline]
+    pub(in crate::policy) fn management(
+        &self,
+        direction: Direction,
+        rule: Option<RuleId>,
+        address: &[u8],
+    ) -> Option<&Limit> {
+        if self.syntax != AddressSyntax::Node || !self.management_nodes.contain(address) {
+            return None;
+        }
+        let (sizes, least) = (self.sizes(direction), self.policy.management.as_ref()?);
+        let is_kept = sizes.names_management(rule) || sizes.limit(rule).allows(least.size.0);
+        (!is_kept).then_some(least)
+    }
+
+    /// Judges a message to a client by the first rule for its address or for its queue.
+    pub(crate) fn judge_delivery(&self, address: &[u8], queue: &[u8], size: u64) -> Verdict<'_> {
+        let rule = self.rule(Direction::ToClient, &[address, queue]);
+        self.weigh(self.measured(Direction::ToClient, rule, size), size)
+    }
+
+    /// The limit by which [`Limits::judge_delivery`] judges.
+    pub(crate) fn limit_of_delivery(&self, address: &[u8], queue: &[u8]) -> &Limit {
+        let rule = self.rule(Direction::ToClient, &[address, queue]);
+        self.sizes(Direction::ToClient).limit(rule)
+    }
+
+    /// The limit of a message. Its rule records the size, if that is within the limit.
+    #[doc(hidden)]
+    pub fn measure(&self, direction: Direction, address: &[u8], size: u64) -> &Limit {
+        let rule = self.rule(direction, &[address]);
+        self.management(direction, rule, address)
+            .unwrap_or_else(|| self.measured(direction, rule, size))
+    }
+
+    fn measured(&self, direction: Direction, rule: Option<RuleId>, size: u64) -> &Limit {
+        let limit = self.applied(direction, rule);
+        if limit.allows(size) {
+            self.sizes(direction).usage.mark_passed(rule, size);
+        }
+        limit
+    }
+
+    /// How the addresses of the connection are interpreted.
+    #[doc(hidden)]
+    pub fn syntax(&self) -> AddressSyntax {
+        self.syntax
+    }
+
+    fn applied(&self, direction: Direction, rule: Option<RuleId>) -> &Limit {
+        let sizes = self.sizes(direction);
+        sizes.usage.mark_applied(rule);
+        sizes.limit(rule)
+    }
+
+    /// The rule for a message with these addresses; `None` for the default.
+    pub(in crate::policy) fn rule(
+        &self,
+        direction: Direction,
+        addresses: &[&[u8]],
+    ) -> Option<RuleId> {
+        let ceiling = |rule: &Option<RuleId>| self.sizes(direction).limit(*rule).ceiling();
+        let (own, others) = self.rules(direction, addresses);
+        others.fold(own, |least, other| {
+            std::cmp::min_by_key(least, Some(other), ceiling)
+        })
+    }
+
+    /// The rule for the client's own names, and the rules for its other names.
+    pub(in crate::policy) fn rules(
+        &self,
+        direction: Direction,
+        addresses: &[&[u8]],
+    ) -> (Option<RuleId>, impl Iterator<Item = RuleId>) {
+        let sizes = self.sizes(direction);
+        let decide = move |applicable: &Both<ApplicableRules>| {
+            sizes.decide(applicable.get(direction), addresses, self.syntax)
+        };
+        (
+            decide(&self.applicable),
+            self.others.iter().filter_map(decide),
+        )
+    }
+
+    /// Judges a message of `size` bytes by a limit from [`Limits::limit`].
+    #[inline]
+    pub fn weigh<'a>(&self, limit: &'a Limit, size: u64) -> Verdict<'a> {
+        match self.policy.mode() {
+            _ if limit.allows(size) => Verdict::Allowed,
+            Mode::Enforce => Verdict::Denied(limit),
+            Mode::DryRun => Verdict::WouldDeny(limit),
+        }
+    }
+
+    /// The largest limit that can apply to this client. It can be advertised before an address is
+    /// known. No limit counts as the largest.
+    ///
+    /// The limits that actually apply may all be smaller, if there is a rule for every address.
+    pub fn largest(&self, direction: Direction) -> &Limit {
+        self.sizes(direction)
+            .largest(self.applicable.get(direction), self.syntax)
+    }
+
+    /// The virtual host under which this client is counted: one of [`Policy::vhost_labels`].
+    pub fn vhost_label(&self) -> &str {
+        self.policy.clients.vhost_text(self.labels).unwrap_or(OTHER)
+    }
+
+    /// The group under which this client is counted: one of [`Policy::group_labels`].
+    pub fn group_label(&self) -> &str {
+        self.group().unwrap_or(OTHER)
+    }
+
+    /// The group of this client. If there are several, this is the first in the order of precedence.
+    pub fn group(&self) -> Option<&str> {
+        self.policy.clients.group_text(self.labels)
+    }
+
+    /// The policy that contains these limits.
+    pub fn policy(&self) -> &Arc<Policy> {
+        &self.policy
+    }
+
+    /// The number of scopes that a verdict searches, for tests.
+    #[cfg(test)]
+    pub(in crate::policy) fn scope_count(&self) -> usize {
+        Direction::ALL
+            .iter()
+            .map(|&direction| self.applicable.get(direction).scopes.len())
+            .sum()
+    }
+
+    #[inline]
+    fn sizes(&self, direction: Direction) -> &SizeRules {
+        self.policy.sizes.get(direction)
+    }
+}
+
+/// The label for clients that match no configured pattern.
+pub(in crate::policy) const OTHER: &str = "other";

@@ -1,0 +1,126 @@
+//! The one matcher: a list of rules of any kind, compiled so that the first one for a message is found quickly.
+//!
+//! A rule is a set of selectors and a value, such as a size, a rate or an action. The matcher looks only at the
+//! selectors, so all kinds of rules match the same clients in the same order of precedence.
+//!
+//! ```text
+//! names of a client --clients--> its vhost and groups --scopes--> its scopes --table--> RuleId --> value
+//! ```
+
+use std::sync::Arc;
+
+use super::clients::{Clients, KnownClient, Reading};
+use super::scopes::{ScopeId, Scopes};
+use super::table::RuleTable;
+use crate::policy::rules::rule::AnyRule;
+use crate::policy::{AddressSyntax, Group};
+
+/// A rule among the rules of its kind. Ids ascend in the order of the command line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RuleId(u32);
+
+impl RuleId {
+    /// The id of the rule with this index in its list.
+    pub fn at(index: usize) -> Self {
+        Self(u32::try_from(index).expect("fewer rules than bytes in a limits file"))
+    }
+
+    /// The index of the rule in its list.
+    #[inline]
+    pub fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+/// The items of a list of rules, each with its id.
+pub(in crate::policy) fn with_ids<R>(rules: &[R]) -> impl Iterator<Item = (RuleId, &R)> {
+    (0..).map(RuleId).zip(rules)
+}
+
+/// The rules of one kind, each with a value of type `V`.
+#[derive(Debug)]
+pub(in crate::policy) struct RuleSet<V> {
+    /// By id.
+    values: Arc<[V]>,
+    clients: Arc<Clients>,
+    scopes: Scopes,
+    /// For connections with names as addresses.
+    names: RuleTable,
+    /// For connections with topics as addresses.
+    topics: RuleTable,
+}
+
+impl<V> RuleSet<V> {
+    /// Compiles rules, and keeps the `value` of each. `clients` must know their groups and vhosts.
+    pub(in crate::policy) fn new<R: AnyRule>(
+        rules: &[R],
+        clients: Arc<Clients>,
+        value: impl Fn(&R) -> V,
+    ) -> Self {
+        let (scopes, scoped) = Scopes::new(rules, &clients);
+        Self {
+            values: rules.iter().map(value).collect(),
+            names: RuleTable::new(&scoped, AddressSyntax::Name),
+            topics: RuleTable::new(&scoped, AddressSyntax::Topic),
+            clients,
+            scopes,
+        }
+    }
+
+    /// The values of all rules, by id.
+    pub(in crate::policy) fn values(&self) -> &Arc<[V]> {
+        &self.values
+    }
+
+    #[inline]
+    pub(in crate::policy) fn value(&self, id: RuleId) -> &V {
+        self.values.get(id.index()).expect("an id of this set")
+    }
+
+    pub(in crate::policy) fn clients(&self) -> &Clients {
+        &self.clients
+    }
+
+    /// The scopes that a client is in.
+    pub(in crate::policy) fn scopes_of(&self, client: &KnownClient<'_>) -> Vec<ScopeId> {
+        self.scopes.of(client)
+    }
+
+    #[inline]
+    pub(in crate::policy) fn table(&self, syntax: AddressSyntax) -> &RuleTable {
+        match syntax {
+            AddressSyntax::Name | AddressSyntax::Node => &self.names,
+            AddressSyntax::Topic => &self.topics,
+        }
+    }
+
+    /// The first rule for a client, of those without an address.
+    pub(in crate::policy) fn first_for(&self, reading: Reading<'_>) -> Option<RuleId> {
+        let scopes = self.scopes_of(&self.clients.know(reading));
+        self.names.rule(self.names.first_everywhere(&scopes))
+    }
+
+    /// The first rule for a single message.
+    pub(in crate::policy) fn first(
+        &self,
+        client: &KnownClient<'_>,
+        address: &[u8],
+        syntax: AddressSyntax,
+    ) -> Option<RuleId> {
+        let (table, scopes) = (self.table(syntax), self.scopes_of(client));
+        let by_address = table.first_by_address(&scopes, address, syntax);
+        table.rule(table.first_everywhere(&scopes).min(by_address))
+    }
+
+    /// The most scopes and patterns that one search looks at.
+    pub(in crate::policy) fn cost(&self, syntax: AddressSyntax) -> usize {
+        self.clients.cost() + self.scopes.cost() + self.table(syntax).cost()
+    }
+}
+
+impl<R: AnyRule + Clone> RuleSet<R> {
+    /// Compiles rules that are their own values.
+    pub(in crate::policy) fn of(rules: &[R], groups: &[Group]) -> Self {
+        Self::new(rules, Arc::new(Clients::new(rules, groups)), R::clone)
+    }
+}
