@@ -83,14 +83,8 @@ async fn gathered_bytes_that_the_socket_has_not_taken_are_lost_in_a_cut() {
 #[tokio::test(start_paused = true)]
 async fn the_input_of_an_evicted_connection_is_lost() {
     let (setting, (memory, gauge)) = (Setting::default(), TestGauge::memory());
-    let mut bench = setting.join(Arc::new(RelayContext {
-        client_counts: Arc::new(ClientCounts::within(memory)),
-        ..Arc::into_inner(setting.shared()).unwrap()
-    }));
-    bench.client.write_all(CONNECT_V5).await.unwrap();
-    let mut broker = bench.broker.recv().await.unwrap();
-    expect(&mut broker, CONNECT_V5).await;
-    broker.write_all(CONNACK_V5).await.unwrap();
+    let bench = setting.join(with_memory(setting.shared(), memory));
+    let (mut bench, _broker) = bench.connected(CONNECT_V5, CONNACK_V5).await;
 
     let written = fill(&mut bench.client, SMALL, LIMIT).await;
     gauge.set(percent(96));

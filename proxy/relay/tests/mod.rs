@@ -28,7 +28,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use self::relay::relay;
+use self::relay::{dial_once, spawn_relay};
 use self::simulation::TestStream;
 use super::buffers::LARGE;
 use super::*;
@@ -125,21 +125,18 @@ impl Setting {
     fn join(self, shared: Arc<RelayContext>) -> Bench {
         let (client, near_client) = duplex(self.pipe);
         let (brokers, broker) = tokio::sync::mpsc::unbounded_channel();
-        let relay = tokio::spawn({
-            let shared = Arc::clone(&shared);
+        let start = Instant::now();
+        let relay = spawn_relay(&shared, TestStream::new(near_client), move || {
+            let brokers = brokers.clone();
             async move {
-                let start = Instant::now();
-                let dial = || async {
-                    sleep(self.dial_takes).await;
-                    if start.elapsed() < self.broker_up_after {
-                        let error = io::Error::from(io::ErrorKind::ConnectionRefused);
-                        return Err(ConnectError::Refused(error));
-                    }
-                    let (broker, near_broker) = duplex(self.pipe);
-                    brokers.send(broker).expect("the bench exists");
-                    Ok(TestStream::new(near_broker))
-                };
-                relay(&shared, TestStream::new(near_client), dial).await;
+                sleep(self.dial_takes).await;
+                if start.elapsed() < self.broker_up_after {
+                    let error = io::Error::from(io::ErrorKind::ConnectionRefused);
+                    return Err(ConnectError::Refused(error));
+                }
+                let (broker, near_broker) = duplex(self.pipe);
+                brokers.send(broker).expect("the bench exists");
+                Ok(TestStream::new(near_broker))
             }
         });
         Bench {
@@ -152,17 +149,18 @@ impl Setting {
 
     /// A relay whose client the broker has accepted.
     async fn connected(self, connect: &[u8], connack: &[u8]) -> (Bench, DuplexStream) {
-        let mut bench = self.start();
-        bench.client.write_all(connect).await.unwrap();
-        let mut broker = bench.broker.recv().await.unwrap();
-        expect(&mut broker, connect).await;
-        broker.write_all(connack).await.unwrap();
-        expect(&mut bench.client, connack).await;
-        (bench, broker)
+        self.start().connected(connect, connack).await
     }
 }
 
 impl Bench {
+    /// Lets the broker accept the client, and returns the broker's end too.
+    async fn connected(mut self, connect: &[u8], connack: &[u8]) -> (Self, DuplexStream) {
+        let broker = async { self.broker.recv().await.unwrap() };
+        let broker = log_in(&mut self.client, broker, connect, connack).await;
+        (self, broker)
+    }
+
     /// Waits for the relay to end, and returns how long that took.
     async fn ended(self) -> Duration {
         let before = Instant::now();
@@ -174,6 +172,32 @@ impl Bench {
     fn has_closed(&self, side: &str, reason: &str) -> bool {
         has_closed(&self.shared, "mqtt", side, reason)
     }
+}
+
+/// The same context within this memory.
+fn with_memory(shared: Arc<RelayContext>, memory: Memory) -> Arc<RelayContext> {
+    Arc::new(RelayContext {
+        client_counts: Arc::new(ClientCounts::within(memory)),
+        ..Arc::into_inner(shared).unwrap()
+    })
+}
+
+/// Plays the handshake of MQTT through a relay, and returns the broker's end. `broker` is awaited after the CONNECT,
+/// because the relay dials only then.
+async fn log_in<B: AsyncRead + AsyncWrite + Unpin>(
+    client: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    broker: impl Future<Output = B>,
+    connect: &[u8],
+    connack: &[u8],
+) -> B {
+    client.write_all(connect).await.unwrap();
+    client.flush().await.unwrap();
+    let mut broker = broker.await;
+    expect(&mut broker, connect).await;
+    broker.write_all(connack).await.unwrap();
+    broker.flush().await.unwrap();
+    expect(client, connack).await;
+    broker
 }
 
 /// Whether the metrics contain one closed connection with these labels.

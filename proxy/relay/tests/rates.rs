@@ -24,23 +24,11 @@ fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<
     shared
 }
 
-fn with_budget(shared: Arc<RelayContext>, budget: usize) -> Arc<RelayContext> {
-    Arc::new(RelayContext {
-        client_counts: Arc::new(ClientCounts::within(Memory::unlimited(Some(budget)))),
-        ..Arc::into_inner(shared).unwrap()
-    })
-}
-
 /// A client with a Keep Alive of 60 s, and the end of its broker.
 pub(super) async fn tenant(shared: &Arc<RelayContext>) -> (Bench, DuplexStream) {
     let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
-    let mut bench = Setting::default().join(Arc::clone(shared));
-    bench.client.write_all(connect).await.unwrap();
-    let mut broker = bench.broker.recv().await.unwrap();
-    expect(&mut broker, connect).await;
-    broker.write_all(CONNACK_V311).await.unwrap();
-    expect(&mut bench.client, CONNACK_V311).await;
-    (bench, broker)
+    let bench = Setting::default().join(Arc::clone(shared));
+    bench.connected(connect, CONNACK_V311).await
 }
 
 /// The whole seconds that a new client needs for its login, and for its first message.
@@ -85,7 +73,7 @@ async fn ten_connections_share_one_rate_evenly() {
 #[tokio::test(start_paused = true)]
 async fn both_sides_get_signs_of_life_when_the_read_ahead_is_full() {
     let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
-    let shared = with_budget(shared, 2 << 20);
+    let shared = with_memory(shared, Memory::unlimited(Some(2 << 20)));
     let (bench, mut broker) = tenant(&shared).await;
     let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
     tokio::spawn(async move { to_relay.write_all(&large().repeat(4_000)).await });
@@ -153,7 +141,7 @@ async fn a_backlog_is_lost_when_its_broker_has_closed() {
 #[tokio::test(start_paused = true)]
 async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
     let shared = with_rate(QuotaKind::Messages, 20, SECOND, Mode::Enforce);
-    let shared = with_budget(shared, 1 << 20);
+    let shared = with_memory(shared, Memory::unlimited(Some(1 << 20)));
     let (mut bench, mut broker) = tenant(&shared).await;
     tokio::spawn(async move { rest(&mut broker).await });
     let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
@@ -175,7 +163,7 @@ async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
 #[tokio::test(start_paused = true)]
 async fn a_message_that_a_full_read_ahead_cuts_off_only_holds_logins() {
     let shared = with_rate(QuotaKind::Bytes, 1_000, SECOND, Mode::Enforce);
-    let shared = with_budget(shared, 0);
+    let shared = with_memory(shared, Memory::unlimited(Some(0)));
     let (mut bench, mut broker) = tenant(&shared).await;
     let input = [&large()[..], b"\x30\x80\x80\x7F\0\x01t", &[0; 80_000]].concat();
     tokio::spawn(async move { bench.client.write_all(&input).await });

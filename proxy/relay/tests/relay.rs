@@ -1,9 +1,11 @@
 //! Runs one connection over any sockets, as [`super::super::serve`] does over TCP.
 
+use std::future::{Ready, ready};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use gate::protocols::Opening;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::relay::handshake::Handshake;
@@ -11,6 +13,30 @@ use crate::relay::start::start_relay;
 use crate::relay::{BrokerConnection, RelayContext, dial_again, establish, run_relay};
 use crate::transport::Socket;
 use crate::upstream::ConnectError;
+
+/// Starts a [`relay`] as a task.
+pub(super) fn spawn_relay<S, D>(
+    shared: &Arc<RelayContext>,
+    client: S,
+    dial: impl Fn() -> D + Send + Sync + 'static,
+) -> JoinHandle<()>
+where
+    S: Socket + Send + 'static,
+    S::Pipe: Send,
+    D: Future<Output = Result<S, ConnectError>> + Send + 'static,
+{
+    let shared = Arc::clone(shared);
+    tokio::spawn(async move { relay(&shared, client, dial).await })
+}
+
+/// A `dial` that returns a prepared connection.
+pub(super) fn dial_once<S>(broker: S) -> impl Fn() -> Ready<Result<S, ConnectError>> {
+    let broker = Mutex::new(Some(broker));
+    move || {
+        let broker = broker.lock().unwrap().take();
+        ready(Ok(broker.expect("one connection is needed")))
+    }
+}
 
 /// Relays between a client that has just connected and the broker that `dial` connects to.
 pub(super) async fn relay<S, D>(shared: &Arc<RelayContext>, client: S, dial: impl Fn() -> D + Send)

@@ -18,20 +18,11 @@ struct RelaySockets {
 impl RelaySockets {
     async fn connected() -> Self {
         let (mut client, near_client) = pair().await;
-        let (mut broker, near_broker) = pair().await;
+        let (broker, near_broker) = pair().await;
         let shared = Setting::default().shared();
-        tokio::spawn(async move {
-            let near_broker = std::sync::Mutex::new(Some(SocketStream::Plain(near_broker)));
-            let dial = || {
-                let broker = near_broker.lock().unwrap().take();
-                std::future::ready(Ok(broker.expect("one connection is needed")))
-            };
-            relay(&shared, SocketStream::Plain(near_client), dial).await;
-        });
-        client.write_all(CONNECT_V311).await.unwrap();
-        hears(&mut broker, CONNECT_V311).await;
-        broker.write_all(CONNACK_V311).await.unwrap();
-        hears(&mut client, CONNACK_V311).await;
+        let dial = dial_once(SocketStream::Plain(near_broker));
+        spawn_relay(&shared, SocketStream::Plain(near_client), dial);
+        let broker = log_in(&mut client, async { broker }, CONNECT_V311, CONNACK_V311).await;
         Self { client, broker }
     }
 }
@@ -43,12 +34,6 @@ async fn pair() -> (TcpStream, TcpStream) {
     let (near, _) = listener.accept().await.unwrap();
     near.set_nodelay(true).unwrap();
     (far.unwrap(), near)
-}
-
-async fn hears(from: &mut TcpStream, bytes: &[u8]) {
-    let mut seen = vec![0; bytes.len()];
-    from.read_exact(&mut seen).await.unwrap();
-    assert_eq!(seen, bytes);
 }
 
 /// A PUBLISH of QoS 0 to "t". Each byte of its payload differs from the next one.
@@ -118,7 +103,7 @@ async fn large_payloads_arrive_unchanged_and_are_mostly_spliced() {
         let share = (moved() - before) as f64 / bytes.len() as f64;
         assert!(share > 0.5, "{share} of all, in pieces of {piece}");
         sockets.client.write_all(&[0xE0, 0]).await.unwrap();
-        hears(&mut sockets.broker, &[0xE0, 0]).await;
+        expect(&mut sockets.broker, &[0xE0, 0]).await;
         assert_eq!(lent(), 0, "no pipe is held while nothing is under way");
     }
 }
@@ -153,6 +138,6 @@ async fn a_pipe_with_unread_bytes_is_closed() {
             poll_fn(|cx| pipe.poll_empty(cx, &sink)).await.unwrap();
         }
     }
-    hears(&mut receiver, b"b").await;
+    expect(&mut receiver, b"b").await;
     assert_eq!(lent(), 0);
 }

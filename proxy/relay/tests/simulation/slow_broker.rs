@@ -47,11 +47,8 @@ async fn all_arrives(messages: &[u8], cause: Cause, pause: Duration) {
     .shared();
     let (mut client, near_client) = duplex(4 * LIMIT);
     let [near_broker, mut broker] = SimSocket::pair([10_000, messages.len() / READS]);
-    let dial = || async {
-        let socket = Box::new(near_broker.clone());
-        Ok(TestStream::over(socket, near_broker.clone(), None))
-    };
-    let relaying = relay(&shared, TestStream::new(near_client), dial);
+    let to_broker = TestStream::over(Box::new(near_broker.clone()), near_broker.clone(), None);
+    let relay = spawn_relay(&shared, TestStream::new(near_client), dial_once(to_broker));
 
     let peers = async {
         client.write_all(CONNECT_V5).await.unwrap();
@@ -82,7 +79,10 @@ async fn all_arrives(messages: &[u8], cause: Cause, pause: Duration) {
         }
         assert_eq!(received, [CONNECT_V5, messages].concat());
     };
-    let both = timeout(20 * LINGER, async { tokio::join!(relaying, peers) });
+    let both = timeout(20 * LINGER, async {
+        peers.await;
+        relay.await.unwrap();
+    });
     both.await.expect("the connection ends after its last byte");
 }
 

@@ -35,9 +35,20 @@ impl TlsBench {
         let shared = setting.shared();
         let (client, near_client) = duplex(setting.pipe);
         let (sender, brokers) = unbounded_channel();
-        let relay = tokio::spawn(serve(setting, Arc::clone(&shared), near_client, sender));
+        let acceptor = TlsAcceptor::from(Arc::clone(&CONFIGS.server));
+        let (client, near_client) = tokio::join!(connect(client), acceptor.accept(near_client));
+        let near_client = TestStream::new(TlsSocket::server(near_client.unwrap()));
+        let relay = spawn_relay(&shared, near_client, move || {
+            let (broker, near_broker) = duplex(setting.pipe);
+            sender.send(broker).expect("the bench exists");
+            async {
+                Ok(TestStream::new(TlsSocket::client(
+                    connect(near_broker).await,
+                )))
+            }
+        });
         Self {
-            client: connect(client).await,
+            client,
             brokers,
             relay,
             shared,
@@ -47,19 +58,9 @@ impl TlsBench {
     /// A relay whose client the broker has accepted.
     async fn connected(setting: Setting) -> (Self, BrokerEnd) {
         let mut bench = Self::start(setting).await;
-        write_all_flushed(&mut bench.client, CONNECT_V5).await;
-        let mut broker = bench.accept().await;
-        expect_bytes(&mut broker, CONNECT_V5).await;
-        write_all_flushed(&mut broker, CONNACK_V5).await;
-        expect_bytes(&mut bench.client, CONNACK_V5).await;
+        let broker = accept(&mut bench.brokers);
+        let broker = log_in(&mut bench.client, broker, CONNECT_V5, CONNACK_V5).await;
         (bench, broker)
-    }
-
-    /// The broker's end of the next connection.
-    async fn accept(&mut self) -> BrokerEnd {
-        let broker = self.brokers.recv().await.unwrap();
-        let acceptor = TlsAcceptor::from(Arc::clone(&CONFIGS.server));
-        acceptor.accept(broker).await.unwrap()
     }
 
     fn counts(&self, text: &str) -> bool {
@@ -67,22 +68,11 @@ impl TlsBench {
     }
 }
 
-/// Relays for one TLS client.
-async fn serve(
-    setting: Setting,
-    shared: Arc<RelayContext>,
-    client: DuplexStream,
-    brokers: tokio::sync::mpsc::UnboundedSender<DuplexStream>,
-) {
+/// The broker's end of the next connection.
+async fn accept(brokers: &mut UnboundedReceiver<DuplexStream>) -> BrokerEnd {
+    let broker = brokers.recv().await.unwrap();
     let acceptor = TlsAcceptor::from(Arc::clone(&CONFIGS.server));
-    let client = TestStream::new(TlsSocket::server(acceptor.accept(client).await.unwrap()));
-    let dial = || async {
-        let (broker, near_broker) = duplex(setting.pipe);
-        brokers.send(broker).expect("the bench exists");
-        let broker = TlsSocket::client(connect(near_broker).await);
-        Ok(TestStream::new(broker))
-    };
-    relay(&shared, client, dial).await;
+    acceptor.accept(broker).await.unwrap()
 }
 
 async fn connect(stream: DuplexStream) -> ClientEnd {
