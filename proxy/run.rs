@@ -183,7 +183,11 @@ impl Sidecar {
         );
         if let Some(limit) = self.memory_limit {
             let counts = Arc::clone(&shared.client_counts);
-            spawn(shared, limit.follow(counts, Arc::clone(&shared.metrics)));
+            let (memory, metrics) = (Arc::clone(counts.memory()), Arc::clone(&shared.metrics));
+            spawn(
+                shared,
+                limit.follow(memory, move || counts.connected(), metrics),
+            );
         }
         let routes = sockets
             .iter()

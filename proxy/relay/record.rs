@@ -192,7 +192,13 @@ impl ConnectionRecord {
         };
         let served = self.metrics.brokers().served(&leg.broker);
         if let Some(mismatch) = mismatch.after_serving(&served, protocol) {
-            self.incident(Incident::Mismatch(leg, mismatch), Some(gate));
+            let incident = Incident::Mismatch {
+                broker: &leg.broker,
+                looks_like: mismatch.looks_like(),
+                error: mismatch.error(),
+                hint: &leg.hint(mismatch),
+            };
+            self.incident(incident, Some(gate));
         }
         self.answer = BrokerAnswer::Missing;
     }

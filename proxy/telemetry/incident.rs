@@ -9,7 +9,6 @@ use gate::{Side, VerdictKind};
 use super::Metrics;
 use super::log::in_json;
 use super::report::{ConnectionFields, bounded, connection_line};
-use crate::upstream::{BrokerLeg, Mismatch};
 
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +26,13 @@ pub(crate) enum Incident<'a> {
     /// The connection was stalled, and memory was short.
     Evicted,
     /// The broker has not answered in the client's protocol.
-    Mismatch(&'a BrokerLeg, Mismatch),
+    Mismatch {
+        broker: &'a str,
+        /// The protocol in which it has answered instead.
+        looks_like: Option<&'static str>,
+        error: &'a str,
+        hint: &'a str,
+    },
     /// A WebSocket client of a listener without WebSocket is forwarded as an unknown protocol.
     UncheckedWebSocket,
 }
@@ -85,10 +90,13 @@ impl Incident<'_> {
                 connection_line!(warn, fields, ceiling = name, limit, "{kind}");
                 (kind, name.to_owned())
             }
-            Self::Mismatch(leg, mismatch) => {
-                let (kind, broker, hint) =
-                    ("broker handshake failed", &leg.broker, leg.hint(mismatch));
-                let (error, looks_like) = (mismatch.error(), mismatch.looks_like());
+            Self::Mismatch {
+                broker,
+                looks_like,
+                error,
+                hint,
+            } => {
+                let kind = "broker handshake failed";
                 connection_line!(warn, fields, broker, looks_like, error, hint, "{kind}");
                 (kind, format!("{broker}: {hint}"))
             }

@@ -8,8 +8,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
 use super::Metrics;
-use crate::memory::{CgroupLimit, ClientCost, Container, Gauge, Pressure, Room};
-use crate::relay::ClientCounts;
+use crate::memory::{CgroupLimit, ClientCost, Container, Gauge, Memory, Pressure, Room};
 
 /// The memory limit as the operator knows it.
 #[derive(Debug)]
@@ -41,7 +40,12 @@ impl MemoryLimit {
     }
 
     /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
-    pub(crate) async fn follow(self, counts: Arc<ClientCounts>, metrics: Arc<Metrics>) {
+    pub(crate) async fn follow(
+        self,
+        memory: Arc<Memory>,
+        connected: impl Fn() -> usize,
+        metrics: Arc<Metrics>,
+    ) {
         let mut logged = Logged {
             level: ShortageLevel::None,
             at: Instant::now(),
@@ -50,14 +54,17 @@ impl MemoryLimit {
         loop {
             let limit = self.container.read_limit();
             let bytes = limit.map(|it| it.bytes);
-            if counts.memory().set_limit(bytes) {
+            if memory.set_limit(bytes) {
                 // A lower limit may have begun an emergency, during which this task is not continued.
                 yield_now().await;
                 let file = limit.map(|it| field::display(it.file.display()));
                 info!(limit = bytes, file, "memory limit changed");
             }
-            match limit.zip(counts.room()) {
-                Some((limit, room)) => self.report(limit, room, &counts, &metrics, &mut logged),
+            let clients = connected();
+            match limit.zip(memory.room(clients)) {
+                Some((limit, room)) => {
+                    self.report(limit, room, &memory, clients, &metrics, &mut logged)
+                }
                 None => {
                     metrics.set_memory(ShortageLevel::None as u8, 0);
                     metrics
@@ -102,11 +109,11 @@ impl MemoryLimit {
         &self,
         limit: CgroupLimit<'_>,
         room: Room,
-        counts: &ClientCounts,
+        memory: &Memory,
+        clients: usize,
         metrics: &Metrics,
         logged: &mut Logged,
     ) {
-        let memory = counts.memory();
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
@@ -126,7 +133,7 @@ impl MemoryLimit {
             if level == ShortageLevel::None {
                 info!(used_bytes, limit, "memory sufficient");
             } else {
-                let (level, clients, hint) = (level as u8, counts.connected(), hint());
+                let (level, hint) = (level as u8, hint());
                 warn!(
                     level,
                     used_bytes, clients, fitting_clients, limit, hint, "{SHORT}"

@@ -22,7 +22,7 @@ use rustix::io::Errno;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 
-pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES, Mismatch};
+pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
 
