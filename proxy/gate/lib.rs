@@ -18,7 +18,7 @@ mod walk;
 pub mod internal {
     pub use crate::contract::missed_answer::MissedAnswer;
     pub use crate::contract::notice::{Notice, Remedy};
-    pub use crate::contract::recorder::{JudgedMessage, Observer, Recorder};
+    pub use crate::contract::recorder::{Observer, Recorder};
     pub use crate::policy::internal::*;
 }
 

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use super::Side;
+use crate::policy::rules::limit::VerdictKind;
 use crate::policy::{Action, Direction};
 
 /// Counts and reports of one turn.
@@ -111,31 +112,6 @@ impl Meter {
 const MAX_SMALL_REPORTS: usize = 32;
 /// The most bytes of an address that a [`LargeMessage`] has.
 const LONGEST_ADDRESS: usize = 1024;
-
-/// The verdict on a message: the label of `sizegate_messages_total`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum VerdictKind {
-    /// Within its limit.
-    Allowed,
-    /// Over its limit and refused.
-    Denied,
-    /// Over its limit but forwarded, because this is a dry run.
-    WouldDeny,
-}
-
-impl VerdictKind {
-    /// Every verdict, so that the metrics start at zero.
-    pub const ALL: [Self; 3] = [Self::Allowed, Self::Denied, Self::WouldDeny];
-
-    /// The name in metrics and logs.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Allowed => "allowed",
-            Self::Denied => "denied",
-            Self::WouldDeny => "would-deny",
-        }
-    }
-}
 
 /// A metric that only one protocol has, in the list of its [`Protocol`](crate::protocols::Protocol).
 #[derive(Debug)]

@@ -27,7 +27,7 @@ pub use deprecated::set_note_scope;
 pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{
     Histogram, LargeMessage, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal,
-    Report, VerdictKind,
+    Report,
 };
 #[doc(hidden)]
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
@@ -37,6 +37,7 @@ pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 
 use self::missed_answer::MissedAnswer;
 use self::notice::{Notice, Remedy};
+pub use crate::policy::rules::limit::VerdictKind;
 pub use crate::policy::{Direction, Identity, Limits};
 
 /// Decides on each byte between the two sides of one connection.

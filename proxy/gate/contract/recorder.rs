@@ -7,7 +7,7 @@
 use std::ops::{Deref, DerefMut};
 
 use super::{Direction, Limits, Meter, Refusal, Report, VerdictKind};
-use crate::policy::internal::SetBy;
+use crate::policy::internal::JudgedMessage;
 use crate::policy::{ByteSize, Limit};
 
 /// Where a gate records the events of a step.
@@ -21,25 +21,6 @@ pub struct Recorder<'a> {
 pub trait Observer {
     /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64;
-}
-
-/// A message and the gate's verdict on it.
-#[derive(Clone, Copy, Debug)]
-pub struct JudgedMessage<'a> {
-    /// Its direction.
-    pub direction: Direction,
-    /// Its size in bytes.
-    pub size: u64,
-    /// Its address; empty if it has none.
-    pub address: &'a [u8],
-    /// The id of the rule that has set its limit, in the policy of `limits`.
-    pub set_by: SetBy,
-    /// The verdict.
-    pub verdict: VerdictKind,
-    /// The limit that the gate has applied.
-    pub limit: &'a Limit,
-    /// All limits of its client.
-    pub limits: &'a Limits,
 }
 
 impl<'a> Recorder<'a> {

@@ -5,7 +5,6 @@
 
 use super::{Breach, Guard};
 use crate::contract::{Meter, Phase, Report, Side, VerdictKind};
-use crate::walk::Halt;
 
 /// The handshake of a connection.
 #[derive(Debug, Default)]
@@ -29,6 +28,14 @@ enum AdmissionState {
     Claimed,
     Ended,
     Accepted,
+}
+
+/// Why a frame may not be forwarded during the handshake.
+#[derive(Debug)]
+pub(crate) enum Unadmitted {
+    /// It has to wait until the broker has accepted the client.
+    Wait,
+    Breach(Breach),
 }
 
 impl Admission {
@@ -71,16 +78,17 @@ impl Guard {
 
     /// Checks whether a frame may be forwarded before the broker has accepted the client.
     #[inline]
-    pub(crate) fn admit<T, F>(&self, from: Side, len: usize) -> Result<(), Halt<T, F>> {
+    pub(crate) fn admit(&self, from: Side, len: usize) -> Result<(), Unadmitted> {
         if !self.is_unaccepted(from) {
             return Ok(());
         }
         let total = self.admission.passed.saturating_add(len);
         if total > self.ceiling() && self.limits.is_some() {
-            return Err(Halt::Wait);
+            return Err(Unadmitted::Wait);
         }
         // The broker waits for the rest of the client's names, so waiting for the broker would never end.
-        Ok(self.check_control(from, total, self.ceiling())?)
+        self.check_control(from, total, self.ceiling())
+            .map_err(Unadmitted::Breach)
     }
 
     /// Counts a forwarded frame.

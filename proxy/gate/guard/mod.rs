@@ -24,7 +24,7 @@ mod token;
 use std::sync::Arc;
 
 use self::admission::Admission;
-pub(crate) use self::admission::observe_control;
+pub(crate) use self::admission::{Unadmitted, observe_control};
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
 pub(crate) use self::keep_alive::KeepAlive;

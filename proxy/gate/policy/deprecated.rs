@@ -9,12 +9,12 @@ use std::sync::Arc;
 use super::decide::client_rules::ClientRule;
 use super::matcher::clients::Reading;
 use super::matcher::rule_set::{RuleSet, with_ids};
+use super::rules::limit::VerdictKind;
 use super::rules::rule::AnyRule;
 use super::{
     AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Mode, OnOversize, Policy,
     PolicySpec, Quota, QuotaKind, Quotas, Rule, Selector, internal,
 };
-use crate::contract::VerdictKind;
 
 /// Rules of another kind as size limits, and the policy compiled from them.
 pub(super) type AsSizes = (PolicySpec, Arc<Policy>);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
 pub use super::decide::quota::Share;
-pub use super::decide::usage::{SetBy, count_message, may_reveal_rule};
+pub use super::decide::usage::{JudgedMessage, SetBy, count_message, may_reveal_rule};
 pub use super::inspect::explain::{Choice, Relevance, explain_action, explain_quotas};
 pub use super::inspect::mistakes::mistake;
 use super::inspect::shadows;

@@ -27,7 +27,7 @@ mod matcher;
 mod merge;
 mod overlap;
 mod pattern;
-mod rules;
+pub(crate) mod rules;
 #[cfg(test)]
 mod tests;
 

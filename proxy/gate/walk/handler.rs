@@ -9,7 +9,7 @@ use super::leftovers::{Leftover, Leftovers};
 use crate::contract::missed_answer::MissedAnswer;
 use crate::contract::notice::Remedy;
 use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Refusal, Report, Side, Step};
-use crate::guard::{Breach, Guard, KeepAlive};
+use crate::guard::{Breach, Guard, KeepAlive, Unadmitted};
 
 /// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
 pub(crate) trait FrameHandler {
@@ -316,6 +316,15 @@ pub(crate) enum Halt<T, F> {
 impl<T, F> From<Breach> for Halt<T, F> {
     fn from(breach: Breach) -> Self {
         Self::Breach(breach)
+    }
+}
+
+impl<T, F> From<Unadmitted> for Halt<T, F> {
+    fn from(unadmitted: Unadmitted) -> Self {
+        match unadmitted {
+            Unadmitted::Wait => Self::Wait,
+            Unadmitted::Breach(breach) => Self::Breach(breach),
+        }
     }
 }
 

@@ -7,10 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
-use crate::contract::VerdictKind;
-use crate::contract::recorder::JudgedMessage;
 use crate::policy::matcher::rule_set::{RuleId, with_ids};
 use crate::policy::pattern::with_key;
+use crate::policy::rules::limit::VerdictKind;
 use crate::policy::{Direction, Limit, Limits, Policy};
 
 /// What a rule or a default limit has done since it was configured.
@@ -46,6 +45,25 @@ pub enum SetBy {
     Default,
     /// Something else, such as the maximum that a receiver has announced, or a rule that a reload has removed.
     Other,
+}
+
+/// A message and the gate's verdict on it.
+#[derive(Clone, Copy, Debug)]
+pub struct JudgedMessage<'a> {
+    /// Its direction.
+    pub direction: Direction,
+    /// Its size in bytes.
+    pub size: u64,
+    /// Its address; empty if it has none.
+    pub address: &'a [u8],
+    /// The id of the rule that has set its limit, in the policy of `limits`.
+    pub set_by: SetBy,
+    /// The verdict.
+    pub verdict: VerdictKind,
+    /// The limit that the gate has applied.
+    pub limit: &'a Limit,
+    /// All limits of its client.
+    pub limits: &'a Limits,
 }
 
 /// Adds a message to the usage of the rule that has set its limit.

@@ -1,4 +1,4 @@
-//! A limit, and the verdict on a message.
+//! A limit, the verdict on a message, and its label.
 
 use std::fmt;
 use std::sync::Arc;
@@ -61,4 +61,29 @@ pub enum Verdict<'a> {
     Denied(&'a Limit),
     /// The message is over this limit, but is forwarded because of a dry run.
     WouldDeny(&'a Limit),
+}
+
+/// The verdict on a message: the label of `sizegate_messages_total`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum VerdictKind {
+    /// Within its limit.
+    Allowed,
+    /// Over its limit and refused.
+    Denied,
+    /// Over its limit but forwarded, because this is a dry run.
+    WouldDeny,
+}
+
+impl VerdictKind {
+    /// Every verdict, so that the metrics start at zero.
+    pub const ALL: [Self; 3] = [Self::Allowed, Self::Denied, Self::WouldDeny];
+
+    /// The name in metrics and logs.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Allowed => "allowed",
+            Self::Denied => "denied",
+            Self::WouldDeny => "would-deny",
+        }
+    }
 }

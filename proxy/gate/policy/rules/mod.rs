@@ -4,7 +4,7 @@
 //! what a rule can depend on. Nothing here looks at a client or a message.
 
 pub(super) mod action;
-pub(super) mod limit;
+pub(crate) mod limit;
 pub(super) mod limit_spec;
 pub(super) mod rule;
 pub(super) mod size;
