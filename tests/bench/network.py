@@ -1,6 +1,6 @@
 """Measures sizegate over a network, beside a direct connection: network.py SIZEGATE [TEXT [FLAG...]]
 
-Prints the table of docs/memory.md, or the rows that contain the text. It needs root, and creates two network
+Prints the third table of docs/performance.md, or the rows that contain the text. It needs root, and creates two network
 namespaces. The broker's has two links to the clients': a veth pair, and a delay line between two tun devices. The
 broker sends and receives MQTT packets, and does nothing else.
 """
@@ -175,14 +175,15 @@ def resume(site: Site) -> float:
 
 
 def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
-    yield "the broker's sockets, 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
-    yield "the same with windows of 4 KiB, MiB", lambda site: broker_sockets(site, 4_096)
-    yield "sizegate, each further stalled subscriber, KiB", lambda site: each_stalled(site, "broker")
-    yield "sizegate, each further upload to a blocked broker, KiB", lambda site: each_stalled(site, "client")
-    for streams, title in [(1, "4 MB"), (8, "8 times 4 MB")]:
-        for order, way in [(-1, "down"), (1, "up")]:
-            yield f"{title} {way} at 200 ms, s", lambda site, args=(streams, order): distant(site, *args)
-    yield "10 MB after a pause of 16 s, s", resume
+    each = "sizegate's memory for each further"
+    yield "the broker's memory for 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
+    yield "the same if they have receive windows of 4 KiB, MiB", lambda site: broker_sockets(site, 4_096)
+    yield f"{each} stalled subscriber, KiB", lambda site: each_stalled(site, "broker")
+    yield f"{each} upload to a blocked broker, KiB", lambda site: each_stalled(site, "client")
+    for streams, title in [(1, "a distant {} of 4 MB, s"), (8, "eight distant {}s at once, s")]:
+        for order, way in [(-1, "download"), (1, "upload")]:
+            yield title.format(way), lambda site, args=(streams, order): distant(site, *args)
+    yield "a download of 10 MB after a pause of 16 s, s", resume
 
 
 def main(program: str, text: str = "", *flags: str) -> None:

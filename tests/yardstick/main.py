@@ -149,8 +149,8 @@ def print_table(table: dict[Case, list[Results]]) -> None:
 
 
 def missing_in_the_manual() -> list[str]:
-    manual = " ".join((ROOT / MANUAL).read_text().split())
-    return [f"{MANUAL} lacks: {it.reason}" for it in ACCEPTED if it.reason not in manual]
+    manual = " ".join(word for page in MANUAL for word in (ROOT / page).read_text().split())
+    return [f"the manual lacks: {it.reason}" for it in ACCEPTED if it.reason not in manual]
 
 
 def compare(arguments: argparse.Namespace, folder: Path) -> int:
