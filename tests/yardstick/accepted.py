@@ -57,7 +57,8 @@ ACCEPTED = [
     Difference(
         {UNTOLD, NO_REASON},
         lambda case, _way, _faults: waits_for_no_answer(case),
-        "A sender that waits for no answer and holds no job keeps its connection, and usually sees no error.",
+        "A sender without confirms or acknowledgements usually does not notice the refusal, because its connection"
+        " stays open.",
     ),
     Difference(
         {CUT},
@@ -67,7 +68,6 @@ ACCEPTED = [
     Difference(
         {CUT},
         lambda case, _way, _faults: case.scenario is scenarios.slow_commit_timer,
-        "If refused messages fill the prefetch of a consumer in a transaction, the consumer loses its channel unless it"
-        " commits within 3 seconds.",
+        "sizegate closes the channel with the error 406 if refused messages fill the prefetch for 3 seconds.",
     ),
 ]
