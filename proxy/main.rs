@@ -11,6 +11,13 @@ use sizegate::lifecycle::DrainOutcome;
 use sizegate::run::{RunError, Sidecar};
 use sizegate::telemetry;
 
+/// rustls enlarges a stream's buffer for a large record, and shrinks it afterwards. glibc shrinks it in place, and what
+/// it frees is just too small for the next stream. So after a burst, each TLS client would keep 23 KiB that it does not
+/// use. The allocator of musl moves such a buffer, as this one does.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     match start() {
         Ok(DrainOutcome::Clean) => ExitCode::SUCCESS,

@@ -2,12 +2,13 @@
 //!
 //! `container` reads the limit and the use. `pressure` derives a level from them, and [`Memory`] keeps that level current
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
-//! while its receiver keeps up (`sizes`). `stalls` lists the connections that are closed first, and `room` decides
-//! whether another client fits, and with which window it begins.
+//! while its receiver keeps up (`sizes`). `permits` bounds the streams that hold large TLS records. `stalls` lists the
+//! connections that are closed first, and `room` decides whether another client fits, and with which window it begins.
 
 mod budget;
 mod container;
 mod overflow;
+mod permits;
 mod pressure;
 mod room;
 mod run_queue;
@@ -19,6 +20,7 @@ pub(crate) mod testing;
 
 pub(crate) use budget::{Budget, Loan, Priority};
 pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
+pub(crate) use permits::{Permit, Permits, Precedence};
 pub(crate) use pressure::{Allowance, Pressure, Rest};
 pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;

@@ -114,6 +114,16 @@ impl Allowance<'_> {
         may_read
     }
 
+    /// Lets the connection take another turn soon, as after a rest.
+    pub(crate) fn rest(&mut self) {
+        self.rest.was_stopped = true;
+    }
+
+    #[inline]
+    pub(crate) fn shared(&self) -> &Memory {
+        self.memory
+    }
+
     #[inline]
     pub(crate) fn budget(&self) -> &Budget {
         self.memory.budget()

@@ -13,10 +13,11 @@
 use std::task::Context;
 
 use gate::{Gate, PerSide, Reason, Side};
+use tokio::time::Instant;
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
-use crate::memory::Budget;
+use crate::memory::{Budget, Memory};
 use crate::transport::{Socket, SocketOption};
 
 /// Both directions. Each is named by the side that sends its bytes.
@@ -126,6 +127,16 @@ impl<S: Socket> Directions<S> {
             awaits_batch |= forwarder.end_turn(sockets.sender.as_deref(), gate);
         }
         awaits_batch
+    }
+
+    /// See [`Forwarder::review_claim`]. Returns the earlier expiry.
+    #[inline]
+    pub(super) fn review_claims(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
+        let expiries = SIDES.map(|from| {
+            let (forwarder, sockets) = self.split(from);
+            forwarder.review_claim(sockets.sender?, memory, now)
+        });
+        expiries.into_iter().flatten().min()
     }
 
     /// Stops waiting for batches of refused bytes; see [`Source::end_batch`].

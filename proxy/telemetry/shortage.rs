@@ -118,6 +118,7 @@ impl MemoryLimit {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
             Pressure::NoLoans | Pressure::Resting => ShortageLevel::NoLoans,
+            Pressure::None if memory.permits().are_awaited() => ShortageLevel::NoLoans,
             Pressure::None => ShortageLevel::None,
         };
         let fitting_clients = room.fitting_clients(self.cost);

@@ -4,8 +4,10 @@
 //! [`crate::upstream`] create them. [`ClientOrigin`] holds the addresses of a client, always in their
 //! [`canonical`] form.
 
+mod decrypt;
 pub mod descriptors;
 pub(crate) mod pipes;
+mod records;
 mod socket;
 mod system;
 mod tcp;
@@ -21,6 +23,7 @@ use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 pub use crate::deprecated::transport::*;
+pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub use tcp::{segment_len, tune};

@@ -9,6 +9,8 @@ use std::time::Duration;
 use gate::Reason;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::Records;
+
 /// A stream with the TCP socket below it. Reads return 0 at the end of the stream.
 pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Holds bytes on their way from one socket to another.
@@ -23,10 +25,15 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
         false
     }
 
+    /// None without TLS.
+    fn records(&mut self) -> Option<&mut Records> {
+        None
+    }
+
     /// Pending if a read would be pending, and this can be found out at a lower cost.
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()>;
 
-    /// Reads bytes and leaves them in the socket.
+    /// Reads bytes and leaves them in the socket. With TLS, they are still encrypted.
     fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>>;
 
     /// Drops up to `most` received bytes without copying them.

@@ -13,7 +13,7 @@ use tokio::io::{Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::pipes::SplicePipe;
-use super::{Duplex, Socket, SocketOption, SocketStream, TcpStatus, system};
+use super::{Duplex, Records, Socket, SocketOption, SocketStream, TcpStatus, system};
 
 impl Socket for SocketStream {
     type Pipe = SplicePipe;
@@ -28,6 +28,15 @@ impl Socket for SocketStream {
             Self::Plain(_) => false,
             Self::Tls(stream) => !stream.is_version_1_3(),
             Self::WebSocket(_) => true,
+        }
+    }
+
+    #[inline]
+    fn records(&mut self) -> Option<&mut Records> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Tls(stream) => Some(stream.records()),
+            Self::WebSocket(stream) => stream.inner_mut().records(),
         }
     }
 

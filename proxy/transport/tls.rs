@@ -4,7 +4,7 @@
 //! plain TCP. The amount of data waiting to be sent is limited. Written data may wait until
 //! [`AsyncWrite::poll_flush`] has finished.
 
-use std::io::{self, IoSlice};
+use std::io::{self, ErrorKind, IoSlice};
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -15,41 +15,81 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{self, InvalidMessage};
 use tokio_rustls::{TlsStream, client, server};
 
+use super::Records;
+use super::decrypt::RecordSocket;
+
 /// A TLS stream after the handshake.
 ///
 /// Boxed, because it is much larger than a socket, and most connections do not use TLS.
 #[derive(Debug)]
-pub struct TlsSocket<S>(Box<TlsStream<S>>, MaxWrite);
+pub struct TlsSocket<S>(Box<TlsState<S>>);
 
-/// The most bytes that rustls gets at once, if there is a maximum. Each write begins a new record.
-type MaxWrite = Option<NonZeroUsize>;
+#[derive(Debug)]
+struct TlsState<S> {
+    stream: TlsStream<S>,
+    /// The most bytes that rustls gets at once, if there is a maximum. Each write begins a new record.
+    max_write: Option<NonZeroUsize>,
+    records: Records,
+    /// An error that followed the bytes of the last read. The next read returns it.
+    error: Option<io::Error>,
+}
 
 impl<S> TlsSocket<S> {
     /// The server's side of a connection.
     pub fn server(mut stream: server::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), None)
+        Self::new(stream.into())
     }
 
     /// The client's side of a connection.
     pub fn client(mut stream: client::TlsStream<S>) -> Self {
         stream.get_mut().1.set_buffer_limit(Some(UNSENT));
-        Self(Box::new(stream.into()), None)
+        Self::new(stream.into())
+    }
+
+    fn new(stream: TlsStream<S>) -> Self {
+        Self(Box::new(TlsState {
+            stream,
+            max_write: None,
+            records: Records::default(),
+            error: None,
+        }))
     }
 
     /// Sends at most this many bytes of data in each further record. rustls can only limit all records of a
     /// connection, those of the handshake included.
     pub(crate) fn limit_records(&mut self, bytes: usize) {
-        self.1 = NonZeroUsize::new(bytes);
+        self.0.max_write = NonZeroUsize::new(bytes);
+    }
+
+    pub(crate) fn records(&mut self) -> &mut Records {
+        &mut self.0.records
     }
 
     pub(super) fn is_version_1_3(&self) -> bool {
-        self.0.get_ref().1.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3)
+        self.0.stream.get_ref().1.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3)
     }
 
     /// The stream that carries the TLS records.
     pub fn inner(&self) -> &S {
-        self.0.get_ref().0
+        self.0.stream.get_ref().0
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> TlsState<S> {
+    /// Reads at least one byte, or none at the end of the stream.
+    fn poll_plaintext(&mut self, cx: &mut Context<'_>, room: &mut [u8]) -> Poll<io::Result<usize>> {
+        let records = &mut self.records;
+        match &mut self.stream {
+            TlsStream::Server(stream) => {
+                let (socket, connection) = stream.get_mut();
+                RecordSocket::new(socket, records, cx).decrypt(connection, room)
+            }
+            TlsStream::Client(stream) => {
+                let (socket, connection) = stream.get_mut();
+                RecordSocket::new(socket, records, cx).decrypt(connection, room)
+            }
+        }
     }
 }
 
@@ -59,13 +99,26 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsSocket<S> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let read = Pin::new(&mut *self.0).poll_read(cx, buffer);
-        read.map(|read| match read {
-            // Each protocol here has its own message lengths, so it detects truncation itself (RFC 8446
-            // §6.1).
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
-            read => read,
-        })
+        let state = &mut *self.0;
+        if let Some(error) = state.error.take() {
+            return Poll::Ready(Err(error));
+        }
+        let mut has_read = false;
+        while buffer.remaining() > 0 {
+            match state.poll_plaintext(cx, buffer.initialize_unfilled()) {
+                Poll::Ready(Ok(len @ 1..)) => {
+                    buffer.advance(len);
+                    has_read = true;
+                }
+                end if !has_read => return end.map_ok(drop),
+                Poll::Ready(Err(error)) => {
+                    state.error = Some(error);
+                    break;
+                }
+                Poll::Ready(Ok(0)) | Poll::Pending => break,
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -75,8 +128,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let bytes = self.1.and_then(|it| bytes.get(..it.get())).unwrap_or(bytes);
-        Pin::new(&mut *self.0).poll_write(cx, bytes)
+        let bytes = self
+            .0
+            .max_write
+            .and_then(|it| bytes.get(..it.get()))
+            .unwrap_or(bytes);
+        Pin::new(&mut self.0.stream).poll_write(cx, bytes)
     }
 
     fn poll_write_vectored(
@@ -84,19 +141,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if self.1.is_some() {
+        if self.0.max_write.is_some() {
             let first = slices.iter().find(|it| !it.is_empty());
             return self.poll_write(cx, first.map_or(&[], |it| it));
         }
-        Pin::new(&mut *self.0).poll_write_vectored(cx, slices)
+        Pin::new(&mut self.0.stream).poll_write_vectored(cx, slices)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.0).poll_flush(cx)
+        Pin::new(&mut self.0.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.0).poll_shutdown(cx)
+        Pin::new(&mut self.0.stream).poll_shutdown(cx)
     }
 }
 
@@ -131,7 +188,7 @@ impl From<io::Error> for HandshakeError {
         match fault(&error) {
             Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => Self::NotTls,
             Some(fault) => Self::Fault(fault.clone()),
-            None if error.kind() == io::ErrorKind::UnexpectedEof => Self::Left,
+            None if error.kind() == ErrorKind::UnexpectedEof => Self::Left,
             None => Self::Broke(error),
         }
     }

@@ -1,7 +1,8 @@
 //! Plays large fleets against a real memory limit: `fleet SIZEGATE SCENE...`, as root on Linux with cgroup v2.
 //!
 //! `tests/fleet` runs this in an emulated machine. A scene reads `NAME:MEBIBYTES[:COUNT][:tls]`. This program is both
-//! the devices and their broker. It prints one line for each scene, and fails if sizegate is killed.
+//! the devices and their broker. It prints one line for each scene. It fails if sizegate is killed, or if a message to a
+//! reading peer is lost.
 
 #![allow(
     clippy::indexing_slicing,
@@ -20,6 +21,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::cipher_suite::TLS13_CHACHA20_POLY1305_SHA256;
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use socket2::{Domain, SockRef, Socket, Type};
 use wire::mqtt::{Connect, Version, sized_publish};
@@ -53,7 +57,7 @@ fn main() -> ExitCode {
             "{scene}: {result}; peak {peak} MiB; {state} after {} s",
             began.elapsed().as_secs()
         );
-        if !is_alive {
+        if !is_alive || site.has_lost {
             code = ExitCode::FAILURE;
         }
     }
@@ -68,6 +72,8 @@ struct Site {
     broker: TcpListener,
     tls: Option<Arc<ClientConfig>>,
     fleet: Vec<Pair>,
+    /// Whether a message to a reading peer has not arrived.
+    has_lost: bool,
 }
 
 /// A device, and the broker's end of its connection. Neither blocks once the device is connected.
@@ -113,7 +119,7 @@ impl Site {
     /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
     fn idle(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
-        let reached = self.send_to_readers(30_000);
+        let reached = self.send_to_readers(&publish(30_000), Sender::Broker);
         let stalled = self.stall(Sender::Broker);
         format!("{admitted}; 30 kB reach {reached}; all stall: {stalled}")
     }
@@ -154,7 +160,7 @@ impl Site {
     fn burst(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
         let messages = publish(1_000).repeat(200);
-        let reached = transfer(&mut self.fleet, &messages, Sender::Device);
+        let reached = self.send_to_readers(&messages, Sender::Device);
         format!("{admitted}; the burst of {reached} arrives")
     }
 
@@ -247,8 +253,15 @@ impl Site {
             command.args(["--tls-cert=server.pem", "--tls-key=server.pem"]);
             let mut roots = RootCertStore::empty();
             roots.add(certified.cert.der().clone()).unwrap();
+            // An emulated processor needs minutes for the AES of a burst.
+            let provider = CryptoProvider {
+                cipher_suites: vec![TLS13_CHACHA20_POLY1305_SHA256],
+                ..default_provider()
+            };
             Arc::new(
-                ClientConfig::builder()
+                ClientConfig::builder_with_provider(provider.into())
+                    .with_protocol_versions(&[&rustls::version::TLS13])
+                    .unwrap()
                     .with_root_certificates(roots)
                     .with_no_client_auth(),
             )
@@ -278,6 +291,7 @@ impl Site {
             broker,
             tls,
             fleet: Vec::new(),
+            has_lost: false,
         }
     }
 
@@ -347,8 +361,10 @@ impl Site {
         }
     }
 
-    fn send_to_readers(&mut self, size: usize) -> usize {
-        transfer(&mut self.fleet, &publish(size), Sender::Broker)
+    fn send_to_readers(&mut self, message: &[u8], sender: Sender) -> usize {
+        let reached = transfer(&mut self.fleet, message, sender);
+        self.has_lost |= reached < self.fleet.len();
+        reached
     }
 
     /// One side of each connection sends as much as the sockets take while sizegate gets no CPU. Nobody reads.

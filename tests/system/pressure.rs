@@ -9,7 +9,8 @@ use socket2::{Domain, Socket, Type};
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
-    Conversation, FakeBroker, Sidecar, expect_quiet, pass, program, raise_descriptor_limit,
+    AsClient, Certificates, Conversation, FakeBroker, Sidecar, expect_quiet, pass, program,
+    raise_descriptor_limit,
 };
 
 /// A cgroup with a limit of 4 GB, as a folder. The kernel does not know it, so this works with either version of cgroups.
@@ -172,6 +173,38 @@ fn a_limit_is_followed_as_it_falls_and_rises() {
     );
     sidecar.metric_becomes(PRESSURE, &[], 0.0);
     conversation.client(Version::V5, "later");
+}
+
+#[test]
+fn tls_clients_that_stop_within_large_records_lock_nobody_out_and_the_operator_is_told() {
+    let (group, certificates) = (Group::new(), Certificates::new());
+    // That makes four permits.
+    group.set("memory.max", 4 << 20);
+    group.charge(5 << 19);
+    let flags = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
+    let (conversation, config) = (group.start(&flags), AsClient::of(&certificates).config());
+    let log_in = || {
+        let client = conversation.connect().secure(config.clone(), "localhost");
+        let (mut client, connect) = (client.unwrap(), Connect::new(Version::V5, "c").encode());
+        client.send(&connect);
+        let mut broker = conversation.broker.accept();
+        broker.expect(connect, "CONNECT");
+        broker.send(Version::V5.connack());
+        client.expect(Version::V5.connack(), "CONNACK");
+        (client, broker)
+    };
+    let stopped = [(); 100].map(|()| log_in());
+    for (client, _) in &stopped {
+        // The header of a record of 16 KiB, and its first byte.
+        client.socket().write_all(&[23, 3, 3, 0x40, 0, 0]).unwrap();
+    }
+    conversation.sidecar.metric_becomes(PRESSURE, &[], 1.0);
+    let (mut client, mut broker) = log_in();
+    let message = sized_publish(Version::V5, 0, "t", 30_000);
+    client.send(&message);
+    broker.expect(&message, "a large message");
+    drop(stopped);
+    conversation.sidecar.metric_becomes(PRESSURE, &[], 0.0);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-"""A made-up cgroup with the memory limit of the supplied manifests.
+"""A made-up cgroup with a memory limit.
 
 The kernel does not know this group, so it kills nobody. But the group's use follows the real heap and sockets of its
 sizegate, which acts on it as in a container. The use lags, so resets come sooner than under the real limit of tests/fleet.
@@ -11,18 +11,19 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-MEMORY_LIMIT = 320 << 20
+SUPPLIED_LIMIT = 320
+"""The MiB in the manifests."""
 IDLE_SOCKET = 4 << 10
 """What Linux 6.12 charges for a socket without bytes."""
 
 
 class Group:
-    def __init__(self, folder: Path, sockets: str) -> None:
+    def __init__(self, folder: Path, mebibytes: int, sockets: str) -> None:
         """`sockets` is the filter with which ss lists the sockets of the group."""
         folder.mkdir()
         self.folder, self.sockets = folder, sockets
         self.process = 0
-        (folder / "memory.max").write_text(str(MEMORY_LIMIT))
+        (folder / "memory.max").write_text(str(mebibytes << 20))
         (folder / "memory.current").write_text("0")
 
     def enter(self) -> list[str]:

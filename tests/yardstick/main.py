@@ -49,7 +49,7 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
             if not is_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
-                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags, scenario.is_limited)
+                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags, scenario.memory)
 
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
@@ -61,7 +61,7 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
         broker = site.broker if case.scenario is broker_pauses else shared_broker
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
-            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.is_limited)
+            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.memory)
     return ways
 
 
@@ -81,7 +81,7 @@ def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Cas
 
 def company(case: Case) -> int:
     """How many plays of this kind run side by side. The kinds run one after the other."""
-    if case.is_limited:
+    if case.memory:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
     # The start of a Java program takes seconds of processor time.

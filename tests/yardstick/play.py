@@ -41,12 +41,12 @@ class Case:
     uses_tls: bool
     flags: str
     """What sizegate gets besides its limit."""
-    is_limited: bool
-    """Whether sizegate has the memory limit of the manifests."""
+    memory: int | None
+    """sizegate's memory limit in MiB."""
 
     def __str__(self) -> str:
         path = ("veth" if self.is_remote else "local") + (", TLS" if self.uses_tls else "")
-        path += ", 320Mi" * self.is_limited
+        path += f", {self.memory}Mi" if self.memory else ""
         size = "oversized" if self.is_oversized else "within"
         return f"{self.name} | {size} | {self.library} | {self.broker} | {path}"
 

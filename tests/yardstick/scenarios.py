@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from groups import SUPPLIED_LIMIT
 from libraries import AMQP_091, DEVICES, MQTT, Client
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
@@ -32,8 +33,8 @@ class Scenario:
     """Pairs of `is_remote` and `uses_tls` that are always played. Otherwise the cases take the four paths in turn."""
     flags: str = ""
     """What sizegate gets besides its limit."""
-    is_limited: bool = False
-    """Whether sizegate has the memory limit of the manifests. Such scenarios are played alone."""
+    memory: int | None = None
+    """sizegate's memory limit in MiB. Such scenarios are played alone."""
 
 
 def end_with_a_large_message(play: Play, client: Client) -> None:
@@ -332,6 +333,13 @@ def burst(play: Play) -> None:
     play.add(LOST, client.call("burst", 200, 1_000) or 0)
 
 
+def burst_of_a_tight_fleet(play: Play) -> None:
+    """The same where the limit cannot hold a TLS record for each device."""
+    client = play.connect(acknowledged=True)
+    client.call("join", 2_500)
+    play.add(LOST, client.call("burst", 200, 1_000) or 0)
+
+
 def paced_subscriber(play: Play) -> None:
     """Beside an idle fleet, one subscriber gets a message now and then. No traffic hides a wait for a timer of TCP."""
     play.connect(acknowledged=False, library=DEVICES).call("join", 3_000)
@@ -368,15 +376,16 @@ def late_readers(play: Play) -> None:
         play.add(HUNG, client.call("read_all", play.inbox, 1_000_000, 8) or 0)
 
 
-LOCAL, REMOTE = (False, False), (True, False)
+LOCAL, REMOTE, REMOTE_TLS = (False, False), (True, False), (True, True)
 # The long scenarios come first, so that the short ones run beside them.
 SCENARIOS = [
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
-    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), is_limited=True),
-    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), is_limited=True),
-    Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), is_limited=True),
+    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
+    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
+    Scenario(burst_of_a_tight_fleet, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=128),
+    Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
@@ -392,7 +401,7 @@ SCENARIOS = [
     Scenario(poll_a_queue, AMQP_CLIENTS),
     Scenario(remote_calls, CLIENTS + JAVA_AND_GO),
     Scenario(transaction, [*TRANSACTORS, "Qpid JMS"]),
-    Scenario(fleet, ["MQTT.js", "MQTT.js 5"], is_limited=True),
+    Scenario(fleet, ["MQTT.js", "MQTT.js 5"], memory=SUPPLIED_LIMIT),
     Scenario(job_with_unread_confirms, ["py-amqp"]),
     Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),
     Scenario(retry_beside_an_exclusive_queue, ["kombu"]),

@@ -160,7 +160,7 @@ class Site:
         }
         return self.start("rabbitmq", tls, [str(program)], environment)
 
-    def sizegate(self, program: Path, broker: Entrance, further_flags: str, is_limited: bool) -> Entrance:
+    def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""
         plain, tls = next(ports), next(ports)
         flags = (
@@ -168,9 +168,9 @@ class Site:
             f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT} {further_flags}"
         )
         command, group = [str(program), *flags.split()], None
-        if is_limited:
+        if memory:
             sockets = f"( sport = :{plain} or sport = :{tls} or dport = :{broker.plain} )"
-            group = Group(self.folder / f"group-{plain}", sockets)
+            group = Group(self.folder / f"group-{plain}", memory, sockets)
             group.process = self.start("sizegate", tls, [*group.enter(), *command])
         else:
             self.start("sizegate", tls, command)

@@ -13,7 +13,9 @@ use tokio::time::Instant;
 
 use super::room::{IDLE_SOCKETS, PAGE};
 use super::stalls::Stalls;
-use super::{Budget, FirstBuffers, Gauge, MemoryUsage, Pressure, Reservation, Room, Stall};
+use super::{
+    Budget, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure, Reservation, Room, Stall,
+};
 
 /// The budget of a process, and its use of a memory limit if it has one.
 #[derive(Debug)]
@@ -23,6 +25,7 @@ pub(crate) struct Memory {
     chosen_budget: Option<usize>,
     /// None if the process could never have a limit.
     limited: Option<Limited>,
+    permits: Permits,
     stalls: Stalls,
     /// The sum of all reservations.
     reserved: Arc<AtomicUsize>,
@@ -64,6 +67,7 @@ impl Memory {
             budget: budget.map(Budget::new).unwrap_or_default(),
             chosen_budget: budget,
             limited: None,
+            permits: Permits::default(),
             stalls: Stalls::default(),
             reserved: Arc::default(),
         }
@@ -104,6 +108,7 @@ impl Memory {
             *limited.shortage() = ShortageTimes::default();
             let budget = self.chosen_budget.unwrap_or(Budget::within(limit));
             self.budget.resize(budget);
+            self.permits.resize(bytes);
             // Under a limit, the next measurement decides this.
             self.budget.set_lending(true);
         }
@@ -119,6 +124,22 @@ impl Memory {
     #[inline]
     pub(crate) fn budget(&self) -> &Budget {
         &self.budget
+    }
+
+    pub(crate) fn permits(&self) -> &Permits {
+        &self.permits
+    }
+
+    /// Whether a TLS stream has to wait before it begins large records.
+    ///
+    /// Below half of the limit, none has to. The other half is for the first windows of all clients, which they may fill
+    /// at any time, and which stay full while they wait.
+    #[inline]
+    pub(crate) fn lacks_permits(&self) -> bool {
+        self.under_limit().is_some_and(|limited| {
+            self.permits.are_all_taken()
+                && self.used_of(limited) + self.permits.reserved() >= limited.available() / 2
+        })
     }
 
     pub(crate) fn is_limited(&self) -> bool {

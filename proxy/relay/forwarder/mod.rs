@@ -20,6 +20,7 @@
 //!
 //! Each move needs the source, the core and the sink, which is why the file is long.
 
+mod claim;
 mod core;
 mod pacer;
 mod read_ahead;
@@ -32,7 +33,9 @@ use std::task::{Context, Poll, ready};
 use gate::internal::Recorder;
 use gate::{Gate, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
+use tokio::time::Instant;
 
+use self::claim::Claim;
 use self::core::{Core, Ruling, Run};
 use self::pacer::paced;
 pub(super) use self::pacer::{Consequence, Pacer};
@@ -42,6 +45,7 @@ pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
 use super::closing::{ClosingEvent, StreamState};
+use crate::memory::Memory;
 use crate::transport::Socket;
 
 /// One direction of a connection.
@@ -399,6 +403,28 @@ impl<S: Socket> Forwarder<S> {
         sender.is_some_and(|sender| self.source.await_batch(sender, refused_bytes))
     }
 
+    /// Keeps or returns the permit of a TLS stream before the task sleeps. Returns when a kept one expires.
+    #[inline]
+    pub(super) fn review_claim(
+        &mut self,
+        sender: &mut S,
+        memory: &Memory,
+        now: Instant,
+    ) -> Option<Instant> {
+        let (records, claim) = (sender.records()?, self.source.claim()?);
+        match (self.awaits, self.core.from()) {
+            // More permits would not make a slow broker faster.
+            (Awaited::Input, _) | (Awaited::Sink, Side::Client) => {
+                claim.end_turn(records, self.awaits, memory, now)
+            }
+            // A slow subscriber or a rate would keep the permit for long, and concerns only this client.
+            _ => {
+                *claim = Claim::default();
+                None
+            }
+        }
+    }
+
     #[inline]
     pub(super) fn source(&mut self) -> &mut Source {
         &mut self.source
@@ -457,6 +483,7 @@ impl<S: Socket> Forwarder<S> {
     pub(super) fn free(&mut self) {
         self.core.abandon();
         self.sink.lose(self.source.clear() as u64);
+        self.source.claim().map(std::mem::take);
         self.source.shrink();
         self.sink.close();
     }

@@ -18,6 +18,7 @@ use gate::contract::Paced;
 use gate::{Reason, Step};
 use tokio::task::coop;
 
+use super::claim::Claim;
 use super::read_ahead::{Lookout, ReadAhead};
 use super::sink::Sink;
 use crate::memory::{Allowance, Budget, BufferSizes};
@@ -34,6 +35,7 @@ pub(in crate::relay) struct Source {
     /// Further bytes after those.
     ahead: Option<Box<ReadAhead>>,
     sizes: BufferSizes,
+    claim: Claim,
     /// Limits the buffer until the broker has accepted the client.
     handshake: Option<Box<HandshakeMemory>>,
     habit: Habit,
@@ -134,6 +136,7 @@ impl Source {
     pub(super) fn clear(&mut self) -> usize {
         let held = self.held();
         self.buffer.consume(self.buffer.len());
+        self.claim.stop_waiting();
         (self.ahead, self.habit.peeks, self.habit.drops) = (None, 0, false);
         held
     }
@@ -152,6 +155,13 @@ impl Source {
     #[inline]
     pub(in crate::relay) fn sizes(&mut self) -> &mut BufferSizes {
         &mut self.sizes
+    }
+
+    /// None until the broker has accepted the client. A login never waits for a permit, and a client without
+    /// credentials cannot make others wait.
+    #[inline]
+    pub(super) fn claim(&mut self) -> Option<&mut Claim> {
+        self.handshake.is_none().then_some(&mut self.claim)
     }
 
     /// The error of TLS or WebSocket; returned once.
@@ -239,8 +249,37 @@ impl Source {
             }
             _ => LARGE,
         };
-        self.poll_read(cx, socket, wanted.min(self.sizes.left()))
-            .map(|read| read.map_or_else(Arrival::End, |()| Arrival::Input))
+        let most = wanted.min(self.sizes.left());
+        let needs_permit = |claim: &mut Claim| !claim.may_begin(memory.shared());
+        let read = if socket.records().is_some() && self.claim().is_some_and(needs_permit) {
+            self.poll_read_restricted(cx, socket, most, memory)
+        } else {
+            self.poll_read(cx, socket, most)
+        };
+        read.map(|read| read.map_or_else(Arrival::End, |()| Arrival::Input))
+    }
+
+    /// Reads from a TLS stream that may not begin large records without a permit.
+    #[cold]
+    fn poll_read_restricted(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut impl Socket,
+        most: usize,
+        memory: &mut Allowance<'_>,
+    ) -> Poll<Result<(), Reason>> {
+        let mut allowed = Some(0);
+        loop {
+            socket.records().expect("TLS").stop_after(allowed);
+            let read = self.poll_read(cx, socket, most);
+            let records = socket.records().expect("TLS");
+            let is_stopped = records.is_stopped();
+            records.stop_after(None);
+            if read.is_ready() || !is_stopped {
+                return read;
+            }
+            allowed = ready!(self.claim.poll_next_records(cx, socket, memory));
+        }
     }
 
     /// Reads up to `most` bytes into the buffer.

@@ -53,6 +53,10 @@ impl<S> WebSocket<S> {
         &self.inner
     }
 
+    pub(super) fn inner_mut(&mut self) -> &mut S {
+        &mut self.inner
+    }
+
     /// Whether a read can make progress without new bytes from the client.
     pub(super) fn has_input(&self) -> bool {
         !self.early.is_empty() || self.deframer.end().is_some()

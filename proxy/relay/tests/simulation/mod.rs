@@ -15,6 +15,7 @@ mod fates;
 mod figures;
 mod laws;
 mod network;
+mod permits;
 mod play;
 mod scene;
 mod seeds;

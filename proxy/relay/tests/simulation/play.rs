@@ -28,6 +28,7 @@ use super::network::SimSocket;
 use super::scene::{MAX_HOLD, Scene};
 use super::transports::streams;
 use crate::memory::Memory;
+use crate::memory::testing::take_permits;
 use crate::relay::{ClientCounts, RelayContext};
 
 /// A scene and its results. Arrays have the client's entry first.
@@ -59,6 +60,8 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         Some(shortage) => shortage.memory(scene.budget),
         None => Memory::unlimited(Some(scene.budget)),
     };
+    // During a shortage, the two directions of TLS have to share the last permit.
+    let _taken = scene.shortage.map(|_| take_permits(&memory, 1));
     let shared = Arc::new(RelayContext {
         connect_timeout: MAX_HOLD,
         client_counts: Arc::new(ClientCounts::within(memory)),

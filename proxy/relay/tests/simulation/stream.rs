@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::network::SimSocket;
 use super::scene::Splicing;
-use crate::transport::{Socket, SocketOption, TcpStatus};
+use crate::transport::{Records, Socket, SocketOption, TcpStatus, TlsSocket};
 
 pub(in crate::relay::tests) trait Io:
     AsyncRead + AsyncWrite + Unpin + Send
@@ -19,8 +19,13 @@ pub(in crate::relay::tests) trait Io:
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Io for S {}
 
+enum Transport {
+    Tls(TlsSocket<SimSocket>),
+    Other(Box<dyn Io>),
+}
+
 pub(in crate::relay::tests) struct TestStream {
-    io: Box<dyn Io>,
+    transport: Transport,
     socket: Option<SimSocket>,
     /// None unless the socket carries the bytes of the stream unchanged.
     splicing: Option<Splicing>,
@@ -30,7 +35,7 @@ impl TestStream {
     /// A stream without a socket.
     pub(in crate::relay::tests) fn new(io: impl Io + 'static) -> Self {
         Self {
-            io: Box::new(io),
+            transport: Transport::Other(Box::new(io)),
             socket: None,
             splicing: None,
         }
@@ -38,10 +43,25 @@ impl TestStream {
 
     pub(super) fn over(io: Box<dyn Io>, socket: SimSocket, splicing: Option<Splicing>) -> Self {
         Self {
-            io,
+            transport: Transport::Other(io),
             socket: Some(socket),
             splicing,
         }
+    }
+
+    pub(super) fn tls(stream: TlsSocket<SimSocket>, socket: SimSocket) -> Self {
+        Self {
+            transport: Transport::Tls(stream),
+            socket: Some(socket),
+            splicing: None,
+        }
+    }
+
+    fn io(&mut self) -> Pin<&mut dyn Io> {
+        Pin::new(match &mut self.transport {
+            Transport::Tls(stream) => stream,
+            Transport::Other(io) => &mut **io,
+        })
     }
 
     fn plain(&self) -> &SimSocket {
@@ -57,6 +77,13 @@ impl Socket for TestStream {
         self.splicing.is_some()
     }
 
+    fn records(&mut self) -> Option<&mut Records> {
+        match &mut self.transport {
+            Transport::Tls(stream) => Some(stream.records()),
+            Transport::Other(_) => None,
+        }
+    }
+
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()> {
         match self.is_plain() {
             true => self.plain().poll_input(cx),
@@ -65,7 +92,11 @@ impl Socket for TestStream {
     }
 
     fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        (self.plain().poll_peek(cx, room.remaining())).map_ok(|bytes| room.put_slice(&bytes))
+        let socket = match &self.transport {
+            Transport::Tls(stream) => stream.inner(),
+            Transport::Other(_) => self.plain(),
+        };
+        (socket.poll_peek(cx, room.remaining())).map_ok(|bytes| room.put_slice(&bytes))
     }
 
     fn poll_discard(&self, cx: &mut Context<'_>, most: usize) -> Poll<io::Result<usize>> {
@@ -180,7 +211,7 @@ impl AsyncRead for TestStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_read(cx, buffer)
+        self.io().poll_read(cx, buffer)
     }
 }
 
@@ -191,15 +222,15 @@ impl AsyncWrite for TestStream {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         WRITES.set(WRITES.get() + 1);
-        Pin::new(&mut self.io).poll_write(cx, bytes)
+        self.io().poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
+        self.io().poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
+        self.io().poll_shutdown(cx)
     }
 }
 

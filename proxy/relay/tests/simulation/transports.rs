@@ -44,11 +44,11 @@ pub(super) async fn streams(
                     break both;
                 }
             };
-            let client: Box<dyn Io> = Box::new(TlsSocket::client(client.unwrap()));
-            let server: Box<dyn Io> = Box::new(TlsSocket::server(server.unwrap()));
+            let client = TlsSocket::client(client.unwrap());
+            let server = TlsSocket::server(server.unwrap());
             match side {
-                Client => (client, stream(server, None)),
-                Broker => (server, stream(client, None)),
+                Client => (Box::new(client), TestStream::tls(server, near.clone())),
+                Broker => (Box::new(server), TestStream::tls(client, near.clone())),
             }
         }
         (Transport::WebSocket, Client) => (

@@ -1,0 +1,285 @@
+//! TLS streams share the permits for large records while memory is tight, and no stream keeps the others waiting for long.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use support::mqtt::{Connect, Version, sized_publish};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_rustls::{TlsAcceptor, TlsConnector, client};
+
+use super::super::relay::{dial_once, spawn_relay};
+use super::super::tls::CONFIGS;
+use super::super::{CONNACK_V311, CONNECT_V311, Setting, log_in, with_memory};
+use super::network::SimSocket;
+use super::stream::TestStream;
+use crate::memory::Permit;
+use crate::memory::testing::{TestGauge, percent, take_permits};
+use crate::relay::RelayContext;
+use crate::transport::TlsSocket;
+
+struct Site {
+    shared: Arc<RelayContext>,
+    gauge: TestGauge,
+    /// The permits of all other connections.
+    taken: Vec<Permit>,
+}
+
+/// A client with TLS, and its broker without.
+struct Device {
+    client: client::TlsStream<SimSocket>,
+    broker: DuplexStream,
+    /// The relay's end of the client's connection.
+    near: SimSocket,
+}
+
+impl Site {
+    fn new(used_percent: usize, free_permits: usize) -> Self {
+        let (memory, gauge) = TestGauge::memory();
+        gauge.set(percent(used_percent));
+        let taken = take_permits(&memory, free_permits);
+        let setting = Setting {
+            max_message_size: 0,
+            max_control_size: 64 << 10,
+            ..Setting::default()
+        };
+        let shared = with_memory(setting.shared(), memory);
+        Self {
+            shared,
+            gauge,
+            taken,
+        }
+    }
+
+    async fn device(&self) -> Device {
+        self.log_in(CONNECT_V311).await
+    }
+
+    async fn log_in(&self, connect: &[u8]) -> Device {
+        let (mut client, server, near) = tls_connection().await;
+        let stream = TestStream::tls(server, near.clone());
+        let (broker, near_broker) = duplex(WINDOW);
+        spawn_relay(
+            &self.shared,
+            stream,
+            dial_once(TestStream::new(near_broker)),
+        );
+        let broker = log_in(&mut client, async { broker }, connect, CONNACK_V311).await;
+        Device {
+            client,
+            broker,
+            near,
+        }
+    }
+}
+
+impl Device {
+    async fn send(&mut self, bytes: &[u8]) {
+        self.client.write_all(bytes).await.unwrap();
+    }
+
+    /// The milliseconds until the broker has these bytes; none if that takes over a minute.
+    async fn wait_for(&mut self, bytes: &[u8]) -> Option<u128> {
+        let (began, mut read) = (Instant::now(), vec![0; bytes.len()]);
+        let reading = timeout(Duration::from_secs(60), self.broker.read_exact(&mut read));
+        reading.await.ok()?.unwrap();
+        assert!(read == bytes, "other bytes than were sent");
+        Some(began.elapsed().as_millis())
+    }
+
+    async fn delay_of(&mut self, size: usize) -> Option<u128> {
+        self.send(&publish(size)).await;
+        self.wait_for(&publish(size)).await
+    }
+
+    /// Sends for ever, to a broker that reads.
+    fn stream(self) {
+        let (mut client, mut broker) = (self.client, self.broker);
+        tokio::spawn(async move { tokio::io::copy(&mut broker, &mut tokio::io::sink()).await });
+        tokio::spawn(async move { while client.write_all(&publish(16_000)).await.is_ok() {} });
+    }
+}
+
+/// Both ends after their handshake, and the server's socket. Each millisecond carries one window.
+async fn tls_connection() -> (
+    client::TlsStream<SimSocket>,
+    TlsSocket<SimSocket>,
+    SimSocket,
+) {
+    let [far, near] = SimSocket::pair([WINDOW; 2]);
+    far.with(|it| it.max_unsent = 1 << 20);
+    let network = far.clone();
+    tokio::spawn(async move {
+        loop {
+            network.carry(WINDOW);
+            sleep(Duration::from_millis(1)).await;
+        }
+    });
+    let name = "localhost".try_into().unwrap();
+    let (client, server) = tokio::join!(
+        TlsConnector::from(Arc::clone(&CONFIGS.client)).connect(name, far),
+        TlsAcceptor::from(Arc::clone(&CONFIGS.server)).accept(near.clone())
+    );
+    (client.unwrap(), TlsSocket::server(server.unwrap()), near)
+}
+
+fn publish(size: usize) -> Vec<u8> {
+    sized_publish(Version::V311, 0, "t", size)
+}
+
+#[track_caller]
+fn assert_within(delay: Option<u128>, milliseconds: std::ops::Range<u128>) {
+    assert!(
+        delay.is_some_and(|it| milliseconds.contains(&it)),
+        "{delay:?} ms"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_records_wait_in_the_socket_until_a_permit_is_free() {
+    // One large record, and many small ones.
+    for (size, count) in [(20_000, 1), (1_000, 20)] {
+        let mut site = Site::new(60, 0);
+        let mut device = site.device().await;
+        let before = device.near.with(|it| it.arrived);
+        for _ in 0..count {
+            device.send(&publish(size)).await;
+        }
+        sleep(Duration::from_millis(5_200)).await;
+        assert_eq!(device.near.with(|it| it.arrived) - before, WINDOW as u64);
+        site.taken.pop();
+        assert_within(device.wait_for(&publish(size).repeat(count)).await, AT_ONCE);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_segment_of_a_large_record_waits_too() {
+    let site = Site::new(60, 0);
+    let mut device = site.device().await;
+    device.near.with(|it| it.window = 500);
+    assert_eq!(device.delay_of(3_000).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_and_small_messages_need_no_permit() {
+    let site = Site::new(60, 0);
+    let connect = Connect::new(Version::V311, &"c".repeat(20_000)).encode();
+    let mut device = site.log_in(&connect).await;
+    for _ in 0..10 {
+        assert_within(device.delay_of(2_000).await, AT_ONCE);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_permit_is_needed_below_half_of_the_limit() {
+    // The permits that are taken count as 3 %.
+    let site = Site::new(46, 0);
+    let mut device = site.device().await;
+    assert_within(device.delay_of(20_000).await, AT_ONCE);
+    site.gauge.set_and_wait(percent(48)).await;
+    assert_eq!(device.delay_of(20_000).await, None);
+    site.gauge.set(percent(46));
+    assert_within(device.wait_for(&publish(20_000)).await, 0..550);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_leaves_needs_no_permit_for_its_last_bytes() {
+    let site = Site::new(60, 0);
+    let mut device = site.device().await;
+    assert_eq!(device.delay_of(3_000).await, None);
+    device.client.shutdown().await.unwrap();
+    assert_within(device.wait_for(&publish(3_000)).await, 0..550);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiet_client_has_returned_its_permit() {
+    let site = Site::new(60, 1);
+    let mut devices = [site.device().await, site.device().await];
+    for device in &mut devices {
+        assert_within(device.delay_of(20_000).await, AT_ONCE);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_stops_within_a_record_keeps_its_permit_for_a_second() {
+    let site = Site::new(60, 1);
+    let (mut stopped, mut other) = (site.device().await, site.device().await);
+    stopped.send(&publish(16_000)).await;
+    let socket = stopped.client.get_ref().0.clone();
+    let rest = socket.with(|it| it.unsent.split_off(10_000));
+    sleep(Duration::from_millis(10)).await;
+    assert_within(other.delay_of(20_000).await, 950..1_050);
+    // The record is finished without a permit, because that frees its memory.
+    let _last = site.shared.memory().permits().take();
+    socket.with(|it| it.unsent.extend(rest));
+    assert_within(stopped.wait_for(&publish(16_000)).await, AT_ONCE);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_whose_broker_does_not_read_keeps_its_permit_for_a_minute() {
+    let site = Site::new(60, 1);
+    let (mut blocked, mut other) = (site.device().await, site.device().await);
+    blocked.send(&publish(50_000)).await;
+    sleep(Duration::from_secs(10)).await;
+    assert_within(other.delay_of(20_000).await, 49_950..50_050);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_broker_that_blocks_many_clients_delays_the_others_by_a_second_at_most() {
+    let mut site = Site::new(60, 1);
+    // This is the express permit.
+    site.taken.remove(0);
+    let mut blocked = Vec::new();
+    for _ in 0..20 {
+        let mut device = site.device().await;
+        device.send(&publish(50_000)).await;
+        blocked.push(device);
+    }
+    let mut other = site.device().await;
+    for _ in 0..3 {
+        assert_within(other.delay_of(20_000).await, 0..1_050);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_message_overtakes_the_clients_that_keep_sending() {
+    let site = Site::new(60, 1);
+    let mut device = site.device().await;
+    let mut sockets = Vec::new();
+    for _ in 0..5 {
+        let busy = site.device().await;
+        sockets.push(busy.near.clone());
+        busy.stream();
+    }
+    sleep(Duration::from_secs(1)).await;
+    let arrived = || sockets.iter().map(|it| it.with(|it| it.arrived));
+    let before: Vec<_> = arrived().collect();
+    assert_within(device.delay_of(20_000).await, 0..130);
+    sleep(Duration::from_secs(1)).await;
+    assert!(arrived().zip(before).all(|(now, before)| now > before));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_that_does_not_read_keeps_no_permit_for_its_brokers_records() {
+    let site = Site::new(60, 1);
+    // Which end is the server makes no difference here.
+    let (broker, stream, near) = tls_connection().await;
+    let (mut subscriber, near_client) = duplex(WINDOW);
+    let dial = dial_once(TestStream::tls(stream, near));
+    spawn_relay(&site.shared, TestStream::new(near_client), dial);
+    let mut broker = log_in(
+        &mut subscriber,
+        async { broker },
+        CONNECT_V311,
+        CONNACK_V311,
+    )
+    .await;
+    broker.write_all(&publish(50_000)).await.unwrap();
+    sleep(Duration::from_millis(50)).await;
+    assert_within(site.device().await.delay_of(20_000).await, AT_ONCE);
+}
+
+/// The smallest window of a client.
+const WINDOW: usize = 4 << 10;
+/// The milliseconds that the network takes.
+const AT_ONCE: std::ops::Range<u128> = 0..20;
