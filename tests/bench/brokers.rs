@@ -3,11 +3,10 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
-use wire::amqp10::{self, DISPOSITION, FLOW, Link};
+use wire::amqp10::{self, DELIVERY_ID, DISPOSITION, FLOW, Link};
 use wire::amqp091::{self, Frame};
 use wire::mqtt::{Connect, Version::V311, sized_publish};
 
@@ -168,7 +167,5 @@ fn rabbitmq(folder: &Path, address: SocketAddr, setting: &str, names: SocketAddr
 
 /// The default of RabbitMQ and of Artemis.
 const FRAME_MAX: u32 = 128 << 10;
-/// In a transfer: after the frame header, the descriptor, the list header, the handle and a constructor.
-const DELIVERY_ID: Range<usize> = 26..30;
 const CONFIRM_SELECT_OK: (u16, u16) = (85, 11);
 const CLASS_BASIC: &[u8] = &[0, 60];

@@ -3,7 +3,7 @@
 //! All messages of a kind have the same length, and so have their acknowledgements. Both ends count bytes
 //! instead of parsing them, which costs less than the proxy that is measured.
 
-use wire::amqp10::{self, ACCEPTED, Link};
+use wire::amqp10::{self, ACCEPTED, DELIVERY_ID, Link};
 use wire::amqp091;
 use wire::mqtt::{self, Connect, PUBACK, Version};
 
@@ -71,8 +71,8 @@ impl Traffic {
                 let greeting = [[HEADER, &client].concat(), [HEADER, &broker].concat()];
                 let payload = amqp10::message(size);
                 let message = amqp10::delivery(LINK, 0, settled, &payload, FRAME_MAX);
-                // After frame header, descriptor, list header, handle and the constructor.
-                (vec![greeting], message, Some((8 + 3 + 9 + 5 + 1, 4)))
+                let number = (DELIVERY_ID.start, DELIVERY_ID.len());
+                (vec![greeting], message, Some(number))
             }
             Kind::Amqp091 => {
                 let open = [amqp091::tune_ok(FRAME_MAX), amqp091::open("/")].concat();

@@ -123,9 +123,9 @@ impl Admission {
     #[inline]
     pub(super) fn is_due(&self, gate: &dyn Paced) -> bool {
         match self.last_decision {
-            // This case saves a call for each message.
-            LastDecision::Admitted(Standing::Accepted) | LastDecision::Rejected => false,
-            LastDecision::Admitted(standing) => gate.standing() > standing,
+            // The condition saves a call for each message.
+            LastDecision::Admitted(standing) if !self.is_decided() => gate.standing() > standing,
+            _ => false,
         }
     }
 

@@ -99,6 +99,10 @@ pub fn transfer(link: Link, id: u32, settled: bool, payload: &[u8]) -> Vec<u8> {
     delivery(link, id, settled, payload, u32::MAX)
 }
 
+/// The delivery-id in each frame of a [`delivery`]: after the frame header, the descriptor, the list header, the handle
+/// and a constructor.
+pub const DELIVERY_ID: std::ops::Range<usize> = 26..30;
+
 /// A delivery in as few transfers as `max_frame_size` allows.
 pub fn delivery(
     link: Link,
