@@ -2,7 +2,7 @@
 //!
 //! `container` reads the limit and the use. `pressure` derives a level from them, and [`Memory`] keeps that level current
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
-//! while its receiver keeps up (`sizes`). `permits` bounds the streams that hold large TLS records. `stalls` lists the
+//! while its receiver keeps up (`sizes`). `permits` bounds the clients that hold large TLS records. `stalls` lists the
 //! connections that are closed first, and `room` decides whether another client fits, and with which window it begins.
 
 mod budget;

@@ -1,13 +1,13 @@
-//! The permits that bound how many TLS streams are in the middle of large records.
+//! The permits that bound how many TLS clients are in the middle of large records.
 //!
-//! Such a stream takes several times the memory of an idle one, and frees it only by reading on. In a burst, a whole
-//! fleet would get there at once, and resting would free nothing. So only some of them read at a time. The bound is a number and
-//! not a use of memory, because the allocator keeps freed memory for the next stream.
+//! Such a client takes several times the memory of an idle one, and frees it only by being read. In a burst, a whole
+//! fleet would get there at once, and resting would free nothing. So only some of them are read at a time. The bound is
+//! a number and not a use of memory, because the allocator keeps freed memory for the next client.
 //!
-//! A broker may block all streams that have a permit, and still read the others. So one more permit, the *express*
-//! permit, goes to the stream that has begun to wait last.
+//! A client whose broker does not take its bytes keeps a *blocked* permit. A broker may block some clients for long, and
+//! still read the others. So blocked permits count only against the clients that would be blocked too.
 //!
-//! This file counts and queues. `relay::forwarder::claim` decides when a stream needs a permit, and for how long.
+//! This file counts and queues. `relay::forwarder::claim` decides when a client needs a permit, and for how long.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -20,20 +20,20 @@ pub(crate) struct Permits(Arc<PermitTable>);
 
 #[derive(Debug, Default)]
 struct PermitTable {
-    /// The number from which further streams have to wait.
+    /// The number from which further clients have to wait.
     size: AtomicUsize,
     /// At least `size` while the queue has entries, except for the moment in which a permit is passed on.
     taken: AtomicUsize,
+    /// `blocked <= taken`.
+    blocked: AtomicUsize,
     queue: Mutex<Queue>,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// At most one for each direction of a connection. An entry is removed when its permit is granted.
+    /// At most one for each connection. An entry is removed when its permit is granted.
     waiting: BTreeMap<QueueKey, Waker>,
     last_serial: u64,
-    /// The key of the stream with the express permit; none while it is free.
-    express: Option<QueueKey>,
 }
 
 /// The lowest key is served first.
@@ -43,21 +43,24 @@ struct QueueKey {
     serial: u64,
 }
 
-/// A single message does not wait for the streams that send all the time.
+/// The order in which waiting clients get their permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Precedence {
-    /// The stream was quiet.
+    /// The client was quiet. A single message does not wait for the clients that send all the time.
     First,
-    /// The stream has just had a permit.
+    /// The client has just had a permit.
     Again,
+    /// The broker has no room for a record of this client, so the permit may become blocked.
+    Last,
 }
 
 /// A permit, or a request for one. Dropping it gives up either.
 #[derive(Debug)]
 pub(crate) struct Permit {
     permits: Permits,
-    /// None once it is known that an ordinary permit has been granted.
+    /// None once the permit is known to be granted.
     key: Option<QueueKey>,
+    is_blocked: bool,
 }
 
 impl Permits {
@@ -76,21 +79,18 @@ impl Permits {
         !self.lock().waiting.is_empty()
     }
 
-    /// What the streams with a permit may still allocate. A distant sender's record grows for several round trips.
+    /// What the clients with a permit may still allocate, because a record's buffer grows as its bytes arrive.
     pub(super) fn reserved(&self) -> usize {
         self.0.taken.load(Relaxed) * RECORD_BUFFER
     }
 
-    /// A permit for a stream that already holds its memory, even if all are taken. This takes no lock.
+    /// A permit for a client that already holds its memory, even if all are taken. This takes no lock.
     pub(crate) fn take(&self) -> Permit {
         self.0.taken.fetch_add(1, Relaxed);
-        Permit {
-            permits: self.clone(),
-            key: None,
-        }
+        self.permit(None)
     }
 
-    /// Queues a request behind the waiting streams of the same precedence.
+    /// Queues a request behind the waiting clients of the same precedence.
     pub(crate) fn request(&self, precedence: Precedence) -> Permit {
         let mut queue = self.lock();
         queue.last_serial += 1;
@@ -98,30 +98,29 @@ impl Permits {
         let key = QueueKey { precedence, serial };
         queue.waiting.insert(key, Waker::noop().clone());
         self.grant(queue);
+        self.permit(Some(key))
+    }
+
+    fn permit(&self, key: Option<QueueKey>) -> Permit {
         Permit {
             permits: self.clone(),
-            key: Some(key),
+            key,
+            is_blocked: false,
         }
     }
 
-    /// Gives the free permits to the first streams in the queue.
+    /// Gives the free permits to the first clients in the queue.
     fn grant(&self, mut queue: MutexGuard<'_, Queue>) {
-        while !self.are_all_taken()
-            && let Some((_, waker)) = queue.waiting.pop_first()
-        {
+        while let Some(first) = queue.waiting.first_entry() {
+            let ignored = match first.key().precedence {
+                Precedence::First | Precedence::Again => self.0.blocked.load(Relaxed),
+                Precedence::Last => 0,
+            };
+            if self.0.taken.load(Relaxed) >= self.0.size.load(Relaxed) + ignored {
+                return;
+            }
             self.0.taken.fetch_add(1, Relaxed);
-            waker.wake();
-        }
-        let first_again = QueueKey {
-            precedence: Precedence::Again,
-            serial: 0,
-        };
-        if queue.express.is_none()
-            && let Some((&key, waker)) = queue.waiting.range(..first_again).next_back()
-        {
-            waker.wake_by_ref();
-            queue.waiting.remove(&key);
-            queue.express = Some(key);
+            first.remove().wake();
         }
     }
 
@@ -132,40 +131,53 @@ impl Permits {
 
 impl Permit {
     pub(crate) fn poll_granted(&mut self, cx: &Context<'_>) -> Poll<()> {
-        let Some(key) = self.key else {
-            return Poll::Ready(());
-        };
-        let mut queue = self.permits.lock();
-        if let Some(waker) = queue.waiting.get_mut(&key) {
+        if let Some(key) = self.key
+            && let Some(waker) = self.permits.lock().waiting.get_mut(&key)
+        {
             waker.clone_from(cx.waker());
             return Poll::Pending;
         }
-        self.key = queue.express.filter(|express| *express == key);
+        self.key = None;
         Poll::Ready(())
     }
 
-    /// Call this only after the permit has been granted.
-    pub(crate) fn is_express(&self) -> bool {
-        self.key.is_some()
+    /// Whether it waits with [`Precedence::Last`].
+    pub(crate) fn is_last(&self) -> bool {
+        self.key.is_some_and(|it| it.precedence == Precedence::Last)
+    }
+
+    /// Marks a granted permit as blocked, or as no longer blocked.
+    pub(crate) fn set_blocked(&mut self, is_blocked: bool) {
+        let permits = &self.permits;
+        match (
+            std::mem::replace(&mut self.is_blocked, is_blocked),
+            is_blocked,
+        ) {
+            (false, true) => {
+                debug_assert!(self.key.is_none(), "a request blocks nothing");
+                permits.0.blocked.fetch_add(1, Relaxed);
+                if permits.are_all_taken() {
+                    permits.grant(permits.lock());
+                }
+            }
+            (true, false) => _ = permits.0.blocked.fetch_sub(1, Relaxed),
+            (false, false) | (true, true) => {}
+        }
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
+        self.set_blocked(false);
         let permits = &self.permits;
-        if let Some(key) = self.key {
-            let mut queue = permits.lock();
-            if queue.waiting.remove(&key).is_some() {
-                return;
-            }
-            if queue.express.take_if(|express| *express == key).is_some() {
-                return permits.grant(queue);
-            }
+        let leave_queue = |key| permits.lock().waiting.remove(&key);
+        if self.key.and_then(leave_queue).is_some() {
+            return;
         }
         let taken = permits.0.taken.fetch_sub(1, Relaxed);
         debug_assert!(taken > 0, "a permit is a part of the count");
-        // With fewer permits taken, no stream waits. With more, none is free yet.
-        if taken == permits.0.size.load(Relaxed) {
+        // With fewer permits taken, no client waits.
+        if taken >= permits.0.size.load(Relaxed) {
             permits.grant(permits.lock());
         }
     }
@@ -173,31 +185,19 @@ impl Drop for Permit {
 
 /// What rustls allocates for a record of 16 KiB.
 const RECORD_BUFFER: usize = 32 << 10;
-/// A stream with a permit takes up to 56 KiB: rustls's buffer, a decrypted record, and a batch in the receiver's socket.
+/// A client with a permit takes up to 56 KiB: rustls's buffer, a decrypted record, and a batch in the broker's socket.
 /// So all of them together take about a twentieth of the limit.
 const LIMIT_FOR_EACH: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::Precedence::{Again, First};
+    use super::Precedence::{Again, First, Last};
     use super::*;
 
     fn permits(count: usize) -> Permits {
         let permits = Permits::default();
         permits.resize(count * LIMIT_FOR_EACH);
         permits
-    }
-
-    #[test]
-    fn the_express_permit_goes_to_the_latest_quiet_stream() {
-        let permits = permits(1);
-        let mut all = Vec::from([First, First, First, First, Again].map(|it| permits.request(it)));
-        assert_eq!(granted(&mut all), [true, true, false, false, false]);
-        assert_eq!([all[0].is_express(), all[1].is_express()], [false, true]);
-        all.remove(1);
-        assert_eq!(granted(&mut all), [true, false, true, false]);
-        all.drain(1..3);
-        assert_eq!(granted(&mut all), [true, false]);
     }
 
     fn granted(all: &mut [Permit]) -> Vec<bool> {
@@ -207,24 +207,36 @@ mod tests {
     }
 
     #[test]
-    fn a_permit_goes_to_the_first_quiet_stream_and_only_then_to_the_others() {
+    fn permits_are_granted_by_precedence_and_then_by_age() {
         let permits = permits(1);
-        let mut all = Vec::from([Again, First, Again, First, First].map(|it| permits.request(it)));
-        let _express = all.remove(1);
-        assert_eq!(granted(&mut all), [true, false, false, false]);
-        all.remove(0);
+        let mut all = Vec::from([Last, Last, Again, First, First].map(|it| permits.request(it)));
+        for next in [0, 2, 2, 1, 0] {
+            let expected: Vec<_> = (0..all.len()).map(|it| it == next).collect();
+            assert_eq!(granted(&mut all), expected);
+            all.remove(next);
+        }
+        assert_eq!(permits.reserved(), 0);
+    }
+
+    #[test]
+    fn a_blocked_permit_counts_only_against_the_clients_that_would_be_blocked_too() {
+        let permits = permits(1);
+        let mut blocked = permits.take();
+        let mut all = Vec::from([Last, Again, Again].map(|it| permits.request(it)));
+        blocked.set_blocked(true);
         assert_eq!(granted(&mut all), [false, true, false]);
         all.truncate(1);
+        assert_eq!(granted(&mut all), [false]);
+        drop(blocked);
         assert_eq!(granted(&mut all), [true]);
-        drop(all);
-        assert_eq!(permits.reserved(), 0);
+        assert_eq!(granted(&mut [permits.request(First)]), [false]);
     }
 
     #[test]
     fn permits_beyond_the_bound_are_not_passed_on() {
         let permits = permits(2);
         let mut taken = Vec::from([(); 4].map(|()| permits.take()));
-        let mut waiting = [permits.request(Again)];
+        let mut waiting = [permits.request(First)];
         taken.truncate(2);
         assert_eq!(granted(&mut waiting), [false]);
         taken.pop();
@@ -232,9 +244,9 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_that_leaves_the_queue_frees_no_permit() {
+    fn a_client_that_leaves_the_queue_frees_no_permit() {
         let permits = permits(1);
-        let mut all = Vec::from([(); 3].map(|()| permits.request(Again)));
+        let mut all = Vec::from([(); 3].map(|()| permits.request(First)));
         all.remove(1);
         assert_eq!(granted(&mut all), [true, false]);
         assert_eq!(permits.lock().waiting.len(), 1);
@@ -243,7 +255,7 @@ mod tests {
     #[test]
     fn a_higher_limit_grants_further_permits() {
         let permits = permits(1);
-        let mut all = [(); 3].map(|()| permits.request(Again));
+        let mut all = [(); 3].map(|()| permits.request(First));
         permits.resize(2 * LIMIT_FOR_EACH);
         assert_eq!(granted(&mut all), [true, true, false]);
     }

@@ -102,13 +102,14 @@ pub(crate) struct Allowance<'a> {
     rest: &'a mut Rest,
 }
 
-impl Allowance<'_> {
+impl<'a> Allowance<'a> {
     /// Call this before each read. If it is false, the connection rests.
     ///
-    /// A peer that has left sends nothing more, and its connection is freed only when its last bytes have been read.
+    /// Some reads free memory, and need no rest. For example, a peer that has left sends nothing more, and its
+    /// connection is freed only when its last bytes have been read.
     #[inline]
-    pub(crate) fn may_read(&mut self, has_left: impl FnOnce() -> bool) -> bool {
-        let may_read = self.memory.pressure() < self.stops_at || has_left();
+    pub(crate) fn may_read(&mut self, frees_memory: impl FnOnce() -> bool) -> bool {
+        let may_read = self.memory.pressure() < self.stops_at || frees_memory();
         self.rest.has_read |= may_read;
         self.rest.was_stopped |= !may_read;
         may_read
@@ -120,7 +121,7 @@ impl Allowance<'_> {
     }
 
     #[inline]
-    pub(crate) fn shared(&self) -> &Memory {
+    pub(crate) fn shared(&self) -> &'a Memory {
         self.memory
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::{Gauge, Memory, MemoryUsage, Permit, Precedence};
+use super::{Gauge, Memory, MemoryUsage, Permit};
 
 pub(crate) const LIMIT: usize = 100_000_000;
 
@@ -12,17 +12,13 @@ pub(crate) fn percent(of_the_limit: usize) -> usize {
     LIMIT / 100 * of_the_limit
 }
 
-/// Takes all permits but this many ordinary ones, as other connections would.
+/// Takes all permits but this many, as other connections would.
 pub(crate) fn take_permits(memory: &Memory, free: usize) -> Vec<Permit> {
     let (permits, mut taken) = (memory.permits(), Vec::new());
     while !permits.are_all_taken() {
         taken.push(permits.take());
     }
-    taken.push(permits.request(Precedence::First));
-    taken.drain(..free);
-    // The express permit comes first, so that the last ones are ordinary.
-    taken.reverse();
-    taken
+    taken.split_off(free)
 }
 
 /// A clone sets the same use.

@@ -129,14 +129,11 @@ impl<S: Socket> Directions<S> {
         awaits_batch
     }
 
-    /// See [`Forwarder::review_claim`]. Returns the earlier expiry.
+    /// See [`Forwarder::review_claim`].
     #[inline]
-    pub(super) fn review_claims(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
-        let expiries = SIDES.map(|from| {
-            let (forwarder, sockets) = self.split(from);
-            forwarder.review_claim(sockets.sender?, memory, now)
-        });
-        expiries.into_iter().flatten().min()
+    pub(super) fn review_claim(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
+        let client = self.sockets.client.as_mut()?;
+        self.forwarders.client.review_claim(client, memory, now)
     }
 
     /// Stops waiting for batches of refused bytes; see [`Source::end_batch`].

@@ -246,7 +246,7 @@ impl<S: Socket> Pump<S> {
         if let Some(end) = self.rest.end_turn(now) {
             self.timers.set_at_latest(Deadline::Rest, end);
         }
-        if let Some(expiry) = self.directions.review_claims(self.shared.memory(), now) {
+        if let Some(expiry) = self.directions.review_claim(self.shared.memory(), now) {
             self.timers.set_at_latest(Deadline::Rest, expiry);
         }
         if awaits_batch {

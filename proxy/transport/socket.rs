@@ -76,6 +76,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Zeros where the system does not tell.
     fn status(&self) -> TcpStatus;
 
+    /// The further bytes that the peer's host takes even if the peer does not read; none where the system does not tell.
+    fn window(&self) -> Option<usize>;
+
     /// Roughly what the kernel charges for the bytes that wait in the socket, in both directions.
     fn memory(&self) -> usize;
 

@@ -16,7 +16,7 @@ mod calls {
     use socket2::SockRef;
     use tokio::net::TcpStream;
 
-    use self::names::{BufferLock, ReceiveLowMark, TcpInfo, WindowClamp};
+    use self::names::{BufferLock, LongTcpInfo, ReceiveLowMark, TcpInfo, WindowClamp};
     use crate::telemetry::catch_expected_panic;
     use crate::transport::TcpStatus;
 
@@ -141,22 +141,41 @@ mod calls {
         }
     }
 
+    /// The peer's window without the bytes that are on their way. `struct tcp_info` has it since Linux 5.4.
+    pub(crate) fn window(socket: &TcpStream) -> Option<usize> {
+        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
+        let words = unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))?;
+        let ([segment, _], [unacknowledged, _]) = (halves(words[2]), halves(words[3]));
+        let ([unsent, _], [_, window]) = (halves(words[18]), halves(words[28]));
+        let on_their_way = segment
+            .saturating_mul(unacknowledged)
+            .saturating_add(unsent);
+        Some(window.saturating_sub(on_their_way) as usize)
+    }
+
     /// Two fields of 32 bits, in the order of their structure.
     fn halves(word: u64) -> [u32; 2] {
         let [a, b, c, d, e, f, g, h] = word.to_ne_bytes();
         [[a, b, c, d], [e, f, g, h]].map(u32::from_ne_bytes)
     }
 
-    /// Kernels before Linux 4.6, qemu-user and some sandboxes answer with a shorter structure. nix panics at that,
-    /// and the call cannot be made otherwise without `unsafe`. Such a system is asked only once.
     fn tcp_info(socket: &TcpStream) -> Option<[u64; 20]> {
         static IS_SHORTER: AtomicBool = AtomicBool::new(false);
-        if IS_SHORTER.load(Relaxed) {
+        unless_shorter(&IS_SHORTER, || getsockopt(socket, TcpInfo))
+    }
+
+    /// Older kernels, qemu-user and some sandboxes answer with a shorter structure. nix panics at that, and the call
+    /// cannot be made otherwise without `unsafe`. Such a system is asked only once.
+    fn unless_shorter<T>(
+        is_shorter: &AtomicBool,
+        ask: impl FnOnce() -> nix::Result<T>,
+    ) -> Option<T> {
+        if is_shorter.load(Relaxed) {
             return None;
         }
-        let answer = catch_expected_panic(|| getsockopt(socket, TcpInfo));
+        let answer = catch_expected_panic(ask);
         if answer.is_none() {
-            IS_SHORTER.store(true, Relaxed);
+            is_shorter.store(true, Relaxed);
         }
         answer?.ok()
     }
@@ -188,6 +207,7 @@ mod calls {
         sockopt_impl!(BufferLock, Both, SOL_SOCKET, SO_BUF_LOCK, usize);
         sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
         sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 20]);
+        sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 29]);
         sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
     }
 }
@@ -227,6 +247,10 @@ mod calls {
     pub(crate) fn keep_receive_size(_: &TcpStream) {}
 
     pub(crate) fn fix_receive_size(_: &TcpStream, _: impl FnOnce() -> bool) -> Option<usize> {
+        None
+    }
+
+    pub(crate) fn window(_: &TcpStream) -> Option<usize> {
         None
     }
 

@@ -115,6 +115,10 @@ impl Socket for SocketStream {
         system::status(self.socket())
     }
 
+    fn window(&self) -> Option<usize> {
+        system::window(self.socket())
+    }
+
     fn memory(&self) -> usize {
         let unread = rustix::io::ioctl_fionread(self.socket()).unwrap_or(0);
         let queues = [unread, self.status().unsent].into_iter();

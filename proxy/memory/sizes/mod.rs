@@ -79,6 +79,11 @@ impl BufferSizes {
     }
 
     #[inline]
+    pub(crate) fn is_to_broker(&self) -> bool {
+        self.is_to_broker
+    }
+
+    #[inline]
     pub(crate) fn batch(&self) -> usize {
         self.growth.as_ref().map_or(MIN_BATCH, |it| it.batch())
     }

@@ -130,9 +130,9 @@ impl Memory {
         &self.permits
     }
 
-    /// Whether a TLS stream has to wait before it begins large records.
+    /// Whether a TLS client needs a permit before it begins large records.
     ///
-    /// Below half of the limit, none has to. The other half is for the first windows of all clients, which they may fill
+    /// Below half of the limit, none does. The other half is for the first windows of all clients, which they may fill
     /// at any time, and which stay full while they wait.
     #[inline]
     pub(crate) fn lacks_permits(&self) -> bool {

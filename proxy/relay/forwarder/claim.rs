@@ -1,18 +1,18 @@
-//! When a TLS stream needs one of the [`Permits`](crate::memory::Permits), and how long it keeps it.
+//! When a TLS client needs one of the [`Permits`](crate::memory::Permits), and how long it keeps it.
 //!
-//! A stream that sleeps in the middle of large records counts as having a permit. That restricts nobody until permits
-//! are lacking. From then on, a stream reads to the end of its record, and waits there if more than a small message
-//! follows.
+//! A client that sleeps in the middle of large records counts as having a permit. That restricts nobody until permits
+//! are lacking. From then on, its stream is read in steps that end between two records. A step needs a permit if more
+//! than a small message has arrived.
 //!
-//! ```text
-//! none --sleeps within large records--> Granted --is stuck for too long--> Expired
-//!                                        ^  |                                 |
-//!                       gets its permit  |  | ends a record after MIN_HOLD    | ends its record
-//!                                        |  v                                 |
-//! none --large records have arrived--> Waiting <------------------------------+
-//! ```
-//!
-//! A permit is returned when the stream has no further input between two records.
+//! | from | to | when |
+//! | --- | --- | --- |
+//! | none | `Granted` | the client sleeps within large records |
+//! | any | `Waiting` | a step ends, and large records follow |
+//! | `Waiting` | `Granted` | a permit is free |
+//! | `Granted` | `Slow` | the client's record takes longer than [`HOLD`] to arrive |
+//! | `Slow` | `Granted` | the broker blocks the client |
+//! | `Granted` | `Expired` | the broker has blocked it for [`BLOCKED_HOLD`] |
+//! | any | none | the client has no further input |
 
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -25,7 +25,7 @@ use super::Awaited;
 use crate::memory::{Allowance, Memory, Permit, Precedence};
 use crate::transport::{Records, Socket};
 
-/// The claim of one direction to a permit. Boxed, because most directions never have one.
+/// The claim of a client to a permit. Boxed, because most connections never have one.
 #[derive(Debug, Default)]
 pub(super) struct Claim(Option<Box<ClaimState>>);
 
@@ -36,63 +36,76 @@ enum ClaimState {
         permit: Permit,
         since: Instant,
     },
-    /// The stream keeps its memory, but no longer makes others wait.
+    /// These two finish their record without a permit.
+    Slow,
     Expired,
 }
 
 impl Claim {
-    /// Whether the stream may begin any record now.
-    #[inline]
-    pub(super) fn may_begin(&mut self, memory: &Memory) -> bool {
-        if !memory.lacks_permits() {
-            self.stop_waiting();
-            return true;
+    /// If the client waits, its task is woken when this becomes true.
+    pub(super) fn has_permit(&mut self, cx: &Context<'_>) -> bool {
+        match self.0.as_deref_mut() {
+            Some(ClaimState::Waiting(permit)) => permit.poll_granted(cx).is_ready(),
+            Some(ClaimState::Granted { .. }) => true,
+            Some(ClaimState::Slow | ClaimState::Expired) | None => false,
         }
-        matches!(self.0.as_deref(), Some(ClaimState::Granted { since, .. }) if since.elapsed() < MIN_HOLD)
     }
 
-    /// Call this between two records if the stream may not begin any. Returns the bytes that it may read after all;
-    /// none if that is not bounded.
+    /// Call this between two records while permits are lacking. Returns the bytes that begin the next step.
     #[cold]
-    pub(super) fn poll_next_records(
+    pub(super) fn poll_step<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
-        socket: &impl Socket,
+        client: &S,
+        broker: Option<&S>,
         memory: &mut Allowance<'_>,
-    ) -> Poll<Option<u16>> {
-        if !self.is_waiting() {
-            let precedence = match self.0.take() {
-                Some(_) => Precedence::Again,
-                None => Precedence::First,
-            };
-            let mut room = [0; SMALL as usize + 1];
-            let mut arrived = ReadBuf::new(&mut room);
-            let is_broken = ready!(socket.poll_peek(cx, &mut arrived)).is_err();
-            match u16::try_from(Records::extent(arrived.filled())) {
-                // The read reports the end of the stream.
-                _ if is_broken || arrived.filled().is_empty() => return Poll::Ready(None),
-                Ok(extent @ ..=SMALL) => return Poll::Ready(Some(extent)),
-                _ => self.set(ClaimState::Waiting(
-                    memory.shared().permits().request(precedence),
-                )),
+    ) -> Poll<u16> {
+        let has_room = || broker.and_then(S::window).is_none_or(|it| it >= ROOM);
+        let precedence = match self.0.as_deref() {
+            Some(ClaimState::Waiting(permit)) if permit.is_last() && has_room() => {
+                Some(Precedence::Again)
             }
-        }
-        let Some(ClaimState::Waiting(mut permit)) = self.0.take().map(|state| *state) else {
-            unreachable!("the stream waits");
+            Some(ClaimState::Waiting(_)) => None,
+            Some(ClaimState::Granted { since, .. }) if since.elapsed() < HOLD && has_room() => {
+                return Poll::Ready(STEP);
+            }
+            _ => {
+                let earlier = self.0.take().is_some();
+                let mut bytes = [0; SMALL as usize + 1];
+                let mut arrived = ReadBuf::new(&mut bytes);
+                // After an error or at the end of the stream, nothing has arrived, and the read reports that.
+                let _ = ready!(client.poll_peek(cx, &mut arrived));
+                if let Ok(extent @ ..=SMALL) = Records::extent(arrived.filled()).try_into() {
+                    return Poll::Ready(extent.max(1));
+                }
+                Some(match (has_room(), earlier) {
+                    (true, false) => Precedence::First,
+                    (true, true) => Precedence::Again,
+                    (false, _) => Precedence::Last,
+                })
+            }
         };
-        if permit.poll_granted(cx).is_ready() {
-            self.hold(permit, Instant::now());
-        } else if socket.hang_up().is_none() {
+        if let Some(precedence) = precedence {
+            let permit = memory.shared().permits().request(precedence);
             self.set(ClaimState::Waiting(permit));
-            // The turns after a rest notice a peer that leaves, memory that becomes free, and an emergency.
-            memory.rest();
-            return Poll::Pending;
         }
-        // A peer that has left needs no permit, because reading its last bytes frees its connection.
-        Poll::Ready(None)
+        if self.has_permit(cx)
+            && let Some(ClaimState::Waiting(permit)) = self.0.take().map(|state| *state)
+        {
+            self.hold(permit, Instant::now());
+            return Poll::Ready(STEP);
+        }
+        // A client that has left needs no permit, because reading its last bytes frees its connection.
+        if client.hang_up().is_some() {
+            self.stop_waiting();
+            return Poll::Ready(STEP);
+        }
+        // The turns after a rest notice a client that leaves, room at the broker, free memory, and an emergency.
+        memory.rest();
+        Poll::Pending
     }
 
-    /// Prepares for the sleep of the task. Returns when the next turn is due, if the stream keeps a permit.
+    /// Prepares for the sleep of the task. Returns when the next turn is due, if the client keeps a permit.
     pub(super) fn end_turn(
         &mut self,
         records: &Records,
@@ -100,31 +113,40 @@ impl Claim {
         memory: &Memory,
         now: Instant,
     ) -> Option<Instant> {
-        if awaits != Awaited::Input {
-            self.stop_waiting();
-        }
-        if records.run() > SMALL.into() && self.0.is_none() && memory.is_limited() {
-            self.hold(memory.permits().take(), now);
-        }
+        let (is_large, is_blocked) = (records.run() > SMALL.into(), awaits == Awaited::Sink);
         // At the end of a time slice, a socket is pending although it has input.
-        let is_quiet = awaits == Awaited::Input && has_budget_remaining();
-        if is_quiet && records.run() <= SMALL.into() && !self.is_waiting() {
-            self.0 = None;
+        let is_drained = awaits == Awaited::Input && has_budget_remaining();
+        match (self.0.as_deref(), awaits) {
+            (Some(ClaimState::Waiting(_)), Awaited::Input) => return None,
+            // A rate would keep the permit for long, and concerns only this client.
+            (_, Awaited::Gate | Awaited::Rate | Awaited::RateAndMemory)
+            | (Some(ClaimState::Waiting(_)), Awaited::Sink) => self.0 = None,
+            _ if is_drained && !is_large => self.0 = None,
+            (None, _) | (Some(ClaimState::Slow), Awaited::Sink)
+                if is_large && memory.is_limited() =>
+            {
+                self.hold(memory.permits().take(), now);
+            }
+            _ => {}
         }
-        let Some(ClaimState::Granted { permit, since }) = self.0.as_deref() else {
+        let Some(ClaimState::Granted { permit, since }) = self.0.as_deref_mut() else {
             return None;
         };
-        let expiry = match awaits {
-            Awaited::Sink if !permit.is_express() => *since + LONG_HOLD,
-            _ => *since + SHORT_HOLD,
+        permit.set_blocked(is_blocked);
+        let (expiry, next_state) = match (is_blocked, is_drained) {
+            (true, _) => (*since + BLOCKED_HOLD, ClaimState::Expired),
+            (false, true) => (*since + HOLD, ClaimState::Slow),
+            // The next turn follows at once.
+            (false, false) => return None,
         };
-        if now >= expiry {
-            self.set(ClaimState::Expired);
+        if now < expiry {
+            return Some(expiry);
         }
-        (now < expiry).then_some(expiry)
+        self.set(next_state);
+        None
     }
 
-    /// Leaves the queue, because the stream does not read now.
+    /// Leaves the queue, because the client needs no permit now.
     #[inline]
     pub(super) fn stop_waiting(&mut self) {
         if self.is_waiting() {
@@ -133,7 +155,7 @@ impl Claim {
     }
 
     #[inline]
-    fn is_waiting(&self) -> bool {
+    pub(super) fn is_waiting(&self) -> bool {
         matches!(self.0.as_deref(), Some(ClaimState::Waiting(_)))
     }
 
@@ -149,10 +171,13 @@ impl Claim {
 /// These bytes pass without a permit. They fit into the buffer that rustls always keeps, and they are fewer than the
 /// smallest window holds, so a full window needs a permit.
 const SMALL: u16 = 2 << 10;
-/// How long a stream may begin further records while others wait. A fast sender finishes its burst in that time.
-const MIN_HOLD: Duration = Duration::from_millis(100);
-/// A sender may be slow, or stop in the middle of a record. It must not lock out the others.
-const SHORT_HOLD: Duration = Duration::from_secs(1);
-/// For a client that waits for its broker. A busy broker may read nothing for many seconds, and further permits would only
-/// fill the memory meanwhile.
-const LONG_HOLD: Duration = Duration::from_secs(60);
+/// A step reads these bytes, and the rest of the record in which they end.
+const STEP: u16 = 4 << 10;
+/// A broker whose window has this much room takes a whole step. A broker that keeps up usually offers more.
+const ROOM: usize = 24 << 10;
+/// How long a client keeps its permit while others wait. A fast sender finishes its burst in that time. A slow or
+/// distant one would only delay the others, because it needs seconds for a record.
+const HOLD: Duration = Duration::from_millis(100);
+/// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But the
+/// clients of a broker whose windows are always small must not be locked out for ever.
+const BLOCKED_HOLD: Duration = Duration::from_secs(60);

@@ -35,7 +35,6 @@ use gate::{Gate, Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
-use self::claim::Claim;
 use self::core::{Core, Ruling, Run};
 use self::pacer::paced;
 pub(super) use self::pacer::{Consequence, Pacer};
@@ -403,7 +402,7 @@ impl<S: Socket> Forwarder<S> {
         sender.is_some_and(|sender| self.source.await_batch(sender, refused_bytes))
     }
 
-    /// Keeps or returns the permit of a TLS stream before the task sleeps. Returns when a kept one expires.
+    /// Keeps or returns the permit of a TLS client before the task sleeps. Returns when a kept one expires.
     #[inline]
     pub(super) fn review_claim(
         &mut self,
@@ -411,18 +410,8 @@ impl<S: Socket> Forwarder<S> {
         memory: &Memory,
         now: Instant,
     ) -> Option<Instant> {
-        let (records, claim) = (sender.records()?, self.source.claim()?);
-        match (self.awaits, self.core.from()) {
-            // More permits would not make a slow broker faster.
-            (Awaited::Input, _) | (Awaited::Sink, Side::Client) => {
-                claim.end_turn(records, self.awaits, memory, now)
-            }
-            // A slow subscriber or a rate would keep the permit for long, and concerns only this client.
-            _ => {
-                *claim = Claim::default();
-                None
-            }
-        }
+        let (claim, records) = self.source.claim(sender)?;
+        claim.end_turn(records, self.awaits, memory, now)
     }
 
     #[inline]
@@ -454,6 +443,9 @@ impl<S: Socket> Forwarder<S> {
 
     /// Whether a delayed sender has bytes on their way, or has sent some since the last call.
     pub(super) fn has_backlog(&mut self) -> bool {
+        if self.source.awaits_permit() {
+            return true;
+        }
         let (is_quiet, received) = (self.is_quiet(), self.source.received());
         let Some(pacer) = self.core.pacer() else {
             return false;
@@ -482,9 +474,7 @@ impl<S: Socket> Forwarder<S> {
     /// the gate would have to allocate to say more.
     pub(super) fn free(&mut self) {
         self.core.abandon();
-        self.sink.lose(self.source.clear() as u64);
-        self.source.claim().map(std::mem::take);
-        self.source.shrink();
+        self.sink.lose(self.source.free() as u64);
         self.sink.close();
     }
 

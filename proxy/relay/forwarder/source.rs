@@ -21,10 +21,10 @@ use tokio::task::coop;
 use super::claim::Claim;
 use super::read_ahead::{Lookout, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Allowance, Budget, BufferSizes};
+use crate::memory::{Allowance, Budget, BufferSizes, Pressure};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
-use crate::transport::{self, Socket, SocketOption};
+use crate::transport::{self, Records, Socket, SocketOption};
 use crate::upstream::FIRST_BYTES;
 
 /// The input of one direction.
@@ -157,11 +157,28 @@ impl Source {
         &mut self.sizes
     }
 
-    /// None until the broker has accepted the client. A login never waits for a permit, and a client without
-    /// credentials cannot make others wait.
+    /// None unless the sender is a TLS client that the broker has accepted. A login never waits for a permit, and a
+    /// client without credentials cannot make others wait. Neither do deliveries wait, because they relieve the broker.
     #[inline]
-    pub(super) fn claim(&mut self) -> Option<&mut Claim> {
-        self.handshake.is_none().then_some(&mut self.claim)
+    pub(super) fn claim<'a>(
+        &'a mut self,
+        socket: &'a mut impl Socket,
+    ) -> Option<(&'a mut Claim, &'a Records)> {
+        let records = socket.records()?;
+        let applies = self.sizes.is_to_broker() && self.handshake.is_none();
+        applies.then_some((&mut self.claim, records))
+    }
+
+    pub(super) fn awaits_permit(&self) -> bool {
+        self.claim.is_waiting()
+    }
+
+    /// Drops the input and the permit, and returns the input's length.
+    pub(super) fn free(&mut self) -> usize {
+        let held = self.clear();
+        self.claim = Claim::default();
+        self.shrink();
+        held
     }
 
     /// The error of TLS or WebSocket; returned once.
@@ -236,7 +253,13 @@ impl Source {
             }
         }
         // This comes after the wait for the sink, so that a stalled direction is still seen as one.
-        if !memory.may_read(|| socket.hang_up().is_some()) {
+        let shared = memory.shared();
+        let frees_memory = || {
+            // The clients without a permit would wait for this one's rests too.
+            self.claim.has_permit(cx) && shared.pressure() < Pressure::Critical
+                || socket.hang_up().is_some()
+        };
+        if !memory.may_read(frees_memory) {
             return Poll::Pending;
         }
         if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref()) {
@@ -250,35 +273,37 @@ impl Source {
             _ => LARGE,
         };
         let most = wanted.min(self.sizes.left());
-        let needs_permit = |claim: &mut Claim| !claim.may_begin(memory.shared());
-        let read = if socket.records().is_some() && self.claim().is_some_and(needs_permit) {
-            self.poll_read_restricted(cx, socket, most, memory)
+        let read = if self.claim(socket).is_some() && shared.lacks_permits() {
+            self.poll_read_steps(cx, socket, receiver.as_deref(), most, memory)
         } else {
+            self.claim.stop_waiting();
             self.poll_read(cx, socket, most)
         };
         read.map(|read| read.map_or_else(Arrival::End, |()| Arrival::Input))
     }
 
-    /// Reads from a TLS stream that may not begin large records without a permit.
+    /// Reads from a TLS client while permits are lacking.
     #[cold]
-    fn poll_read_restricted(
+    fn poll_read_steps<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
-        socket: &mut impl Socket,
+        client: &mut S,
+        broker: Option<&S>,
         most: usize,
         memory: &mut Allowance<'_>,
     ) -> Poll<Result<(), Reason>> {
-        let mut allowed = Some(0);
+        // The first read only finishes the last step.
+        let mut step = 0;
         loop {
-            socket.records().expect("TLS").stop_after(allowed);
-            let read = self.poll_read(cx, socket, most);
-            let records = socket.records().expect("TLS");
+            client.records().expect("TLS").stop_after(Some(step));
+            let read = self.poll_read(cx, client, most);
+            let records = client.records().expect("TLS");
             let is_stopped = records.is_stopped();
             records.stop_after(None);
             if read.is_ready() || !is_stopped {
                 return read;
             }
-            allowed = ready!(self.claim.poll_next_records(cx, socket, memory));
+            step = ready!(self.claim.poll_step(cx, client, broker, memory));
         }
     }
 

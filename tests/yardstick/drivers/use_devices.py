@@ -47,7 +47,7 @@ class Library(Driver):
         self.cut = any(isinstance(it, Exception) for it in self.devices)
 
     def join(self, count):
-        """Connects devices one after the other, and keeps them."""
+        """Connects devices, and keeps them. With TLS, mosquitto delays each CONNACK by 40 ms, so 20 connect at a time."""
 
         async def device():
             reader, writer = await asyncio.open_connection(*self.broker, ssl=self.tls)
@@ -55,7 +55,10 @@ class Library(Driver):
             await reader.readexactly(4)
             return reader, writer
 
-        self.devices = [run(device()) for _ in range(count)]
+        async def group():
+            return await asyncio.gather(*(device() for _ in range(20)))
+
+        self.devices = [it for _ in range(count // 20) for it in run(group())]
 
     def burst(self, count, size):
         """All devices send readings at once. Returns how many get no acknowledgement for a message after those."""

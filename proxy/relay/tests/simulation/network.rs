@@ -84,6 +84,13 @@ impl SimSocket {
         self.ends.lock().unwrap()[1 - self.index].arrived
     }
 
+    /// The window of the other end, without the bytes that wait here.
+    pub(super) fn room_at_the_peer(&self) -> usize {
+        let ends = self.ends.lock().unwrap();
+        let (own, other) = (&ends[self.index], &ends[1 - self.index]);
+        (other.window).saturating_sub(other.unread.len() + own.unsent.len())
+    }
+
     /// Closes the socket, with a reset if input is unread.
     pub(super) fn close(&self) {
         self.with(|end| {

@@ -1,16 +1,17 @@
-//! TLS streams share the permits for large records while memory is tight, and no stream keeps the others waiting for long.
+//! TLS clients share the permits for large records while memory is tight, and no client keeps the others waiting for long.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use support::mqtt::{Connect, Version, sized_publish};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client};
 
 use super::super::relay::{dial_once, spawn_relay};
 use super::super::tls::CONFIGS;
-use super::super::{CONNACK_V311, CONNECT_V311, Setting, log_in, with_memory};
+use super::super::{CONNACK_V311, CONNECT_V311, Setting, expect, log_in, with_memory};
 use super::network::SimSocket;
 use super::stream::TestStream;
 use crate::memory::Permit;
@@ -28,7 +29,7 @@ struct Site {
 /// A client with TLS, and its broker without.
 struct Device {
     client: client::TlsStream<SimSocket>,
-    broker: DuplexStream,
+    broker: SimSocket,
     /// The relay's end of the client's connection.
     near: SimSocket,
 }
@@ -58,12 +59,9 @@ impl Site {
     async fn log_in(&self, connect: &[u8]) -> Device {
         let (mut client, server, near) = tls_connection().await;
         let stream = TestStream::tls(server, near.clone());
-        let (broker, near_broker) = duplex(WINDOW);
-        spawn_relay(
-            &self.shared,
-            stream,
-            dial_once(TestStream::new(near_broker)),
-        );
+        let [near_broker, broker] = connection([WINDOW, BROKER_WINDOW]);
+        let to_broker = TestStream::over(Box::new(near_broker.clone()), near_broker, None);
+        spawn_relay(&self.shared, stream, dial_once(to_broker));
         let broker = log_in(&mut client, async { broker }, connect, CONNACK_V311).await;
         Device {
             client,
@@ -92,6 +90,13 @@ impl Device {
         self.wait_for(&publish(size)).await
     }
 
+    /// Sends only the first bytes of a message. Returns the rest of its record.
+    async fn stop_within(&mut self, message: &[u8]) -> VecDeque<u8> {
+        self.send(message).await;
+        let socket = self.client.get_ref().0;
+        socket.with(|it| it.unsent.split_off(10_000))
+    }
+
     /// Sends for ever, to a broker that reads.
     fn stream(self) {
         let (mut client, mut broker) = (self.client, self.broker);
@@ -100,21 +105,27 @@ impl Device {
     }
 }
 
-/// Both ends after their handshake, and the server's socket. Each millisecond carries one window.
+/// Both ends of a connection that carries what it can once in each millisecond.
+fn connection(windows: [usize; 2]) -> [SimSocket; 2] {
+    let ends = SimSocket::pair(windows);
+    let network = ends[0].clone();
+    tokio::spawn(async move {
+        loop {
+            network.carry(usize::MAX);
+            sleep(Duration::from_millis(1)).await;
+        }
+    });
+    ends
+}
+
+/// Both ends after their handshake, and the server's socket.
 async fn tls_connection() -> (
     client::TlsStream<SimSocket>,
     TlsSocket<SimSocket>,
     SimSocket,
 ) {
-    let [far, near] = SimSocket::pair([WINDOW; 2]);
+    let [far, near] = connection([WINDOW; 2]);
     far.with(|it| it.max_unsent = 1 << 20);
-    let network = far.clone();
-    tokio::spawn(async move {
-        loop {
-            network.carry(WINDOW);
-            sleep(Duration::from_millis(1)).await;
-        }
-    });
     let name = "localhost".try_into().unwrap();
     let (client, server) = tokio::join!(
         TlsConnector::from(Arc::clone(&CONFIGS.client)).connect(name, far),
@@ -201,44 +212,86 @@ async fn a_quiet_client_has_returned_its_permit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_stops_within_a_record_keeps_its_permit_for_a_second() {
+async fn a_slow_sender_passes_its_permit_on_and_finishes_its_record_without_one() {
     let site = Site::new(60, 1);
-    let (mut stopped, mut other) = (site.device().await, site.device().await);
-    stopped.send(&publish(16_000)).await;
-    let socket = stopped.client.get_ref().0.clone();
-    let rest = socket.with(|it| it.unsent.split_off(10_000));
+    let (mut slow, mut other) = (site.device().await, site.device().await);
+    let rest = slow.stop_within(&publish(16_000)).await;
     sleep(Duration::from_millis(10)).await;
-    assert_within(other.delay_of(20_000).await, 950..1_050);
-    // The record is finished without a permit, because that frees its memory.
+    assert_within(other.delay_of(20_000).await, 90..130);
     let _last = site.shared.memory().permits().take();
-    socket.with(|it| it.unsent.extend(rest));
-    assert_within(stopped.wait_for(&publish(16_000)).await, AT_ONCE);
+    slow.client.get_ref().0.with(|it| it.unsent.extend(rest));
+    assert_within(slow.wait_for(&publish(16_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_whose_broker_does_not_read_keeps_its_permit_for_a_minute() {
-    let site = Site::new(60, 1);
-    let (mut blocked, mut other) = (site.device().await, site.device().await);
-    blocked.send(&publish(50_000)).await;
-    sleep(Duration::from_secs(10)).await;
-    assert_within(other.delay_of(20_000).await, 49_950..50_050);
+async fn a_blocked_client_delays_only_those_whose_broker_has_no_room_and_only_for_a_minute() {
+    // A slow sender has passed its permit on before its broker blocks it.
+    for pause in [0, 200] {
+        let site = Site::new(60, 1);
+        let mut blocked = site.device().await;
+        blocked.broker.with(|it| it.window = 100);
+        let rest = blocked.stop_within(&publish(16_000)).await;
+        sleep(Duration::from_millis(pause)).await;
+        blocked.client.get_ref().0.with(|it| it.unsent.extend(rest));
+        sleep(Duration::from_secs(10)).await;
+
+        let (mut healthy, mut narrow) = (site.device().await, site.device().await);
+        assert_within(healthy.delay_of(100_000).await, 0..100);
+        narrow.broker.with(|it| it.window = 8 << 10);
+        assert_within(narrow.delay_of(20_000).await, 49_000..50_100);
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_blocks_many_clients_delays_the_others_by_a_second_at_most() {
-    let mut site = Site::new(60, 1);
-    // This is the express permit.
-    site.taken.remove(0);
-    let mut blocked = Vec::new();
-    for _ in 0..20 {
+async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_sockets() {
+    let site = Site::new(60, 2);
+    let mut devices = Vec::new();
+    for _ in 0..10 {
         let mut device = site.device().await;
-        device.send(&publish(50_000)).await;
-        blocked.push(device);
+        device.send(&publish(200_000)).await;
+        devices.push(device);
     }
-    let mut other = site.device().await;
-    for _ in 0..3 {
-        assert_within(other.delay_of(20_000).await, 0..1_050);
+    sleep(Duration::from_secs(30)).await;
+    let is_blocked = |device: &Device| {
+        let read = device.near.with(|it| it.arrived as usize - it.unread.len());
+        read > BROKER_WINDOW + (16 << 10)
+    };
+    assert_eq!(devices.iter().filter(|it| is_blocked(it)).count(), 2);
+    // A broker that reads again opens its window, and the next turn notices that.
+    let device = devices.iter_mut().find(|it| !is_blocked(it)).unwrap();
+    assert_within(device.wait_for(&publish(200_000)).await, 0..650);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_with_a_permit_does_not_rest() {
+    for broker_window in [BROKER_WINDOW, 8 << 10] {
+        let site = Site::new(60, 1);
+        let mut devices = Vec::new();
+        for _ in 0..10 {
+            devices.push(site.device().await);
+        }
+        site.gauge.set_and_wait(percent(92)).await;
+        let began = Instant::now();
+        for device in &mut devices {
+            device.broker.with(|it| it.window = broker_window);
+            device.send(&publish(8_000)).await;
+        }
+        for device in &mut devices {
+            assert!(device.wait_for(&publish(8_000)).await.is_some());
+        }
+        assert_within(Some(began.elapsed().as_millis()), 500..600);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_a_client_that_waits_for_its_permit() {
+    let mut site = Site::new(60, 0);
+    let mut device = site.device().await;
+    assert_eq!(device.delay_of(3_000).await, None);
+    site.shared.lifecycle.begin_drain(Duration::ZERO);
+    sleep(Duration::from_secs(1)).await;
+    site.taken.pop();
+    assert_within(device.wait_for(&publish(3_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
@@ -260,26 +313,24 @@ async fn a_single_message_overtakes_the_clients_that_keep_sending() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_subscriber_that_does_not_read_keeps_no_permit_for_its_brokers_records() {
-    let site = Site::new(60, 1);
+async fn the_records_of_a_broker_need_no_permit() {
+    let site = Site::new(60, 0);
     // Which end is the server makes no difference here.
     let (broker, stream, near) = tls_connection().await;
     let (mut subscriber, near_client) = duplex(WINDOW);
     let dial = dial_once(TestStream::tls(stream, near));
     spawn_relay(&site.shared, TestStream::new(near_client), dial);
-    let mut broker = log_in(
-        &mut subscriber,
-        async { broker },
-        CONNECT_V311,
-        CONNACK_V311,
-    )
-    .await;
-    broker.write_all(&publish(50_000)).await.unwrap();
-    sleep(Duration::from_millis(50)).await;
-    assert_within(site.device().await.delay_of(20_000).await, AT_ONCE);
+    let broker = async { broker };
+    let mut broker = log_in(&mut subscriber, broker, CONNECT_V311, CONNACK_V311).await;
+    let message = publish(50_000);
+    broker.write_all(&message).await.unwrap();
+    let delivery = timeout(Duration::from_millis(30), expect(&mut subscriber, &message));
+    delivery.await.expect("the message has arrived");
 }
 
 /// The smallest window of a client.
 const WINDOW: usize = 4 << 10;
+/// The usual window of a broker.
+const BROKER_WINDOW: usize = 64 << 10;
 /// The milliseconds that the network takes.
-const AT_ONCE: std::ops::Range<u128> = 0..20;
+const AT_ONCE: std::ops::Range<u128> = 0..30;

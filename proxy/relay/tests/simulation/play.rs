@@ -60,8 +60,9 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         Some(shortage) => shortage.memory(scene.budget),
         None => Memory::unlimited(Some(scene.budget)),
     };
-    // During a shortage, the two directions of TLS have to share the last permit.
-    let _taken = scene.shortage.map(|_| take_permits(&memory, 1));
+    // During a shortage, a TLS client has to ask for the last permit, or to wait until the shortage is over.
+    let free_permits = usize::from(scene.seed % 4 > 0);
+    let _taken = scene.shortage.map(|_| take_permits(&memory, free_permits));
     let shared = Arc::new(RelayContext {
         connect_timeout: MAX_HOLD,
         client_counts: Arc::new(ClientCounts::within(memory)),

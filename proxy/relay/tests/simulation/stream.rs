@@ -163,6 +163,10 @@ impl Socket for TestStream {
             })
     }
 
+    fn window(&self) -> Option<usize> {
+        self.socket.as_ref().map(SimSocket::room_at_the_peer)
+    }
+
     fn memory(&self) -> usize {
         self.socket.as_ref().map_or(0, |socket| {
             socket.with(|it| it.unread.len() + it.unsent.len())
