@@ -244,7 +244,8 @@ async fn a_blocked_client_delays_only_those_whose_broker_has_no_room_and_only_fo
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_sockets() {
-    let site = Site::new(60, 2);
+    // Without loans, the sockets to the broker hold less than a record.
+    let site = Site::new(80, 2);
     let mut devices = Vec::new();
     for _ in 0..10 {
         let mut device = site.device().await;
