@@ -20,7 +20,7 @@ pub(crate) mod testing;
 
 pub(crate) use budget::{Budget, Loan, Priority};
 pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
-pub(crate) use permits::{Permit, Permits, Precedence};
+pub(crate) use permits::{Outlook, Permit, Permits, Precedence};
 pub(crate) use pressure::{Allowance, Pressure, Rest};
 pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;

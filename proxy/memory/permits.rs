@@ -36,9 +36,10 @@ struct Queue {
     last_serial: u64,
 }
 
-/// The lowest key is served first.
+/// The requests that may block are sorted apart, because they may have to wait while the others are served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueKey {
+    outlook: Outlook,
     precedence: Precedence,
     serial: u64,
 }
@@ -50,8 +51,13 @@ pub(crate) enum Precedence {
     First,
     /// The client has just had a permit.
     Again,
-    /// The broker has no room for a record of this client, so the permit may become blocked.
-    Last,
+}
+
+/// What the broker's window says about the records for which a client wants a permit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Outlook {
+    Fits,
+    MayBlock,
 }
 
 /// A permit, or a request for one. Dropping it gives up either.
@@ -91,11 +97,15 @@ impl Permits {
     }
 
     /// Queues a request behind the waiting clients of the same precedence.
-    pub(crate) fn request(&self, precedence: Precedence) -> Permit {
+    pub(crate) fn request(&self, precedence: Precedence, outlook: Outlook) -> Permit {
         let mut queue = self.lock();
         queue.last_serial += 1;
         let serial = queue.last_serial;
-        let key = QueueKey { precedence, serial };
+        let key = QueueKey {
+            outlook,
+            precedence,
+            serial,
+        };
         queue.waiting.insert(key, Waker::noop().clone());
         self.grant(queue);
         self.permit(Some(key))
@@ -111,21 +121,43 @@ impl Permits {
 
     /// Gives the free permits to the first clients in the queue.
     fn grant(&self, mut queue: MutexGuard<'_, Queue>) {
-        while let Some(first) = queue.waiting.first_entry() {
-            let ignored = match first.key().precedence {
-                Precedence::First | Precedence::Again => self.0.blocked.load(Relaxed),
-                Precedence::Last => 0,
-            };
-            if self.0.taken.load(Relaxed) >= self.0.size.load(Relaxed) + ignored {
+        loop {
+            let outlooks = [Outlook::Fits, Outlook::MayBlock].into_iter();
+            let served = outlooks.filter(|outlook| self.has_free(*outlook));
+            let firsts = served.filter_map(|outlook| queue.first(outlook));
+            let next = firsts.min_by_key(|key| (key.precedence, key.serial));
+            let Some(waker) = next.and_then(|key| queue.waiting.remove(&key)) else {
                 return;
-            }
+            };
             self.0.taken.fetch_add(1, Relaxed);
-            first.remove().wake();
+            waker.wake();
         }
+    }
+
+    fn has_free(&self, outlook: Outlook) -> bool {
+        let (size, blocked) = (self.0.size.load(Relaxed), self.0.blocked.load(Relaxed));
+        let ignored = match outlook {
+            Outlook::Fits => blocked,
+            // Otherwise one blocked permit would let the other clients overtake these for ever.
+            Outlook::MayBlock => blocked.min(size / 8),
+        };
+        self.0.taken.load(Relaxed) < size + ignored
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
         self.0.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Queue {
+    fn first(&self, outlook: Outlook) -> Option<QueueKey> {
+        let lowest = QueueKey {
+            outlook,
+            precedence: Precedence::First,
+            serial: 0,
+        };
+        let (key, _) = self.waiting.range(lowest..).next()?;
+        (key.outlook == outlook).then_some(*key)
     }
 }
 
@@ -141,9 +173,10 @@ impl Permit {
         Poll::Ready(())
     }
 
-    /// Whether it waits with [`Precedence::Last`].
-    pub(crate) fn is_last(&self) -> bool {
-        self.key.is_some_and(|it| it.precedence == Precedence::Last)
+    /// The precedence of a request with [`Outlook::MayBlock`], unless it is known to be granted.
+    pub(crate) fn may_block(&self) -> Option<Precedence> {
+        let key = self.key.filter(|it| it.outlook == Outlook::MayBlock);
+        key.map(|it| it.precedence)
     }
 
     /// Marks a granted permit as blocked, or as no longer blocked.
@@ -191,7 +224,8 @@ const LIMIT_FOR_EACH: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::Precedence::{Again, First, Last};
+    use super::Outlook::{Fits, MayBlock};
+    use super::Precedence::{Again, First};
     use super::*;
 
     fn permits(count: usize) -> Permits {
@@ -209,8 +243,15 @@ mod tests {
     #[test]
     fn permits_are_granted_by_precedence_and_then_by_age() {
         let permits = permits(1);
-        let mut all = Vec::from([Last, Last, Again, First, First].map(|it| permits.request(it)));
-        for next in [0, 2, 2, 1, 0] {
+        let requests = [
+            (Again, Fits),
+            (Again, MayBlock),
+            (Again, Fits),
+            (First, Fits),
+            (First, MayBlock),
+        ];
+        let mut all = Vec::from(requests.map(|(precedence, it)| permits.request(precedence, it)));
+        for next in [0, 2, 2, 0, 0] {
             let expected: Vec<_> = (0..all.len()).map(|it| it == next).collect();
             assert_eq!(granted(&mut all), expected);
             all.remove(next);
@@ -222,21 +263,30 @@ mod tests {
     fn a_blocked_permit_counts_only_against_the_clients_that_would_be_blocked_too() {
         let permits = permits(1);
         let mut blocked = permits.take();
-        let mut all = Vec::from([Last, Again, Again].map(|it| permits.request(it)));
+        let mut all = Vec::from([MayBlock, Fits, Fits].map(|it| permits.request(Again, it)));
         blocked.set_blocked(true);
         assert_eq!(granted(&mut all), [false, true, false]);
         all.truncate(1);
         assert_eq!(granted(&mut all), [false]);
         drop(blocked);
         assert_eq!(granted(&mut all), [true]);
-        assert_eq!(granted(&mut [permits.request(First)]), [false]);
+        assert_eq!(granted(&mut [permits.request(First, Fits)]), [false]);
+    }
+
+    #[test]
+    fn a_few_blocked_permits_count_against_nobody() {
+        let permits = permits(8);
+        let mut taken = [(); 8].map(|()| permits.take());
+        let mut all = [(); 3].map(|()| permits.request(First, MayBlock));
+        taken[..3].iter_mut().for_each(|it| it.set_blocked(true));
+        assert_eq!(granted(&mut all), [true, false, false]);
     }
 
     #[test]
     fn permits_beyond_the_bound_are_not_passed_on() {
         let permits = permits(2);
         let mut taken = Vec::from([(); 4].map(|()| permits.take()));
-        let mut waiting = [permits.request(First)];
+        let mut waiting = [permits.request(First, Fits)];
         taken.truncate(2);
         assert_eq!(granted(&mut waiting), [false]);
         taken.pop();
@@ -246,7 +296,7 @@ mod tests {
     #[test]
     fn a_client_that_leaves_the_queue_frees_no_permit() {
         let permits = permits(1);
-        let mut all = Vec::from([(); 3].map(|()| permits.request(First)));
+        let mut all = Vec::from([(); 3].map(|()| permits.request(First, Fits)));
         all.remove(1);
         assert_eq!(granted(&mut all), [true, false]);
         assert_eq!(permits.lock().waiting.len(), 1);
@@ -255,7 +305,7 @@ mod tests {
     #[test]
     fn a_higher_limit_grants_further_permits() {
         let permits = permits(1);
-        let mut all = [(); 3].map(|()| permits.request(First));
+        let mut all = [(); 3].map(|()| permits.request(First, Fits));
         permits.resize(2 * LIMIT_FOR_EACH);
         assert_eq!(granted(&mut all), [true, true, false]);
     }

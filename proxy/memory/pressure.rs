@@ -115,11 +115,6 @@ impl<'a> Allowance<'a> {
         may_read
     }
 
-    /// Lets the connection take another turn soon, as after a rest.
-    pub(crate) fn rest(&mut self) {
-        self.rest.was_stopped = true;
-    }
-
     #[inline]
     pub(crate) fn shared(&self) -> &'a Memory {
         self.memory

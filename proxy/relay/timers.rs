@@ -20,7 +20,7 @@ pub(super) enum Deadline {
     Quota,
     /// The wait for a batch of refused bytes ends.
     Batch,
-    /// The connection has rested because memory is short, and tries to read again. Or its permit expires.
+    /// The connection has rested because memory is short, and tries to read again. Or its claim to a permit needs a turn.
     Rest,
     /// The sockets are looked at, because they would not wake the task.
     Watch,

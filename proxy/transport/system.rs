@@ -145,12 +145,10 @@ mod calls {
     pub(crate) fn window(socket: &TcpStream) -> Option<usize> {
         static IS_SHORTER: AtomicBool = AtomicBool::new(false);
         let words = unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))?;
-        let ([segment, _], [unacknowledged, _]) = (halves(words[2]), halves(words[3]));
+        let (acknowledged, sent, resent) = (words[15], words[25], words[26]);
         let ([unsent, _], [_, window]) = (halves(words[18]), halves(words[28]));
-        let on_their_way = segment
-            .saturating_mul(unacknowledged)
-            .saturating_add(unsent);
-        Some(window.saturating_sub(on_their_way) as usize)
+        let on_their_way = sent.saturating_sub(resent + acknowledged) + u64::from(unsent);
+        Some(u64::from(window).saturating_sub(on_their_way) as usize)
     }
 
     /// Two fields of 32 bits, in the order of their structure.

@@ -268,3 +268,25 @@ pub fn segment_len(socket: &TcpStream) -> Option<usize> {
     let len = SockRef::from(socket).tcp_mss().ok()?;
     usize::try_from(len).ok()
 }
+
+#[cfg(all(test, target_os = "linux", not(portable)))]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_window_shrinks_by_the_bytes_that_the_peer_has_not_read() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap());
+        let mut stream = SocketStream::Plain(socket.await.unwrap());
+        let _peer = listener.accept().await.unwrap();
+        // Small segments count by their bytes, although a segment of loopback could fill the window.
+        for _ in 0..3 {
+            stream.write_all(&[0; 100]).await.unwrap();
+        }
+        assert!(stream.window() > Some(20_000), "{:?}", stream.window());
+        while stream.socket().try_write(&[0; 64 << 10]).is_ok() {}
+        assert_eq!(stream.window(), Some(0));
+    }
+}

@@ -336,7 +336,7 @@ def burst(play: Play) -> None:
 def burst_of_a_tight_fleet(play: Play) -> None:
     """The same where the limit cannot hold a TLS record for each device."""
     client = play.connect(acknowledged=True)
-    client.call("join", 2_500)
+    client.call("join", 1_000)
     play.add(LOST, client.call("burst", 200, 1_000) or 0)
 
 
@@ -384,7 +384,7 @@ SCENARIOS = [
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
     Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
     Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
-    Scenario(burst_of_a_tight_fleet, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=128),
+    Scenario(burst_of_a_tight_fleet, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=64),
     Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),

@@ -22,7 +22,7 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use super::Awaited;
-use crate::memory::{Allowance, Memory, Permit, Precedence};
+use crate::memory::{Memory, Outlook, Permit, Permits, Precedence};
 use crate::transport::{Records, Socket};
 
 /// The claim of a client to a permit. Boxed, because most connections never have one.
@@ -31,7 +31,10 @@ pub(super) struct Claim(Option<Box<ClaimState>>);
 
 #[derive(Debug)]
 enum ClaimState {
-    Waiting(Permit),
+    Waiting {
+        permit: Permit,
+        since: Instant,
+    },
     Granted {
         permit: Permit,
         since: Instant,
@@ -45,67 +48,63 @@ impl Claim {
     /// If the client waits, its task is woken when this becomes true.
     pub(super) fn has_permit(&mut self, cx: &Context<'_>) -> bool {
         match self.0.as_deref_mut() {
-            Some(ClaimState::Waiting(permit)) => permit.poll_granted(cx).is_ready(),
+            Some(ClaimState::Waiting { permit, .. }) => permit.poll_granted(cx).is_ready(),
             Some(ClaimState::Granted { .. }) => true,
             Some(ClaimState::Slow | ClaimState::Expired) | None => false,
         }
     }
 
-    /// Call this between two records while permits are lacking. Returns the bytes that begin the next step.
+    /// Call this between two records while permits are lacking. Returns the length of the next step.
     #[cold]
     pub(super) fn poll_step<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
         client: &S,
         broker: Option<&S>,
-        memory: &mut Allowance<'_>,
+        permits: &Permits,
     ) -> Poll<u16> {
-        let has_room = || broker.and_then(S::window).is_none_or(|it| it >= ROOM);
-        let precedence = match self.0.as_deref() {
-            Some(ClaimState::Waiting(permit)) if permit.is_last() && has_room() => {
-                Some(Precedence::Again)
+        let mut bytes = [0; STEP];
+        let mut arrived = ReadBuf::new(&mut bytes);
+        // After an error or at the end of the stream, nothing has arrived, and the read reports that.
+        let _ = ready!(client.poll_peek(cx, &mut arrived));
+        let step = u16::try_from(Records::extent(arrived.filled())).unwrap_or(u16::MAX);
+        if step <= SMALL {
+            self.stop_waiting();
+            return Poll::Ready(step.max(1));
+        }
+        let outlook = match broker.and_then(S::window) {
+            Some(room) if room < step.into() => Outlook::MayBlock,
+            _ => Outlook::Fits,
+        };
+        let precedence = match (self.0.as_deref(), outlook) {
+            (Some(ClaimState::Granted { since, .. }), Outlook::Fits) if since.elapsed() < HOLD => {
+                return Poll::Ready(step);
             }
-            Some(ClaimState::Waiting(_)) => None,
-            Some(ClaimState::Granted { since, .. }) if since.elapsed() < HOLD && has_room() => {
-                return Poll::Ready(STEP);
-            }
-            _ => {
-                let earlier = self.0.take().is_some();
-                let mut bytes = [0; SMALL as usize + 1];
-                let mut arrived = ReadBuf::new(&mut bytes);
-                // After an error or at the end of the stream, nothing has arrived, and the read reports that.
-                let _ = ready!(client.poll_peek(cx, &mut arrived));
-                if let Ok(extent @ ..=SMALL) = Records::extent(arrived.filled()).try_into() {
-                    return Poll::Ready(extent.max(1));
-                }
-                Some(match (has_room(), earlier) {
-                    (true, false) => Precedence::First,
-                    (true, true) => Precedence::Again,
-                    (false, _) => Precedence::Last,
-                })
-            }
+            // If the broker has made room meanwhile, the request is made anew.
+            (Some(ClaimState::Waiting { permit, .. }), Outlook::Fits) => permit.may_block(),
+            (Some(ClaimState::Waiting { .. }), Outlook::MayBlock) => None,
+            (Some(_), _) => Some(Precedence::Again),
+            (None, _) => Some(Precedence::First),
         };
         if let Some(precedence) = precedence {
-            let permit = memory.shared().permits().request(precedence);
-            self.set(ClaimState::Waiting(permit));
+            let (permit, since) = (permits.request(precedence, outlook), Instant::now());
+            self.set(ClaimState::Waiting { permit, since });
         }
         if self.has_permit(cx)
-            && let Some(ClaimState::Waiting(permit)) = self.0.take().map(|state| *state)
+            && let Some(ClaimState::Waiting { permit, .. }) = self.0.take().map(|state| *state)
         {
             self.hold(permit, Instant::now());
-            return Poll::Ready(STEP);
+            return Poll::Ready(step);
         }
         // A client that has left needs no permit, because reading its last bytes frees its connection.
         if client.hang_up().is_some() {
             self.stop_waiting();
-            return Poll::Ready(STEP);
+            return Poll::Ready(step);
         }
-        // The turns after a rest notice a client that leaves, room at the broker, free memory, and an emergency.
-        memory.rest();
         Poll::Pending
     }
 
-    /// Prepares for the sleep of the task. Returns when the next turn is due, if the client keeps a permit.
+    /// Prepares for the sleep of the task. Returns when the next turn is due, if the client has or wants a permit.
     pub(super) fn end_turn(
         &mut self,
         records: &Records,
@@ -117,10 +116,13 @@ impl Claim {
         // At the end of a time slice, a socket is pending although it has input.
         let is_drained = awaits == Awaited::Input && has_budget_remaining();
         match (self.0.as_deref(), awaits) {
-            (Some(ClaimState::Waiting(_)), Awaited::Input) => return None,
+            (Some(ClaimState::Waiting { permit, since }), Awaited::Input) => {
+                let pause = permit.may_block().map_or(MAX_PAUSE, |_| 2 * (now - *since));
+                return Some(now + pause.clamp(MIN_PAUSE, MAX_PAUSE));
+            }
             // A rate would keep the permit for long, and concerns only this client.
             (_, Awaited::Gate | Awaited::Rate | Awaited::RateAndMemory)
-            | (Some(ClaimState::Waiting(_)), Awaited::Sink) => self.0 = None,
+            | (Some(ClaimState::Waiting { .. }), Awaited::Sink) => self.0 = None,
             _ if is_drained && !is_large => self.0 = None,
             (None, _) | (Some(ClaimState::Slow), Awaited::Sink)
                 if is_large && memory.is_limited() =>
@@ -156,7 +158,7 @@ impl Claim {
 
     #[inline]
     pub(super) fn is_waiting(&self) -> bool {
-        matches!(self.0.as_deref(), Some(ClaimState::Waiting(_)))
+        matches!(self.0.as_deref(), Some(ClaimState::Waiting { .. }))
     }
 
     fn hold(&mut self, permit: Permit, since: Instant) {
@@ -171,10 +173,12 @@ impl Claim {
 /// These bytes pass without a permit. They fit into the buffer that rustls always keeps, and they are fewer than the
 /// smallest window holds, so a full window needs a permit.
 const SMALL: u16 = 2 << 10;
-/// A step reads these bytes, and the rest of the record in which they end.
-const STEP: u16 = 4 << 10;
-/// A broker whose window has this much room takes a whole step. A broker that keeps up usually offers more.
-const ROOM: usize = 24 << 10;
+/// A step has the records that begin within these bytes.
+const STEP: usize = 4 << 10;
+/// A waiting client takes turns, to notice that it has left, that memory is free, or that there is an emergency.
+const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// The first pause if it waits for room at its broker, because an opening window wakes no task.
+const MIN_PAUSE: Duration = Duration::from_millis(2);
 /// How long a client keeps its permit while others wait. A fast sender finishes its burst in that time. A slow or
 /// distant one would only delay the others, because it needs seconds for a record.
 const HOLD: Duration = Duration::from_millis(100);

@@ -402,7 +402,7 @@ impl<S: Socket> Forwarder<S> {
         sender.is_some_and(|sender| self.source.await_batch(sender, refused_bytes))
     }
 
-    /// Keeps or returns the permit of a TLS client before the task sleeps. Returns when a kept one expires.
+    /// Keeps or returns the permit of a TLS client before the task sleeps. Returns when the claim needs another turn.
     #[inline]
     pub(super) fn review_claim(
         &mut self,

@@ -21,7 +21,7 @@ use tokio::task::coop;
 use super::claim::Claim;
 use super::read_ahead::{Lookout, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Allowance, Budget, BufferSizes, Pressure};
+use crate::memory::{Allowance, Budget, BufferSizes, Permits, Pressure};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Records, Socket, SocketOption};
@@ -274,7 +274,7 @@ impl Source {
         };
         let most = wanted.min(self.sizes.left());
         let read = if self.claim(socket).is_some() && shared.lacks_permits() {
-            self.poll_read_steps(cx, socket, receiver.as_deref(), most, memory)
+            self.poll_read_steps(cx, socket, receiver.as_deref(), most, shared.permits())
         } else {
             self.claim.stop_waiting();
             self.poll_read(cx, socket, most)
@@ -290,7 +290,7 @@ impl Source {
         client: &mut S,
         broker: Option<&S>,
         most: usize,
-        memory: &mut Allowance<'_>,
+        permits: &Permits,
     ) -> Poll<Result<(), Reason>> {
         // The first read only finishes the last step.
         let mut step = 0;
@@ -303,7 +303,7 @@ impl Source {
             if read.is_ready() || !is_stopped {
                 return read;
             }
-            step = ready!(self.claim.poll_step(cx, client, broker, memory));
+            step = ready!(self.claim.poll_step(cx, client, broker, permits));
         }
     }
 

@@ -38,7 +38,12 @@ impl Site {
     fn new(used_percent: usize, free_permits: usize) -> Self {
         let (memory, gauge) = TestGauge::memory();
         gauge.set(percent(used_percent));
-        let taken = take_permits(&memory, free_permits);
+        let mut taken = take_permits(&memory, free_permits);
+        // An eighth of the permits can be blocked without counting. These use that up.
+        for _ in 0..(taken.len() + free_permits) / 8 {
+            taken.insert(0, memory.permits().take());
+            taken[0].set_blocked(true);
+        }
         let setting = Setting {
             max_message_size: 0,
             max_control_size: 64 << 10,
@@ -183,7 +188,7 @@ async fn a_login_and_small_messages_need_no_permit() {
 
 #[tokio::test(start_paused = true)]
 async fn no_permit_is_needed_below_half_of_the_limit() {
-    // The permits that are taken count as 3 %.
+    // The permits that are taken count as 3.5 %.
     let site = Site::new(46, 0);
     let mut device = site.device().await;
     assert_within(device.delay_of(20_000).await, AT_ONCE);
@@ -238,6 +243,7 @@ async fn a_blocked_client_delays_only_those_whose_broker_has_no_room_and_only_fo
         let (mut healthy, mut narrow) = (site.device().await, site.device().await);
         assert_within(healthy.delay_of(100_000).await, 0..100);
         narrow.broker.with(|it| it.window = 8 << 10);
+        assert_within(narrow.delay_of(5_000).await, AT_ONCE);
         assert_within(narrow.delay_of(20_000).await, 49_000..50_100);
     }
 }
@@ -252,7 +258,7 @@ async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_
         device.send(&publish(200_000)).await;
         devices.push(device);
     }
-    sleep(Duration::from_secs(30)).await;
+    sleep(Duration::from_secs(2)).await;
     let is_blocked = |device: &Device| {
         let read = device.near.with(|it| it.arrived as usize - it.unread.len());
         read > BROKER_WINDOW + (16 << 10)
@@ -261,6 +267,18 @@ async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_
     // A broker that reads again opens its window, and the next turn notices that.
     let device = devices.iter_mut().find(|it| !is_blocked(it)).unwrap();
     assert_within(device.wait_for(&publish(200_000)).await, 0..650);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_window_that_opens_soon_is_noticed_soon() {
+    let mut site = Site::new(60, 0);
+    site.taken.iter_mut().for_each(|it| it.set_blocked(true));
+    let mut device = site.device().await;
+    device.broker.with(|it| it.window = 100);
+    device.send(&publish(10_000)).await;
+    sleep(Duration::from_millis(10)).await;
+    device.broker.with(|it| it.window = BROKER_WINDOW);
+    assert_within(device.wait_for(&publish(10_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
