@@ -336,7 +336,7 @@ def burst(play: Play) -> None:
 def burst_of_a_tight_fleet(play: Play) -> None:
     """The same where the limit cannot hold a TLS record for each device."""
     client = play.connect(acknowledged=True)
-    client.call("join", 1_000)
+    client.call("join", 1_200)
     play.add(LOST, client.call("burst", 200, 1_000) or 0)
 
 

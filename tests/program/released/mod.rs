@@ -252,7 +252,9 @@ fn a_certificate_is_for_all_listeners_unless_one_has_a_scheme() {
         ("tls://127.0.0.1:0", [false, true]),
     ] {
         let listeners = ["--listen", "127.0.0.1:0", "--listen", second];
-        let conversation = Conversation::start(&[&listeners[..], &files].concat());
+        // Otherwise a plain listener would forward the handshake to a broker that never answers.
+        let flags = [&listeners[..], &files, &["--on-unknown=close"]].concat();
+        let conversation = Conversation::start(&flags);
         let serve_tls = [0, 1].map(|at| {
             let client = Peer::connect(conversation.sidecar.listeners[at]);
             client

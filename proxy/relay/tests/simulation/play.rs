@@ -61,7 +61,7 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
         None => Memory::unlimited(Some(scene.budget)),
     };
     // During a shortage, a TLS client has to ask for the last permit, or to wait until the shortage is over.
-    let free_permits = usize::from(scene.seed % 4 > 0);
+    let free_permits = usize::from(!scene.seed.is_multiple_of(4));
     let _taken = scene.shortage.map(|_| take_permits(&memory, free_permits));
     let shared = Arc::new(RelayContext {
         connect_timeout: MAX_HOLD,
