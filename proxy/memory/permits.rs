@@ -14,6 +14,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use super::Reservation;
+
 /// All permits of a process. A clone has the same ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Permits(Arc<PermitTable>);
@@ -26,6 +28,8 @@ struct PermitTable {
     taken: AtomicUsize,
     /// `blocked <= taken`.
     blocked: AtomicUsize,
+    /// The bytes reserved for slow senders, which have passed their permits on.
+    slow: Arc<AtomicUsize>,
     queue: Mutex<Queue>,
 }
 
@@ -85,9 +89,18 @@ impl Permits {
         !self.lock().waiting.is_empty()
     }
 
-    /// What the clients with a permit may still allocate, because a record's buffer grows as its bytes arrive.
+    /// What the clients within large records may still allocate, because a record's buffer grows as its bytes arrive.
     pub(super) fn reserved(&self) -> usize {
-        self.0.taken.load(Relaxed) * RECORD_BUFFER
+        self.0.taken.load(Relaxed) * RECORD_COST + self.0.slow.load(Relaxed)
+    }
+
+    pub(crate) fn has_room_for_slow_senders(&self) -> bool {
+        self.0.slow.load(Relaxed) / RECORD_COST / SLOW_FOR_EACH < self.0.size.load(Relaxed)
+    }
+
+    /// Counts the record of a slow sender that has no permit.
+    pub(crate) fn reserve(&self) -> Reservation {
+        Reservation::new(&self.0.slow, RECORD_COST)
     }
 
     /// A permit for a client that already holds its memory, even if all are taken. This takes no lock.
@@ -216,10 +229,13 @@ impl Drop for Permit {
     }
 }
 
-/// What rustls allocates for a record of 16 KiB.
-const RECORD_BUFFER: usize = 32 << 10;
-/// A client with a permit takes up to 56 KiB: rustls's buffer, a decrypted record, and a batch in the broker's socket.
-/// So all of them together take about a twentieth of the limit.
+/// The most that a client within large records takes: rustls's buffer, a decrypted record, and a batch in the broker's
+/// socket.
+const RECORD_COST: usize = 56 << 10;
+/// The slow senders for each permit. Each holds only an incomplete record, so together they take about a tenth of the
+/// limit. With more, the records of a fleet that pauses in its burst leave no room for its windows.
+const SLOW_FOR_EACH: usize = 4;
+/// All clients with a permit then take about a twentieth of the limit.
 const LIMIT_FOR_EACH: usize = 1 << 20;
 
 #[cfg(test)]

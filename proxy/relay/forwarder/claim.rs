@@ -9,7 +9,7 @@
 //! | none | `Granted` | the client sleeps within large records |
 //! | any | `Waiting` | a step ends, and large records follow |
 //! | `Waiting` | `Granted` | a permit is free |
-//! | `Granted` | `Slow` | the client's record takes longer than [`HOLD`] to arrive |
+//! | `Granted` | `Slow` | the client's record takes longer than [`HOLD`] or [`TIGHT_HOLD`] to arrive |
 //! | `Slow` | `Granted` | the broker blocks the client |
 //! | `Granted` | `Expired` | the broker has blocked it for [`BLOCKED_HOLD`] |
 //! | any | none | the client has no further input |
@@ -22,7 +22,7 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use super::Awaited;
-use crate::memory::{Memory, Outlook, Permit, Permits, Precedence};
+use crate::memory::{Memory, Outlook, Permit, Permits, Precedence, Reservation};
 use crate::transport::{Records, Socket};
 
 /// The claim of a client to a permit. Boxed, because most connections never have one.
@@ -40,7 +40,9 @@ enum ClaimState {
         since: Instant,
     },
     /// These two finish their record without a permit.
-    Slow,
+    Slow {
+        _record: Reservation,
+    },
     Expired,
 }
 
@@ -50,7 +52,7 @@ impl Claim {
         match self.0.as_deref_mut() {
             Some(ClaimState::Waiting { permit, .. }) => permit.poll_granted(cx).is_ready(),
             Some(ClaimState::Granted { .. }) => true,
-            Some(ClaimState::Slow | ClaimState::Expired) | None => false,
+            Some(ClaimState::Slow { .. } | ClaimState::Expired) | None => false,
         }
     }
 
@@ -124,7 +126,7 @@ impl Claim {
             (_, Awaited::Gate | Awaited::Rate | Awaited::RateAndMemory)
             | (Some(ClaimState::Waiting { .. }), Awaited::Sink) => self.0 = None,
             _ if is_drained && !is_large => self.0 = None,
-            (None, _) | (Some(ClaimState::Slow), Awaited::Sink)
+            (None, _) | (Some(ClaimState::Slow { .. }), Awaited::Sink)
                 if is_large && memory.is_limited() =>
             {
                 self.hold(memory.permits().take(), now);
@@ -135,16 +137,22 @@ impl Claim {
             return None;
         };
         permit.set_blocked(is_blocked);
-        let (expiry, next_state) = match (is_blocked, is_drained) {
-            (true, _) => (*since + BLOCKED_HOLD, ClaimState::Expired),
-            (false, true) => (*since + HOLD, ClaimState::Slow),
+        let expiry = match (is_blocked, is_drained) {
+            (true, _) => *since + BLOCKED_HOLD,
+            (false, true) if memory.permits().has_room_for_slow_senders() => *since + HOLD,
+            (false, true) => *since + TIGHT_HOLD,
             // The next turn follows at once.
             (false, false) => return None,
         };
         if now < expiry {
             return Some(expiry);
         }
-        self.set(next_state);
+        self.set(match is_blocked {
+            true => ClaimState::Expired,
+            false => ClaimState::Slow {
+                _record: memory.permits().reserve(),
+            },
+        });
         None
     }
 
@@ -182,6 +190,9 @@ const MIN_PAUSE: Duration = Duration::from_millis(2);
 /// How long a client keeps its permit while others wait. A fast sender finishes its burst in that time. A slow or
 /// distant one would only delay the others, because it needs seconds for a record.
 const HOLD: Duration = Duration::from_millis(100);
+/// The same for a slow sender if too many others are slow already. Clients that have vanished must not lock out all
+/// others.
+const TIGHT_HOLD: Duration = Duration::from_secs(2);
 /// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But the
 /// clients of a broker whose windows are always small must not be locked out for ever.
 const BLOCKED_HOLD: Duration = Duration::from_secs(60);

@@ -15,7 +15,7 @@ use super::super::{CONNACK_V311, CONNECT_V311, Setting, expect, log_in, with_mem
 use super::network::SimSocket;
 use super::stream::TestStream;
 use crate::memory::Permit;
-use crate::memory::testing::{TestGauge, percent, take_permits};
+use crate::memory::testing::{LIMIT, TestGauge, percent, take_permits};
 use crate::relay::RelayContext;
 use crate::transport::TlsSocket;
 
@@ -188,13 +188,13 @@ async fn a_login_and_small_messages_need_no_permit() {
 
 #[tokio::test(start_paused = true)]
 async fn no_permit_is_needed_below_half_of_the_limit() {
-    // The permits that are taken count as 3.5 %.
-    let site = Site::new(46, 0);
+    // The permits that are taken count as 6 %.
+    let site = Site::new(43, 0);
     let mut device = site.device().await;
     assert_within(device.delay_of(20_000).await, AT_ONCE);
-    site.gauge.set_and_wait(percent(48)).await;
+    site.gauge.set_and_wait(percent(45)).await;
     assert_eq!(device.delay_of(20_000).await, None);
-    site.gauge.set(percent(46));
+    site.gauge.set(percent(43));
     assert_within(device.wait_for(&publish(20_000)).await, 0..550);
 }
 
@@ -226,6 +226,21 @@ async fn a_slow_sender_passes_its_permit_on_and_finishes_its_record_without_one(
     let _last = site.shared.memory().permits().take();
     slow.client.get_ref().0.with(|it| it.unsent.extend(rest));
     assert_within(slow.wait_for(&publish(16_000)).await, AT_ONCE);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_sender_keeps_its_permit_for_longer_if_four_for_each_permit_are_slow_already() {
+    let site = Site::new(60, 1);
+    let permits = site.shared.memory().permits();
+    let _others: Vec<_> = (1..4 * (LIMIT >> 20)).map(|_| permits.reserve()).collect();
+    let (mut other, mut slow) = (site.device().await, Vec::new());
+    for delay in [90..130, 1_990..2_030] {
+        let mut device = site.device().await;
+        device.stop_within(&publish(16_000)).await;
+        slow.push(device);
+        sleep(Duration::from_millis(10)).await;
+        assert_within(other.delay_of(20_000).await, delay);
+    }
 }
 
 #[tokio::test(start_paused = true)]
