@@ -46,7 +46,7 @@ impl Site {
         }
         let setting = Setting {
             max_message_size: 0,
-            max_control_size: 64 << 10,
+            max_control_size: 1 << 20,
             ..Setting::default()
         };
         let shared = with_memory(setting.shared(), memory);
@@ -100,13 +100,6 @@ impl Device {
         self.send(message).await;
         let socket = self.client.get_ref().0;
         socket.with(|it| it.unsent.split_off(10_000))
-    }
-
-    /// Sends for ever, to a broker that reads.
-    fn stream(self) {
-        let (mut client, mut broker) = (self.client, self.broker);
-        tokio::spawn(async move { tokio::io::copy(&mut broker, &mut tokio::io::sink()).await });
-        tokio::spawn(async move { while client.write_all(&publish(16_000)).await.is_ok() {} });
     }
 }
 
@@ -180,7 +173,10 @@ async fn the_first_segment_of_a_large_record_waits_too() {
 async fn a_login_and_small_messages_need_no_permit() {
     let site = Site::new(60, 0);
     let connect = Connect::new(Version::V311, &"c".repeat(20_000)).encode();
-    let mut device = site.log_in(&connect).await;
+    // These bytes all precede the CONNACK, and take longer than a permit lasts.
+    let early = [connect, publish(480_000)].concat();
+    let login = timeout(Duration::from_secs(1), site.log_in(&early));
+    let mut device = login.await.expect("the login has not waited");
     for _ in 0..10 {
         assert_within(device.delay_of(2_000).await, AT_ONCE);
     }
@@ -329,21 +325,21 @@ async fn a_shutdown_waits_for_a_client_that_waits_for_its_permit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_single_message_overtakes_the_clients_that_keep_sending() {
+async fn a_single_message_overtakes_a_client_that_keeps_sending() {
     let site = Site::new(60, 1);
-    let mut device = site.device().await;
-    let mut sockets = Vec::new();
-    for _ in 0..5 {
-        let busy = site.device().await;
-        sockets.push(busy.near.clone());
-        busy.stream();
-    }
-    sleep(Duration::from_secs(1)).await;
-    let arrived = || sockets.iter().map(|it| it.with(|it| it.arrived));
-    let before: Vec<_> = arrived().collect();
-    assert_within(device.delay_of(20_000).await, 0..130);
-    sleep(Duration::from_secs(1)).await;
-    assert!(arrived().zip(before).all(|(now, before)| now > before));
+    let (mut busy, mut quiet) = (site.device().await, site.device().await);
+    busy.broker.with(|it| it.window = 100);
+    busy.send(&publish(30_000)).await;
+    sleep(Duration::from_millis(200)).await;
+    let last = site.shared.memory().permits().take();
+    busy.broker.with(|it| it.window = BROKER_WINDOW);
+    sleep(Duration::from_millis(20)).await;
+    quiet.send(&publish(10_000)).await;
+    sleep(Duration::from_millis(20)).await;
+    drop(last);
+    assert_within(quiet.wait_for(&publish(10_000)).await, AT_ONCE);
+    assert_eq!(busy.broker.with(|it| it.unread.len()), 16 << 10);
+    assert_within(busy.wait_for(&publish(30_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
