@@ -4,8 +4,8 @@
 //! fleet would get there at once, and resting would free nothing. So only some of them are read at a time. The bound is
 //! a number and not a use of memory, because the allocator keeps freed memory for the next client.
 //!
-//! A client whose broker does not take its bytes keeps a *blocked* permit. A broker may block some clients for long, and
-//! still read the others. So blocked permits count only against the clients that would be blocked too.
+//! If the broker stops reading a client, the client keeps a *blocked* permit. A broker may block some clients for long,
+//! and still read the others. So blocked permits count only against the clients that would be blocked too.
 //!
 //! This file counts and queues. `relay::forwarder::claim` decides when a client needs a permit, and for how long.
 
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_blocked_permits_count_against_nobody() {
+    fn an_eighth_of_the_permits_may_be_blocked_without_delaying_a_request() {
         let permits = permits(8);
         let mut taken = [(); 8].map(|()| permits.take());
         let mut all = [(); 3].map(|()| permits.request(First, MayBlock));

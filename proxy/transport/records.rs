@@ -1,4 +1,4 @@
-//! Follows the records in the encrypted bytes of a TLS stream, so that reading can stop between two of them.
+//! Follows the records in the encrypted bytes of a TLS stream, so that reading can stop at the end of a record.
 //!
 //! A record can be decrypted only when it is complete. Until then rustls holds it on the heap, and does not tell. So
 //! the memory of a stream can be bounded only here, before rustls gets the first bytes of a record.
@@ -69,7 +69,7 @@ impl Records {
         }
     }
 
-    /// Notes a read without bytes. Between two records, rustls has shrunk its buffer for it.
+    /// Notes a read that returned no bytes. If no record is incomplete, rustls has shrunk its buffer before that read.
     pub(super) fn pause(&mut self) {
         if self.unfinished() == 0 {
             self.run = 0;

@@ -176,7 +176,7 @@ fn a_limit_is_followed_as_it_falls_and_rises() {
 }
 
 #[test]
-fn tls_clients_that_stop_within_large_records_lock_nobody_out_and_the_operator_is_told() {
+fn incomplete_tls_records_raise_the_pressure_metric_and_only_delay_a_new_client() {
     let (group, certificates) = (Group::new(), Certificates::new());
     // That makes four permits.
     group.set("memory.max", 4 << 20);

@@ -1,6 +1,6 @@
 //! When a TLS client needs one of the [`Permits`](crate::memory::Permits), and how long it keeps it.
 //!
-//! A client that sleeps in the middle of large records counts as having a permit. That restricts nobody until permits
+//! A client that sleeps in the middle of large records counts as having a permit. No client waits until permits
 //! are lacking. From then on, its stream is read in steps that end between two records. A step needs a permit if more
 //! than a small message has arrived.
 //!
@@ -193,6 +193,6 @@ const HOLD: Duration = Duration::from_millis(100);
 /// The same for a slow sender if too many others are slow already. Clients that have vanished must not lock out all
 /// others.
 const TIGHT_HOLD: Duration = Duration::from_secs(2);
-/// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But the
-/// clients of a broker whose windows are always small must not be locked out for ever.
+/// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But some
+/// brokers always have small windows, and their clients must not wait for ever.
 const BLOCKED_HOLD: Duration = Duration::from_secs(60);

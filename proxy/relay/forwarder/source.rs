@@ -252,13 +252,13 @@ impl Source {
                 self.sizes.prepare_for(at_most(rest), memory.budget());
             }
         }
-        // This comes after the wait for the sink, so that a stalled direction is still seen as one.
         let shared = memory.shared();
         let frees_memory = || {
-            // The clients without a permit would wait for this one's rests too.
+            // A client with a permit does not rest, because that would also delay the waiting clients.
             self.claim.has_permit(cx) && shared.pressure() < Pressure::Critical
                 || socket.hang_up().is_some()
         };
+        // This comes after the wait for the sink, so that a stalled direction is still seen as one.
         if !memory.may_read(frees_memory) {
             return Poll::Pending;
         }

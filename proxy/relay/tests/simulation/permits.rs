@@ -81,7 +81,7 @@ impl Device {
         self.client.write_all(bytes).await.unwrap();
     }
 
-    /// The milliseconds until the broker has these bytes; none if that takes over a minute.
+    /// The milliseconds until the broker has received these bytes; none after a timeout of a minute.
     async fn wait_for(&mut self, bytes: &[u8]) -> Option<u128> {
         let (began, mut read) = (Instant::now(), vec![0; bytes.len()]);
         let reading = timeout(Duration::from_secs(60), self.broker.read_exact(&mut read));
@@ -103,7 +103,7 @@ impl Device {
     }
 }
 
-/// Both ends of a connection that carries what it can once in each millisecond.
+/// Both ends of a connection. It delivers the waiting bytes once in each millisecond.
 fn connection(windows: [usize; 2]) -> [SimSocket; 2] {
     let ends = SimSocket::pair(windows);
     let network = ends[0].clone();
@@ -240,7 +240,8 @@ async fn a_slow_sender_keeps_its_permit_for_longer_if_four_for_each_permit_are_s
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_blocked_client_delays_only_those_whose_broker_has_no_room_and_only_for_a_minute() {
+async fn a_blocked_permit_delays_only_records_larger_than_the_brokers_window_and_for_a_minute_at_most()
+ {
     // A slow sender has passed its permit on before its broker blocks it.
     for pause in [0, 200] {
         let site = Site::new(60, 1);
