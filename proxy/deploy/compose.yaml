@@ -21,7 +21,7 @@ services:
     depends_on: [mosquitto]
     restart: always
     # docs/memory.md shows how many clients fit.
-    mem_limit: 320m
+    mem_limit: 1g
     read_only: true
     cap_drop: [ALL]
 

@@ -118,7 +118,7 @@ spec:
               memory: 32Mi
             limits:
               # docs/memory.md shows how many clients fit.
-              memory: 320Mi
+              memory: 1Gi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

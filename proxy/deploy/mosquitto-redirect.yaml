@@ -157,7 +157,7 @@ spec:
               memory: 32Mi
             limits:
               # docs/memory.md shows how many clients fit.
-              memory: 320Mi
+              memory: 1Gi
           securityContext:
             runAsNonRoot: true
             # The user id in the iptables rules. No other container of the pod may use it.

@@ -132,7 +132,7 @@ spec:
             limits:
               # No CPU limit, because it would delay the messages of all clients.
               # docs/memory.md shows how many clients fit.
-              memory: 320Mi
+              memory: 1Gi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -128,7 +128,7 @@ spec:
               memory: 64Mi
             limits:
               # docs/memory.md shows how many clients fit.
-              memory: 320Mi
+              memory: 1Gi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -34,7 +34,7 @@ spec:
                     failureThreshold: 30
                   resources:
                     requests: {cpu: 100m, memory: 64Mi}
-                    limits: {memory: 320Mi}
+                    limits: {memory: 1Gi}
                   securityContext:
                     runAsNonRoot: true
                     runAsUser: 65532

@@ -24,7 +24,7 @@ customScripts:
         failureThreshold: 30
       resources:
         requests: {cpu: 100m, memory: 64Mi}
-        limits: {memory: 320Mi}
+        limits: {memory: 1Gi}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -47,7 +47,7 @@ spec:
             requests: {cpu: 50m, memory: 32Mi}
             limits:
               # docs/memory.md shows how many clients fit.
-              memory: 320Mi
+              memory: 1Gi
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
