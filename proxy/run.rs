@@ -23,7 +23,7 @@ use crate::lifecycle::{
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
 use crate::live;
 use crate::live::report::LiveFacts;
-use crate::memory::{Container, Memory, RunQueue};
+use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
 use crate::relay::{ClientCounts, ClientReception, RelayContext};
 use crate::telemetry::{self, MemoryLimit, Metrics};
 use crate::transport::descriptors;
@@ -265,6 +265,7 @@ async fn serve(
         };
         spawn(shared, listen::accept_for(listener, stop, reception));
     }
+    spawn(shared, return_freed_memory());
     lifecycle.draining.cancelled().await;
     lifecycle.connections.wait().await;
     Ok(())

@@ -4,9 +4,11 @@
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
 //! while its receiver keeps up (`sizes`). `permits` bounds the clients that hold large TLS records. `stalls` lists the
 //! connections that are closed first, and `room` decides whether another client fits, and with which window it begins.
+//! `heap` returns freed memory to the system.
 
 mod budget;
 mod container;
+mod heap;
 mod overflow;
 mod permits;
 mod pressure;
@@ -20,6 +22,7 @@ pub(crate) mod testing;
 
 pub(crate) use budget::{Budget, Loan, Priority};
 pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
+pub(crate) use heap::return_freed_memory;
 pub(crate) use permits::{Outlook, Permit, Permits, Precedence};
 pub(crate) use pressure::{Allowance, Pressure, Rest};
 pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};

@@ -105,6 +105,23 @@ fn an_idle_tls_connection_needs_little_memory() {
 }
 
 #[test]
+fn the_read_ahead_of_a_client_that_has_left_is_returned_to_the_system() {
+    let conversation = Conversation::start(&["--rate=1msg/1h", "--threads=2"]);
+    let sidecar = &conversation.sidecar;
+    let (mut client, mut broker) = conversation.greeted("mqtt");
+    let before = sidecar.rss_kib();
+    let grown_mib = || sidecar.rss_kib().saturating_sub(before) >> 10;
+    client.send(sized_publish(Version::V5, 0, "t", 100_000).repeat(300));
+    wait_for("the messages are read ahead", || {
+        (grown_mib() >= 25).then_some(())
+    });
+    drop(client);
+    broker.read_to_the_end();
+    drop(broker);
+    wait_for("the memory is returned", || (grown_mib() < 5).then_some(()));
+}
+
+#[test]
 fn stalled_receivers_hold_only_the_budget_and_a_fixed_amount_each() {
     assert_stalls_are_bounded(4 << 20, 256 << 10, true);
 }
