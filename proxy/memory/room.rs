@@ -26,6 +26,14 @@ impl ClientCost {
         IDLE_CLIENT / 2 + TLS_HANDSHAKE * usize::from(self.has_broker_tls)
     }
 
+    /// The clients that can all send at once under a limit. This is the sizing rule of docs/memory.md.
+    pub(crate) fn simultaneous_senders(self, limit: usize) -> usize {
+        let each = SENDING_CLIENT
+            + SENDING_TLS * usize::from(self.has_client_tls)
+            + IDLE_TLS * usize::from(self.has_broker_tls);
+        limit.saturating_sub(PROGRAM) / each
+    }
+
     /// The bytes of the idle client, with its free page.
     fn idle(self) -> usize {
         let streams = usize::from(self.has_client_tls) + usize::from(self.has_broker_tls);
@@ -65,9 +73,9 @@ impl Room {
 
 /// The receive buffers with which the two sockets of a client begin. They grow from there while it is fast.
 ///
-/// Peers can fill all their windows before sizegate has a turn, and beyond the limit only resets free memory. So the
-/// windows have to fit into the limit together. Each client gets a share that falls with the number of connected ones:
-/// the first ones begin as they would directly, and all shares above the smallest take a third of the limit at most.
+/// Peers can fill all their windows before sizegate has a turn, and beyond the limit only resets free memory. But a
+/// client with a small window loses messages in silence. So the windows stay large, and the operator sizes the limit
+/// for them: see [`ClientCost::simultaneous_senders`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FirstBuffers {
     /// The system's own size applies if it is smaller.
@@ -77,17 +85,19 @@ pub(crate) struct FirstBuffers {
 
 impl FirstBuffers {
     pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
-        // A listener's size must change rarely: a client whose SYN arrives during a change gets no window scale.
-        let share = limit.map_or(usize::MAX, |limit| {
-            (limit / 16 / (connected + 1)).next_power_of_two()
-        });
+        let bytes_each = limit.map(|limit| limit / (connected + 1));
+        let from_client = match bytes_each {
+            None => usize::MAX,
+            Some(bytes) if bytes > ROOM_FOR_USUAL_FROM_CLIENT => USUAL_FROM_CLIENT,
+            Some(_) => MIN_FROM_CLIENT,
+        };
+        let from_broker = match bytes_each {
+            Some(bytes) if bytes <= ROOM_FOR_MAX_FROM_BROKER => MIN_FROM_BROKER,
+            _ => MAX_FROM_BROKER,
+        };
         Self {
-            from_client: share.max(MIN_FROM_CLIENT),
-            from_broker: if share >= EARLY_SHARE {
-                MAX_FROM_BROKER
-            } else {
-                MIN_FROM_BROKER
-            },
+            from_client,
+            from_broker,
         }
     }
 }
@@ -126,10 +136,19 @@ pub(super) const IDLE_SOCKETS: usize = 8 << 10;
 const IDLE_TLS: usize = 8 << 10;
 /// TLS also holds certificates and keys until its handshake is over.
 const TLS_HANDSHAKE: usize = 20 << 10;
-/// The share of the first two clients for each MiB of the limit.
-const EARLY_SHARE: usize = 64 << 10;
-/// Its window holds two segments of Ethernet.
-const MIN_FROM_CLIENT: usize = 8 << 10;
+/// The part of the limit for a client that has filled its first buffer. It uses about 85 KiB, and the rest keeps a
+/// whole fleet below the level at which connections rest.
+const SENDING_CLIENT: usize = 100 << 10;
+/// What TLS adds to that, mostly for an incomplete record.
+const SENDING_TLS: usize = 50 << 10;
+/// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
+/// connection ends the last one while that still sends.
+const MIN_FROM_CLIENT: usize = 64 << 10;
+/// Linux's default. A client nearby that closes its socket without reading needs it for a message of 40 kB.
+const USUAL_FROM_CLIENT: usize = 128 << 10;
+/// The limit for each connected client above which a new one gets these larger buffers. A small site always does.
+const ROOM_FOR_USUAL_FROM_CLIENT: usize = 1 << 20;
+const ROOM_FOR_MAX_FROM_BROKER: usize = 512 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
 /// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both
 /// were measured on Linux 6.12, for window scales from 7 to 10.
@@ -153,15 +172,25 @@ mod tests {
     }
 
     #[test]
-    fn the_first_windows_of_a_fleet_fit_into_the_limit_together() {
-        for limit in [32 << 20, 128 << 20, 320 << 20] {
-            let window = |connected| FirstBuffers::new(Some(limit), connected).from_client;
-            let beyond_the_smallest = (0..100_000).map(|it| window(it).min(128 << 10) - (8 << 10));
-            assert!(beyond_the_smallest.sum::<usize>() < limit / 3);
-        }
-        let sizes = [318, 320, 640, 1_280, 2_560].map(|it| FirstBuffers::new(Some(320 << 20), it));
-        let in_kib = sizes.map(|it| (it.from_client.min(128 << 10) >> 10, it.from_broker >> 10));
-        assert_eq!(in_kib, [(128, 8), (64, 8), (32, 3), (16, 3), (8, 3)]);
+    fn a_client_begins_with_at_least_64_kib_in_any_fleet() {
+        let sizes = [0, 318, 320, 640, 100_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
+        let in_kib = sizes.map(|it| (it.from_client >> 10, it.from_broker >> 10));
+        assert_eq!(in_kib, [(128, 8), (128, 8), (64, 8), (64, 3), (64, 3)]);
         assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
+    }
+
+    #[test]
+    fn the_full_buffers_of_all_simultaneous_senders_leave_room_below_the_limit() {
+        let plain = ClientCost::default();
+        for limit in [16 << 20, 64 << 20, 1 << 30] {
+            let senders = 0..plain.simultaneous_senders(limit);
+            let each =
+                senders.map(|it| FirstBuffers::new(Some(limit), it).from_client + plain.idle());
+            let used = PROGRAM + each.sum::<usize>();
+            assert!(
+                (80..=90).contains(&(used * 100 / limit)),
+                "{used} of {limit}"
+            );
+        }
     }
 }

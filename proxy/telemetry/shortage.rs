@@ -32,9 +32,10 @@ impl MemoryLimit {
     /// The line for `--check`; none without a limit.
     pub(crate) fn forecast(&self) -> Option<String> {
         let limit = self.container.read_limit()?;
-        let clients = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
+        let idle = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
+        let sending = self.cost.simultaneous_senders(limit.bytes) / 10 * 10;
         Some(format!(
-            "memory: about {clients} idle clients fit into the limit of {}",
+            "memory: about {idle} idle clients fit into the limit of {}; about {sending} clients can send at once",
             name(limit)
         ))
     }

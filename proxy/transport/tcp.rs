@@ -226,6 +226,8 @@ impl FirstWindow {
     }
 
     /// Applies to the clients that connect from now on. No buffer begins larger than the system's.
+    ///
+    /// The size must change rarely, because a client whose SYN arrives during a change gets no window scale.
     pub(crate) fn set(&mut self, listener: &TcpListener, size: usize) {
         let size = size.min(self.system);
         if std::mem::replace(&mut self.current, size) != size {
@@ -233,23 +235,11 @@ impl FirstWindow {
         }
     }
 
-    /// Call this with each accepted client.
+    /// Call this with each accepted client. One that has waited in the queue keeps the window of that time.
     pub(crate) fn keep(&self, client: &TcpStream) {
-        if self.current == self.system {
-            return;
+        if self.current != self.system {
+            system::keep_receive_size(client);
         }
-        // In a storm, thousands wait in the queue with the window of an earlier time. If such a client fills that
-        // window, it is better that it has to send some segments again than that all are reset. But
-        // segments as large as loopback's would never fit again, and each would wait for a timer.
-        let socket = SockRef::from(client);
-        if socket
-            .recv_buffer_size()
-            .is_ok_and(|size| size / 2 > self.current)
-            && segment_len(client).is_some_and(|len| len <= ETHERNET_SEGMENT)
-        {
-            system::begin_with_receive_size(&socket, self.current);
-        }
-        system::keep_receive_size(client);
     }
 }
 

@@ -34,10 +34,8 @@ fn main() -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     for scene in words {
         let parts: Vec<&str> = scene.split(':').collect();
-        let count = parts
-            .get(2)
-            .and_then(|it| it.parse().ok())
-            .unwrap_or(usize::MAX);
+        let chosen_count = parts.get(2).and_then(|it| it.parse().ok());
+        let count = chosen_count.unwrap_or(usize::MAX);
         let mut site = Site::start(&program, parts[1].parse().unwrap(), parts.contains(&"tls"));
         let began = Instant::now();
         let result = match parts[0] {
@@ -45,7 +43,7 @@ fn main() -> ExitCode {
             "fast" => site.formerly_fast(count),
             "upload" => site.uploads(count),
             "storm" => site.storm(count),
-            "burst" => site.burst(count),
+            "burst" => site.burst(chosen_count),
             "paced" => site.paced(count),
             "resize" => site.resize(),
             other => panic!("no scene is named {other}"),
@@ -156,11 +154,16 @@ impl Site {
         )
     }
 
-    /// All devices publish 200 messages of 1 kB at once, and the broker reads.
-    fn burst(&mut self, count: usize) -> String {
+    /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
+    /// sizing rule of docs/memory.md allows. More than that may be reset.
+    fn burst(&mut self, count: Option<usize>) -> String {
+        let each = if self.tls.is_some() { 150 } else { 100 } << 10;
+        let allowed = (self.number("memory.max") - (4 << 20)) / each;
+        let count = count.unwrap_or(allowed);
         let admitted = self.connect(count);
         let messages = publish(1_000).repeat(200);
         let reached = self.send_to_readers(&messages, Sender::Device);
+        self.has_lost &= count <= allowed;
         format!("{admitted}; the burst of {reached} arrives")
     }
 

@@ -5,8 +5,6 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
 
-use socket2::{Domain, Socket, Type};
-
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
     AsClient, Certificates, Conversation, FakeBroker, Sidecar, expect_quiet, pass, program,
@@ -66,10 +64,21 @@ fn in_container(more_flags: &[&str]) -> (Conversation, impl Fn(u64) + use<>) {
 #[test]
 fn check_tells_how_many_clients_fit() {
     let group = Group::new();
-    let flags = ["--listen=127.0.0.1:2", "--upstream=127.0.0.1:1", "--check"];
-    let output = group.program().args(flags).output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    assert!(text.contains("about 228800 idle clients fit"), "{text}");
+    let certificates = Certificates::new();
+    let tls = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
+    for (more_flags, idle, sending) in [(&[][..], 228_800, 39_020), (&tls, 149_200, 26_010)] {
+        let flags = ["--listen=127.0.0.1:2", "--upstream=127.0.0.1:1", "--check"];
+        let output = group.program().args(flags).args(more_flags).output();
+        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert!(
+            text.contains(&format!("about {idle} idle clients fit")),
+            "{text}"
+        );
+        assert!(
+            text.contains(&format!("about {sending} clients can send at once")),
+            "{text}"
+        );
+    }
 }
 
 #[test]
@@ -234,7 +243,7 @@ fn at_the_limit_a_connection_is_freed_when_its_client_has_left() {
 }
 
 #[test]
-fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
+fn the_last_client_of_a_full_fleet_begins_with_64_kib() {
     let group = Group::new();
     group.set("memory.max", 16 << 20);
     let conversation = group.start(&[]);
@@ -242,24 +251,7 @@ fn the_more_clients_are_connected_the_smaller_is_the_first_window() {
         .map(|_| conversation.client(Version::V5, "device"))
         .collect();
     let buffers = [0, 48, 199].map(|it| buffer_in_kib(&conversation, clients[it].0.socket()));
-    assert!(matches!(buffers, [128..=1_024, 32, 8]), "{buffers:?}");
-}
-
-#[test]
-fn after_a_storm_only_clients_with_small_segments_lose_their_promised_window() {
-    let group = Group::new();
-    group.set("memory.max", 16 << 20);
-    let conversation = group.start(&[]);
-    let sidecar = &conversation.sidecar;
-    sidecar.signal("STOP");
-    let storm: Vec<_> = (0..200).map(|_| conversation.connect()).collect();
-    let remote = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
-    remote.set_tcp_mss(1_460).unwrap();
-    remote.connect(&sidecar.listen().into()).unwrap();
-    sidecar.signal("CONT");
-    let _accepted_after_them = conversation.client(Version::V5, "last");
-    assert_eq!(buffer_in_kib(&conversation, &remote.into()), 8);
-    assert!(buffer_in_kib(&conversation, storm[199].socket()) >= 128);
+    assert!(matches!(buffers, [128..=1_024, 64, 64]), "{buffers:?}");
 }
 
 /// The receive buffer of sizegate's socket for this client.

@@ -11,10 +11,15 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-SUPPLIED_LIMIT = 320
-"""The MiB in the manifests."""
+FLEET_LIMIT = 320
+"""In MiB. The manifests have more, but a fleet that fills this limit is quicker to play."""
 IDLE_SOCKET = 4 << 10
 """What Linux 6.12 charges for a socket without bytes."""
+
+
+def simultaneous_senders(mebibytes: int, *, uses_tls: bool) -> int:
+    """The sizing rule of docs/memory.md."""
+    return (mebibytes - 4) * 1024 // (150 if uses_tls else 100)
 
 
 class Group:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 
 from libraries import Client, Hung, Library
 from observers import AmqpObserver, MqttObserver, StompObserver, label
-from sites import BROKER_HOST, LIMIT, Entrance, Site
+from sites import BROKER_HOST, DISTANT_BROKER_HOST, LIMIT, Entrance, Site
 
 LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "no reason", "leaked"
 """The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
@@ -104,12 +104,14 @@ class Play:
         if count:
             self.faults[fault] = self.faults.get(fault, 0) + count
 
-    def connect(self, *, acknowledged: bool, library: Library | None = None) -> Client:
+    def connect(self, *, acknowledged: bool, library: Library | None = None, is_distant: bool = False) -> Client:
+        """A distant client is behind the delay line, so its case has to be a remote one."""
         case = self.case
         client = Client(library or case.library, self.site.on_client_host if case.is_remote else [])
         self.clients.append(client)
         port, ca = (self.entrance.tls, str(self.site.ca)) if case.uses_tls else (self.entrance.plain, None)
-        client.call("connect", BROKER_HOST if case.is_remote else "127.0.0.1", port, ca, acknowledged)
+        nearby = BROKER_HOST if case.is_remote else "127.0.0.1"
+        client.call("connect", DISTANT_BROKER_HOST if is_distant else nearby, port, ca, acknowledged)
         return client
 
     def send(self, client: Client, name: str) -> None:

@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from groups import SUPPLIED_LIMIT
+from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, Client
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
@@ -20,6 +20,7 @@ CLIENTS = MQTT_CLIENTS + AMQP_CLIENTS
 JAVA_AND_GO = ["Paho Java", "Paho Java 5", "HiveMQ 5", "paho.golang 5", "amqp091-go", "Qpid JMS"]
 SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
 MAX_CONNECTIONS = 50
+RATE = "--rate 20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 
 
@@ -327,16 +328,10 @@ def storm(play: Play) -> None:
 
 
 def burst(play: Play) -> None:
-    """Thousands of devices send their stored readings at once, and the broker keeps up."""
+    """As many devices as the manual's sizing rule allows send their stored readings at once. The broker keeps up."""
+    assert play.case.memory
     client = play.connect(acknowledged=True)
-    client.call("join", 3_000)
-    play.add(LOST, client.call("burst", 200, 1_000) or 0)
-
-
-def burst_of_a_tight_fleet(play: Play) -> None:
-    """The same where the limit cannot hold a TLS record for each device."""
-    client = play.connect(acknowledged=True)
-    client.call("join", 1_200)
+    client.call("join", simultaneous_senders(play.case.memory, uses_tls=play.case.uses_tls))
     play.add(LOST, client.call("burst", 200, 1_000) or 0)
 
 
@@ -349,6 +344,36 @@ def paced_subscriber(play: Play) -> None:
     for number, size in enumerate([1_200, 4_000, 30_000, 90_000] * 3):
         time.sleep(0.3)
         play.deliver(client, f"reading-{number}", size)
+
+
+def distant_device(play: Play) -> Client:
+    """Connects one device behind the delay line, beside an idle fleet."""
+    play.connect(acknowledged=False, library=DEVICES).call("join", 2_600)
+    return play.connect(acknowledged=False, is_distant=True)
+
+
+def one_connection_for_each_message(play: Play) -> None:
+    """A distant device always uses the same id, so its next connection ends the last one, which may still be sending."""
+    client = distant_device(play)
+    sizes = {f"reading-{size}-{number}": size for size in (12_000, 24_000) for number in range(10)}
+    client.call("send_each_alone", play.outbox, [(f"<{name}>", size) for name, size in sizes.items()])
+    play.expect(list(sizes))
+
+
+def subscribed_device_leaves(play: Play) -> None:
+    """A distant device closes its socket while a delivery arrives. Its kernel then discards what it has not sent."""
+    client = distant_device(play)
+    names = [f"reading-{number}" for number in range(20)]
+    for name in names:
+        client.call("send_and_leave", play.outbox, f"<{name}>", 12_000, play.inbox)
+    play.expect(names)
+
+
+def backlog_under_a_rate(play: Play) -> None:
+    """A distant device sends its stored readings. Its pings wait behind those that its window has not let out."""
+    client = distant_device(play)
+    client.call("send_backlog", play.outbox, 10_000, 100)
+    play.expect([f"reading-{number}" for number in range(10_000)])
 
 
 def slow_modem(play: Play) -> None:
@@ -382,10 +407,13 @@ SCENARIOS = [
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
-    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
-    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
-    Scenario(burst_of_a_tight_fleet, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=64),
-    Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=SUPPLIED_LIMIT),
+    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=128),
+    Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(one_connection_for_each_message, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(subscribed_device_leaves, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(backlog_under_a_rate, ["paho"], sends_large=False, paths=(REMOTE,), flags=RATE, memory=FLEET_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
@@ -401,7 +429,7 @@ SCENARIOS = [
     Scenario(poll_a_queue, AMQP_CLIENTS),
     Scenario(remote_calls, CLIENTS + JAVA_AND_GO),
     Scenario(transaction, [*TRANSACTORS, "Qpid JMS"]),
-    Scenario(fleet, ["MQTT.js", "MQTT.js 5"], memory=SUPPLIED_LIMIT),
+    Scenario(fleet, ["MQTT.js", "MQTT.js 5"], memory=FLEET_LIMIT),
     Scenario(job_with_unread_confirms, ["py-amqp"]),
     Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),
     Scenario(retry_beside_an_exclusive_queue, ["kombu"]),

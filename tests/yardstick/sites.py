@@ -1,7 +1,8 @@
 """The hosts, brokers and sizegates of the yardstick.
 
 The yardstick runs in network and PID namespaces of its own, as the broker's host. So any port is free, and every
-process ends with the yardstick. A second network namespace behind veth is the host of remote clients.
+process ends with the yardstick. A second network namespace behind veth is the host of remote clients. A delay line
+joins the two hosts a second time, for distant clients.
 """
 
 import dataclasses
@@ -9,6 +10,7 @@ import itertools
 import os
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -21,6 +23,9 @@ LIMIT = 1 << 20
 HEARTBEAT = 10
 """RabbitMQ's heartbeat in seconds, instead of 60. It gives a silent client up after two to three of these."""
 BROKER_HOST, CLIENT_HOST = "198.18.0.2", "198.18.0.1"
+DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST = "198.18.1.2", "198.18.1.1"
+ROUND_TRIP = 0.1
+"""The seconds between these two addresses and back."""
 JAVA = ROOT / "tests/java/run"
 RABBITMQ = {
     "RabbitMQ 3": Path("/usr/lib/rabbitmq/bin/rabbitmq-server"),
@@ -57,7 +62,7 @@ class Site:
 
     def create_certificates(self) -> None:
         request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
-        names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST}"
+        names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST},IP:{DISTANT_BROKER_HOST}"
         self.run(f"{request} -subj /CN=ca -keyout ca.key -out ca.crt")
         self.run(
             f"{request} -subj /CN=localhost -keyout server.key -out server.crt -CA ca.crt -CAkey ca.key"
@@ -74,7 +79,22 @@ class Site:
             self.run(f"{host} ip address add {address}/24 dev wire")
             self.run(f"{host} ip link set wire up")
             self.run(f"{host} ip link set lo up")
+        self.create_delay_line(holder.pid, enter)
         return enter.split()
+
+    def create_delay_line(self, client_host: int, enter: str) -> None:
+        program = [sys.executable, "-B", str(Path(__file__).with_name("delay_line.py"))]
+        line = subprocess.Popen([*program, "to-clients", "to-broker", str(ROUND_TRIP)], stdout=subprocess.PIPE)
+        assert line.stdout and line.stdout.readline(), "the delay line has not started"
+        self.run(f"ip link set to-broker netns {client_host}")
+        for host, device, own, peer in (
+            ("", "to-clients", DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST),
+            (enter, "to-broker", DISTANT_CLIENT_HOST, DISTANT_BROKER_HOST),
+        ):
+            self.run(f"{host} ip address add {own}/32 dev {device}")
+            self.run(f"{host} ip link set {device} txqueuelen 10000 up")
+            # Other algorithms leave slow start at random on a busy machine.
+            self.run(f"{host} ip route add {peer} dev {device} congctl reno")
 
     def run(self, command: str) -> None:
         subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)

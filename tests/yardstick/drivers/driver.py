@@ -22,7 +22,7 @@ or link has been closed (`cut`). Between two commands the program does not read 
     close
 
 driver.js, driver.php, tests/java and tests/go have the same commands.
-Each library has only the commands of its scenarios.
+Each library has only the commands of its scenarios. Those of a single library are described in its own file.
 """
 
 import collections

@@ -1,24 +1,32 @@
 """paho-mqtt with MQTT 3.1.1, its default: see driver.py."""
 
+import threading
+
 import paho.mqtt.client as mqtt
 from driver import Driver
+from paho.mqtt import publish
 
 
 class Library(Driver):
     protocol = mqtt.MQTTv311
 
     def connect(self, host, port, ca, acknowledged):
-        # Version 1 has no such argument.
-        api = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
-        self.client = mqtt.Client(*api, protocol=self.protocol)
+        self.broker, self.ca = (host, port), ca
+        self.client = self.new_client()
         self.qos, self.answered = int(acknowledged), set()
         self.client.on_message = lambda _client, _data, message: self.bodies.append(message.payload)
         self.client.on_publish = self.on_publish
         self.client.on_subscribe = self.client.on_unsubscribe = lambda _client, _data, mid, *_: self.answered.add(mid)
-        if ca:
-            self.client.tls_set(ca)
         self.client.connect(host, port, keepalive=15)
         self.until(self.client.is_connected)
+
+    def new_client(self):
+        # Version 1 has no such argument.
+        api = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
+        client = mqtt.Client(*api, protocol=self.protocol)
+        if self.ca:
+            client.tls_set(self.ca)
+        return client
 
     def on_publish(self, _client, _data, mid, reason=None, properties=None):
         self.answered.add(mid)
@@ -42,6 +50,38 @@ class Library(Driver):
 
     def send_ahead(self, address, text, size):
         self.client.publish(address, text.encode().ljust(size, b"x"), self.qos)
+
+    def send_each_alone(self, address, messages):
+        """Opens a connection for each message, always with the same id."""
+        host, port = self.broker
+        tls = {"ca_certs": self.ca} if self.ca else None
+        for text, size in messages:
+            publish.single(address, text.ljust(size, "x"), hostname=host, port=port, client_id=address, tls=tls)
+
+    def send_and_leave(self, address, text, size, inbox):
+        """Subscribes and publishes on a new connection, waits until the message is written, and disconnects."""
+        client, is_connected = self.new_client(), threading.Event()
+        client.on_connect = lambda *_: is_connected.set()
+        client.connect(*self.broker)
+        client.loop_start()
+        is_connected.wait()
+        client.subscribe(inbox)
+        client.publish(address, text.ljust(size, "x")).wait_for_publish()
+        client.disconnect()
+        client.loop_stop()
+
+    def send_backlog(self, address, count, size):
+        """Publishes readings on a new connection with a short keep-alive, waits until all are written, and disconnects."""
+        client = self.new_client()
+        client.connect(*self.broker, keepalive=10)
+        while not client.is_connected():
+            client.loop(0.2)
+        for number in range(count):
+            last = client.publish(address, f"<reading-{number}>".ljust(size, "x"))
+        while not last.is_published():
+            if code := client.loop(0.2):
+                raise ConnectionError(mqtt.error_string(code))
+        client.disconnect()
 
     def sync(self):
         _, mid = self.client.unsubscribe("sync")
