@@ -76,6 +76,9 @@ impl Room {
 /// Peers can fill all their windows before sizegate has a turn, and beyond the limit only resets free memory. But a
 /// client with a small window loses messages in silence. So the windows stay large, and the operator sizes the limit
 /// for them: see [`ClientCost::simultaneous_senders`].
+///
+/// The first clients get more, from a share of the limit that falls with their number. So a small site begins as it
+/// would directly, even with a raised `tcp_rmem`. A nearby client that closes without reading needs that for 40 kB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FirstBuffers {
     /// The system's own size applies if it is smaller.
@@ -85,19 +88,16 @@ pub(crate) struct FirstBuffers {
 
 impl FirstBuffers {
     pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
-        let bytes_each = limit.map(|limit| limit / (connected + 1));
-        let from_client = match bytes_each {
-            None => usize::MAX,
-            Some(bytes) if bytes > ROOM_FOR_USUAL_FROM_CLIENT => USUAL_FROM_CLIENT,
-            Some(_) => MIN_FROM_CLIENT,
-        };
-        let from_broker = match bytes_each {
-            Some(bytes) if bytes <= ROOM_FOR_MAX_FROM_BROKER => MIN_FROM_BROKER,
-            _ => MAX_FROM_BROKER,
-        };
+        let share = limit.map_or(usize::MAX, |limit| {
+            (limit / 16 / (connected + 1)).next_power_of_two()
+        });
         Self {
-            from_client,
-            from_broker,
+            from_client: share.max(MIN_FROM_CLIENT),
+            from_broker: if share >= EARLY_SHARE {
+                MAX_FROM_BROKER
+            } else {
+                MIN_FROM_BROKER
+            },
         }
     }
 }
@@ -144,11 +144,8 @@ const SENDING_TLS: usize = 50 << 10;
 /// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
 /// connection ends the last one while that still sends.
 const MIN_FROM_CLIENT: usize = 64 << 10;
-/// Linux's default. A client nearby that closes its socket without reading needs it for a message of 40 kB.
-const USUAL_FROM_CLIENT: usize = 128 << 10;
-/// The limit for each connected client above which a new one gets these larger buffers. A small site always does.
-const ROOM_FOR_USUAL_FROM_CLIENT: usize = 1 << 20;
-const ROOM_FOR_MAX_FROM_BROKER: usize = 512 << 10;
+/// The share of the first two clients for each MiB of the limit.
+const EARLY_SHARE: usize = 64 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
 /// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both
 /// were measured on Linux 6.12, for window scales from 7 to 10.
@@ -173,19 +170,19 @@ mod tests {
 
     #[test]
     fn a_client_begins_with_at_least_64_kib_in_any_fleet() {
-        let sizes = [0, 318, 320, 640, 100_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
+        let sizes = [19, 318, 320, 640, 100_000].map(|it| FirstBuffers::new(Some(320 << 20), it));
         let in_kib = sizes.map(|it| (it.from_client >> 10, it.from_broker >> 10));
-        assert_eq!(in_kib, [(128, 8), (128, 8), (64, 8), (64, 3), (64, 3)]);
+        assert_eq!(in_kib, [(1024, 8), (128, 8), (64, 8), (64, 3), (64, 3)]);
         assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
     }
 
     #[test]
     fn the_full_buffers_of_all_simultaneous_senders_leave_room_below_the_limit() {
-        let plain = ClientCost::default();
+        let (plain, linux_default) = (ClientCost::default(), 128 << 10);
         for limit in [16 << 20, 64 << 20, 1 << 30] {
             let senders = 0..plain.simultaneous_senders(limit);
-            let each =
-                senders.map(|it| FirstBuffers::new(Some(limit), it).from_client + plain.idle());
+            let buffers = senders.map(|it| FirstBuffers::new(Some(limit), it).from_client);
+            let each = buffers.map(|it| it.min(linux_default) + plain.idle());
             let used = PROGRAM + each.sum::<usize>();
             assert!(
                 (80..=90).contains(&(used * 100 / limit)),
