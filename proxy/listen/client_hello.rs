@@ -90,7 +90,14 @@ impl TlsLibrary {
                     MAX_FRAGMENT_LENGTH | ENCRYPT_THEN_MAC | EXTENDED_MASTER_SECRET,
                     ..,
                 ] => return Self::MbedTls,
-                [SIGNATURE_ALGORITHMS, EC_POINT_FORMATS, SUPPORTED_GROUPS, ..] => {
+                // A client for TLS 1.3 alone sends no point formats.
+                [SIGNATURE_ALGORITHMS, EC_POINT_FORMATS, SUPPORTED_GROUPS, ..]
+                | [
+                    SUPPORTED_VERSIONS,
+                    SIGNATURE_ALGORITHMS,
+                    SUPPORTED_GROUPS,
+                    ..,
+                ] => {
                     return Self::WolfSsl;
                 }
                 [_, rest @ ..] => extensions = rest,
@@ -195,6 +202,7 @@ const SIGNATURE_ALGORITHMS: [u8; 2] = [0, 13];
 const ENCRYPT_THEN_MAC: [u8; 2] = [0, 22];
 const EXTENDED_MASTER_SECRET: [u8; 2] = [0, 23];
 const RECORD_SIZE_LIMIT: [u8; 2] = [0, 28];
+const SUPPORTED_VERSIONS: [u8; 2] = [0, 43];
 /// Less is invalid (RFC 8449 §4). GnuTLS and Firefox always send a limit, but that of a full record.
 const SMALL_RECORDS: std::ops::Range<usize> = 64..16_384;
 /// A hello with a post-quantum key share and a ticket has about half of this.
@@ -246,6 +254,8 @@ mod tests {
             (&[13, 10, 11, 1, 22, 23, 35], TlsLibrary::MbedTls),
             (&[13, 11, 10, 22, 23], TlsLibrary::WolfSsl),
             (&[45, 51, 43, 13, 11, 10, 22, 1, 23], TlsLibrary::WolfSsl),
+            (&[45, 51, 43, 13, 10, 22], TlsLibrary::WolfSsl),
+            (&[65_037, 45, 43, 13, 10, 22, 51], TlsLibrary::WolfSsl),
             // Mbed TLS 3.6, BearSSL and OpenSSL.
             (&[10, 13, 11, 22, 23, 35], TlsLibrary::Other),
             (&[65_281, 0, 1, 13, 10, 11], TlsLibrary::Other),

@@ -1,6 +1,6 @@
 /* A device with little memory. It sends its standard input over TLS, and prints the first COUNT bytes of the answer.
  *
- * usage: small_device bearssl|mbedtls|wolfssl12|wolfssl13 PORT SIZE COUNT
+ * usage: small_device bearssl|mbedtls|wolfssl12|wolfssl13|wolfssl13only PORT SIZE COUNT
  *
  * BearSSL gets buffers of SIZE bytes, from which it derives its maximum fragment length. The others request fragments
  * of SIZE bytes, and fail on a larger one. With the SIZE 0, they request nothing. None of them verifies the server.
@@ -115,6 +115,7 @@ int main(int argc, char **argv) {
     check(connect(server, (struct sockaddr *)&address, sizeof address) == 0, "cannot connect", atoi(argv[2]));
     if (strcmp(argv[1], "bearssl") == 0) bearssl(size, count);
     else if (strcmp(argv[1], "mbedtls") == 0) mbedtls(size, count);
+    else if (strcmp(argv[1], "wolfssl13only") == 0) wolfssl(wolfTLSv1_3_client_method(), size, count);
     else wolfssl(strcmp(argv[1], "wolfssl12") == 0 ? wolfTLSv1_2_client_method() : wolfTLS_client_method(), size, count);
     fwrite(answer, 1, count, stdout);
     return 0;

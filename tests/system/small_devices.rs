@@ -74,6 +74,8 @@ fn small_tls_libraries_receive_messages_that_exceed_their_fragments() {
             ("wolfssl12", 512),
             ("wolfssl13", 0),
             ("wolfssl13", 512),
+            ("wolfssl13only", 0),
+            ("wolfssl13only", 512),
         ] {
             let ports = [direct, sidecar.listen().port()];
             let received =
@@ -95,7 +97,7 @@ fn wolfssl_completes_its_handshake_with_a_certificate_of_any_length() {
         certificates.server("server", &[&"a".repeat(len)], Valid::Now);
         let flags = certificates.flags(&[&SERVER[..], &["--tls-max-record", "64"]].concat());
         let sidecar = Sidecar::start(broker.address, &flags);
-        for library in ["wolfssl12", "wolfssl13"] {
+        for library in ["wolfssl12", "wolfssl13", "wolfssl13only"] {
             let connack = receive(
                 &device,
                 &request,
