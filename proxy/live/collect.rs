@@ -90,6 +90,7 @@ impl LiveFacts {
         let (rules, unlisted_rules) = self.rules(policy, &now.largest_before_reload(&classes));
         let watched = Watched {
             classes: &classes,
+            job_copies: &traffic.job_copies(),
             clients: &Vec::from_iter(now.clients.iter().map(|row| row.sums.clone())),
             problems: &problems,
             time: traffic.uptime(),

@@ -1,25 +1,29 @@
 //! Writes a plan into the limits file in force. Without a file, the result replaces the limits on the command line.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gate::VerdictKind;
 use gate::internal::{GuardRule, source_path};
-use gate::policy::Policy;
+use gate::policy::{Direction, Policy};
 
+use super::outliers::is_large;
 use super::plan::{Plan, Target};
 use super::proposals::{Change, Exception, Proposal, proposals};
 use super::summary::summary;
 use crate::config::{
     Draft, IDLE, Line, REMARK, SendLimit, SendRules, differs_on_disk, limit_text, selectors_text,
 };
-use crate::telemetry::traffic::{ProblemReport, SizeClass};
+use crate::telemetry::traffic::{COPY_FACTOR, ProblemReport, SizeClass};
 use crate::telemetry::{ClientSums, Incident};
 
 /// What sizegate has seen.
 pub(in crate::live) struct Watched<'a> {
     /// The largest first.
     pub(in crate::live) classes: &'a [SizeClass],
+    /// What AMQP consumers may send if a job fails.
+    pub(in crate::live) job_copies: &'a [SizeClass],
     pub(in crate::live) clients: &'a [ClientSums],
     pub(in crate::live) problems: &'a [ProblemReport],
     pub(in crate::live) time: Duration,
@@ -44,7 +48,7 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
     let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
     let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
     let mut warnings = Vec::from_iter(edited_on_disk(policy));
-    if watched.classes.is_empty() {
+    if watched.classes.is_empty() && !watched.job_copies.iter().any(is_large) {
         file.remove_comments(IDLE);
         warnings.push(IDLE.to_owned());
         let file = format!("{file}\n{}\n", warnings.join("\n"));
@@ -55,7 +59,9 @@ pub(in crate::live) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> S
         };
     }
     file.remove_comments(REMARK);
-    let plan = Plan::new(watched.classes, policy, &configured);
+    let mut classes = [watched.classes, watched.job_copies].concat();
+    classes.sort_by_key(|class| Reverse(class.largest.size));
+    let plan = Plan::new(&classes, policy, &configured);
     let mut writer = Writer {
         plan: &plan,
         file,
@@ -102,9 +108,9 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn write(&mut self, proposals: Vec<Proposal<'_>>) {
         let mut added = Vec::new();
-        for (&target, &need) in &self.plan.needs {
+        for &target in self.plan.needs.keys() {
             if let Some(limit) = send_limit(target) {
-                self.resize(target, limit, Some(need).filter(|&it| it > 0));
+                self.resize(target, limit);
             }
         }
         for (target, rule) in self.plan.added() {
@@ -115,7 +121,7 @@ impl Writer<'_> {
                 }),
                 None => {
                     let mut line = Line::new(&rule.selectors, self.plan.size(target));
-                    line.set_largest(self.plan.needs.get(&target).copied());
+                    explain(&mut line, self.plan.basis(target));
                     let old = limit_text(self.plan.old_size(target));
                     line.comment(format!("{REMARK} New rule. These messages had {old}."));
                     line
@@ -137,19 +143,22 @@ impl Writer<'_> {
     }
 
     /// Gives the default or a rule in force its planned size.
-    fn resize(&mut self, target: Target, limit: SendLimit, largest: Option<u64>) {
+    fn resize(&mut self, target: Target, limit: SendLimit) {
         let (old, size) = (self.plan.old_size(target), self.plan.size(target));
         if let Some(line) = self.command_line.line(limit) {
             let (line, old_text) = (line.with_size(size), limit_text(old));
             let remark =
                 format!("# {line}  {REMARK} set this on the command line, instead of {old_text}.");
-            self.end.extend((size != old).then_some(remark));
+            if size != old {
+                self.end.extend(copy_remark(self.plan.basis(target)));
+                self.end.push(remark);
+            }
         } else if let Some(line) = self.file.line(limit) {
-            line.set_largest(largest);
+            explain(line, self.plan.basis(target));
             line.resize(old, size);
         } else if limit == SendLimit::Default {
             let mut line = Line::new(&[], old);
-            line.set_largest(largest);
+            explain(&mut line, self.plan.basis(target));
             line.resize(old, size);
             self.file.append(line);
         }
@@ -185,7 +194,9 @@ impl Writer<'_> {
             size,
             message,
         } = proposal;
+        let is_job_copy = message.direction == Direction::ToClient;
         let why = match message.verdict {
+            _ if is_job_copy => "would give a consumer room to copy a failed job",
             VerdictKind::Denied => "were refused",
             VerdictKind::WouldDeny => "were over their limit",
             VerdictKind::Allowed => "are far above similar messages",
@@ -216,12 +227,36 @@ impl Writer<'_> {
                 };
                 self.end.push(format!("# {line}  {remark}{caution}"));
             }
+            Change::Impossible if is_job_copy => self.end.push(format!(
+                "{REMARK} WARNING: no rule can name a consumer that may need {} bytes to copy a failed job. Use client: or peer:.",
+                message.size
+            )),
             Change::Impossible => self.end.push(format!(
                 "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",
                 message.size, message.address
             )),
         }
     }
+}
+
+/// Writes above a line which messages it has to permit.
+fn explain(line: &mut Line, basis: &[&SizeClass]) {
+    let sent = basis.iter().filter(|class| !class.is_job_copy());
+    line.set_largest(sent.map(|class| class.largest.size).max());
+    if let Some(remark) = copy_remark(basis) {
+        line.comment(remark);
+    }
+}
+
+/// The reason for a limit that its consumers need, if they need more than its senders.
+fn copy_remark(basis: &[&SizeClass]) -> Option<String> {
+    let largest = basis.iter().max_by_key(|class| class.largest.size)?;
+    largest.is_job_copy().then(|| {
+        format!(
+            "{REMARK} A consumer has received {} bytes. It may need {COPY_FACTOR} times as much to copy a failed job to an error queue.",
+            largest.largest.size / COPY_FACTOR
+        )
+    })
 }
 
 /// The line of a limit that is already configured.

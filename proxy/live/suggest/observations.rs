@@ -50,6 +50,10 @@ impl Observation<'_> {
 
     /// Whether its size shows what a legitimate client needs.
     pub(super) fn is_evidence(&self, policy: &Arc<Policy>) -> bool {
+        // The broker has delivered the job, and a refused copy would lose it.
+        if self.class.is_job_copy() {
+            return true;
+        }
         let note = &self.class.largest;
         let is_permitted_today = note.limit_under(policy).allows(note.size);
         let has_rule = self.rule.is_some() || !self.other_rules.is_empty();

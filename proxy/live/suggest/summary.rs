@@ -16,7 +16,7 @@ use crate::cli::counted;
 use crate::config::{Line, REMARK, size_text};
 use crate::live::text::bytes;
 use crate::telemetry::ClientSums;
-use crate::telemetry::traffic::{SizeClass, with_room};
+use crate::telemetry::traffic::{COPY_FACTOR, SizeClass, with_room};
 
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
 pub(super) fn summary(plan: &Plan<'_>, clients: &[ClientSums], proposals: usize) -> Vec<String> {
@@ -63,9 +63,16 @@ pub(super) fn summary(plan: &Plan<'_>, clients: &[ClientSums], proposals: usize)
 
 /// Describes the messages that a limit has to permit. It is empty if all of them are small.
 fn evidence(basis: &[&SizeClass], clients: &[ClientSums]) -> String {
-    let Some(size) = basis.iter().map(|class| class.largest.size).max() else {
+    let Some(largest) = basis.iter().max_by_key(|class| class.largest.size) else {
         return String::new();
     };
+    let size = largest.largest.size;
+    if largest.is_job_copy() {
+        return format!(
+            ", for copies of failed jobs of up to {}",
+            bytes(size / COPY_FACTOR)
+        );
+    }
     let deciding = basis
         .iter()
         .filter(|class| with_room(class.largest.size) == with_room(size));

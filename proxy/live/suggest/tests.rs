@@ -10,7 +10,8 @@ use crate::config::{Config, IDLE, merge};
 use crate::telemetry::traffic::tests::{Message, fields_of, judged, message};
 use crate::telemetry::{ConnectionFields, Traffic};
 
-/// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`.
+/// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`. It
+/// receives the messages with the address [`RECEIVED`].
 pub(super) struct Site {
     file: tempfile::NamedTempFile,
     config: Config,
@@ -70,6 +71,7 @@ impl Site {
         let oversized = oversized.cloned().collect();
         let watched = Watched {
             classes: &traffic.size_classes(),
+            job_copies: &traffic.job_copies(),
             clients: &[],
             problems: &[],
             time: Duration::from_secs(11_530),
@@ -84,7 +86,11 @@ impl Site {
     fn send(&self, traffic: &Traffic, (sender, address, size): &Message) -> bool {
         let ((fields, limits), connection) = (self.client(sender), &mut Default::default());
         traffic.meter(connection);
-        let message = judged(&limits, address, *size);
+        let mut message = judged(&limits, address, *size);
+        if address == RECEIVED {
+            (message.direction, message.verdict) =
+                (gate::Direction::ToClient, VerdictKind::Allowed);
+        }
         traffic.observe(connection, &message);
         traffic.add_samples(connection, || fields);
         message.verdict == VerdictKind::Allowed
@@ -366,4 +372,66 @@ fn a_merged_rule_names_the_largest_message_of_all_files() {
         "{merged}"
     );
     assert_eq!(rules(&merged), ["user:a=2Mi"]);
+}
+
+const RECEIVED: &str = "received";
+
+#[test]
+fn an_amqp_consumer_gets_room_for_three_times_its_largest_job() {
+    let day = [
+        message("producer", "/jobs", 280_000),
+        message("worker", RECEIVED, 280_000),
+        message("reader", RECEIVED, 20_000),
+    ];
+    for syntax in [Name, Node] {
+        for in_force in [
+            "",
+            "--max-message-size 512Ki",
+            "--limit user:worker=16Mi",
+            "--limit user:worker=4Ki",
+        ] {
+            let (file, _) = run(in_force, syntax, &day);
+            let next = Site::new(&file, syntax);
+            let limits = ["producer", "worker", "reader"]
+                .map(|user| next.limit(user, "/errors").size.0 >> 10);
+            assert_eq!(limits, [512, 2_048, 128], "{file}");
+            assert_eq!(
+                file.matches("has received 280000 bytes").count(),
+                1,
+                "{file}"
+            );
+            assert!(!file.contains("840000"), "{file}");
+            let (again, _) = next.run(&day);
+            assert_eq!(rules(&again), rules(&file));
+            assert_eq!(again.matches("failed job").count(), 1, "{again}");
+        }
+    }
+    assert_eq!(rules(&run("", Topic, &day).0), ["user:producer=512Ki"]);
+}
+
+#[test]
+fn every_consumer_gets_room_even_without_any_sender() {
+    let mut day =
+        Vec::from_iter((0..400).map(|it| message(format!("worker{it}"), RECEIVED, 100_000)));
+    day.extend([
+        message("worker7", RECEIVED, 30_000_000),
+        message("@anonymous", RECEIVED, 200_000),
+    ]);
+    let (file, _) = run("", Name, &day);
+    let next = Site::new(&file, Name);
+    for (consumer, _, size) in &day {
+        assert!(
+            next.limit(consumer, "/errors").allows(3 * size),
+            "{consumer}: {file}"
+        );
+    }
+    assert!(
+        !next.limit("worker8", "/errors").allows(30_000_000),
+        "{file}"
+    );
+    assert!(
+        run("", Name, &[message("reader", RECEIVED, 100)])
+            .0
+            .contains(IDLE)
+    );
 }

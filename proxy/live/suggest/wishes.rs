@@ -7,6 +7,7 @@
 //! cam1 ... cam9   600 kB to site/camN/image   a new rule for the fleet: address:site/+/image
 //! cam7             50 MB to site/cam7/image   no wish
 //! backup            5 MB to dumps             a new rule for the user: user:backup
+//! worker         gets jobs of 280 kB           a new rule for the user, with room to copy a failed job: user:worker
 //! ```
 
 use std::collections::BTreeMap;
@@ -44,6 +45,7 @@ struct Peers<'a> {
     pattern: &'a str,
     /// Without a pattern, only the same user or its siblings, such as `cam1` and `cam2`, send comparable messages.
     family: Option<&'a str>,
+    are_job_copies: bool,
 }
 
 /// The wishes for some observations, which come with their indices and the largest first. `all` is the whole traffic.
@@ -56,7 +58,12 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
     let mut wishes = Vec::new();
     for (peers, members) in &groups {
         let classes = Vec::from_iter(members.iter().map(|&(_, class)| class));
-        let usual = usual(&classes);
+        // A consumer does not choose the size of its jobs, so it is no outlier.
+        let usual = if peers.are_job_copies {
+            &classes[..]
+        } else {
+            usual(&classes)
+        };
         // The outliers are the largest, so they stand at the front.
         let outliers = classes.len() - usual.len();
         let for_fleet = selectors::for_fleet(usual, peers.pattern);
@@ -82,6 +89,7 @@ impl<'a> Peers<'a> {
             rule: observation.rule,
             pattern: &observation.pattern,
             family: user.map(|name| stem(name).unwrap_or(name)),
+            are_job_copies: observation.class.is_job_copy(),
         }
     }
 

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use gate::{Meter, VerdictKind};
+use gate::{Direction, Meter, VerdictKind};
 
 use super::Note;
 use super::sampler::Novelty;
@@ -35,6 +35,11 @@ impl SizeClass {
     /// Whether it has lost the names of some of its users or addresses.
     pub(crate) fn is_shared(&self) -> bool {
         self.prefix.is_some() || self.has_several_users
+    }
+
+    /// Whether it stands for no sent message, but for the copy that a consumer may make of a failed job.
+    pub(crate) fn is_job_copy(&self) -> bool {
+        self.largest.direction == Direction::ToClient
     }
 
     fn new(note: &Arc<Note>) -> Self {

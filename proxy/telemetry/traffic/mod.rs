@@ -41,7 +41,7 @@ pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
 pub use history::Sums;
 pub use latest::NotedMessage;
-pub(crate) use note::{Note, Peak, Peaks};
+pub(crate) use note::{COPY_FACTOR, Note, Peak, Peaks};
 pub(crate) use pace::Busiest;
 pub(crate) use problems::{ProblemReport, REMOTE_GUEST};
 
@@ -64,6 +64,8 @@ pub struct Traffic {
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     classes: Mutex<SizeClasses>,
+    /// The copies of failed jobs that AMQP consumers may send.
+    copies: Mutex<SizeClasses>,
     noted: Mutex<NotedMessages>,
     problems: ProblemList,
     sampling: SharedSampling,
@@ -96,6 +98,7 @@ impl Traffic {
             clients: ListedClients::default(),
             users: Mutex::default(),
             classes: Mutex::default(),
+            copies: Mutex::default(),
             noted: Mutex::default(),
             problems: ProblemList::default(),
             sampling: SharedSampling::default(),
@@ -247,6 +250,11 @@ impl Traffic {
     /// The largest sizes by user and address.
     pub(crate) fn size_classes(&self) -> Vec<SizeClass> {
         lock(&self.classes).seen()
+    }
+
+    /// The largest copy of a failed job that each AMQP consumer may send.
+    pub(crate) fn job_copies(&self) -> Vec<SizeClass> {
+        lock(&self.copies).seen()
     }
 
     /// The messages that were refused in the last hour, the newest first.

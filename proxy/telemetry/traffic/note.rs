@@ -57,6 +57,9 @@ impl SampledMessage {
 /// More than a note keeps of an address, so that it can mark the cut.
 const MAX_COPIED: usize = 2 * LONGEST;
 
+/// How much larger than a failed job its copy for an error queue may be. EasyNetQ's was 2.2 times as large.
+pub(crate) const COPY_FACTOR: u64 = 3;
+
 /// A sample with its client.
 #[derive(Clone, Debug)]
 pub(crate) struct Note {
@@ -82,6 +85,20 @@ impl Note {
             is_verified: sample.is_verified,
             reloads,
         }
+    }
+
+    /// For a delivery to an AMQP consumer: the copy that the consumer may send if this job fails. Its address is unknown.
+    pub(super) fn copy_of_job(&self) -> Option<Self> {
+        let is_job = self.direction == Direction::ToClient
+            && self.syntax != AddressSyntax::Topic
+            && self.verdict != VerdictKind::Denied;
+        is_job.then(|| {
+            let mut copy = self.clone();
+            copy.message.size = self.size.saturating_mul(COPY_FACTOR);
+            copy.message.address = String::new();
+            copy.verdict = VerdictKind::Allowed;
+            copy
+        })
     }
 
     /// The user, if a rule for it can raise the limit.

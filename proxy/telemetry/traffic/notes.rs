@@ -117,8 +117,13 @@ impl Traffic {
         lock(&self.users).note(note, &mut connection.user);
         match note.direction {
             Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
-            // Only limits for sending are suggested.
-            Direction::ToClient => Novelty::Known,
+            Direction::ToClient => {
+                if let Some(copy) = note.copy_of_job() {
+                    lock(&self.copies).add(&Arc::new(copy), fields.connection);
+                }
+                // Only sent messages bring new addresses.
+                Novelty::Known
+            }
         }
     }
 
