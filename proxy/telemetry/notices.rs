@@ -25,11 +25,18 @@ pub(crate) fn report_notice(notice: &Notice, metrics: &Metrics, fields: &Connect
                 }
             }
         }
-        Notice::LeftAtDelivery { size, advertised } => {
+        Notice::LeftAtDelivery {
+            size,
+            advertised,
+            is_remembered,
+        } => {
             let kind = "client left at delivery";
+            let measure = match is_remembered {
+                true => ", so none is advertised to it until a restart;",
+                false => "; if this repeats,",
+            };
             let hint = format!(
-                "its library may apply the advertised limit to deliveries, so none is advertised to it until a restart; \
-                 add --no-advertise-to {}",
+                "its library may apply the advertised limit to deliveries{measure} add --no-advertise-to {}",
                 selector_for(fields)
             );
             connection_line!(

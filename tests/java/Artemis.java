@@ -3,8 +3,8 @@ import java.nio.file.Path;
 import org.apache.activemq.artemis.core.server.embedded.EmbeddedActiveMQ;
 
 /**
- * Runs Artemis: {@code Artemis FOLDER XML ACCEPTOR...}. The XML is added to the configuration. As in a broker from
- * {@code artemis create}, every address dead-letters to {@code DLQ}, even that queue itself.
+ * Runs Artemis: {@code Artemis FOLDER XML ACCEPTOR...}. The XML is added to the configuration, or to the address
+ * settings if it is one of these. As in a broker from {@code artemis create}, every address dead-letters to {@code DLQ}, even that queue itself.
  */
 public final class Artemis {
     private Artemis() {}
@@ -14,6 +14,7 @@ public final class Artemis {
         for (int at = 2; at < arguments.length; at++) {
             acceptors.append("<acceptor name='a%d'>%s</acceptor>".formatted(at, arguments[at]));
         }
+        boolean isSetting = arguments[1].startsWith("<address-setting ");
         Path file = Files.writeString(Path.of(arguments[0], "broker.xml"), """
             <configuration xmlns="urn:activemq"><core xmlns="urn:activemq:core">
               <security-enabled>false</security-enabled>
@@ -25,11 +26,14 @@ public final class Artemis {
                 <dead-letter-address>DLQ</dead-letter-address>
                 <default-address-routing-type>ANYCAST</default-address-routing-type>
                 <default-queue-routing-type>ANYCAST</default-queue-routing-type>
-              </address-setting></address-settings>
-              <addresses><address name="DLQ"><anycast><queue name="DLQ"/></anycast></address></addresses>
+              </address-setting>%s</address-settings>
+              <addresses>
+                <address name="DLQ"><anycast><queue name="DLQ"/></anycast></address>
+                <address name="parked"><anycast><queue name="parked"/></anycast></address>
+              </addresses>
               %s
             </core></configuration>
-            """.formatted(acceptors, arguments[1]));
+            """.formatted(acceptors, isSetting ? arguments[1] : "", isSetting ? "" : arguments[1]));
         System.setProperty("artemis.instance", arguments[0]);
         new EmbeddedActiveMQ().setConfigResourcePath(file.toUri().toString()).start();
         Thread.currentThread().join();

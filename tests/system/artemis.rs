@@ -67,37 +67,59 @@ fn qpid_jms_keeps_its_links_and_learns_of_a_rollback() {
     assert_eq!(jms.receive(2), ["first", "last"]);
 }
 
-#[test]
-fn a_receive_limit_refuses_a_message_once_for_each_queue() {
-    let brokers = [
-        (OtherBroker::artemis(""), &["q", "DLQ"][..]),
-        (OtherBroker::broker_j(), &["q"]),
-    ];
-    for (broker, queues) in brokers {
-        let sidecar = Sidecar::start(broker.address, &["--max-receive-size", "10000"]);
-        let (mut sender, mut consumer) = (jms(broker.address), jms(sidecar.listen()));
-        // Artemis keeps the second one in a file of its own.
-        sender.ok(json!(["send", "q", "<large>", 20_000]));
-        sender.ok(json!(["send", "q", "<large>", 2_000_000]));
-        sender.ok(json!(["send_property", "q", 200_000]));
-        for (number, queue) in queues.iter().enumerate() {
-            consumer.ok(json!(["subscribe", queue, 0]));
-            let expected = 3.0 * (number + 1) as f64;
-            sidecar.metric_becomes(
-                "sizegate_messages_total",
-                &[("verdict", "denied")],
-                expected,
-            );
-            // A message that came back would be refused again before the last of these.
-            for _ in 0..3 {
-                sender.ok(json!(["send", queue, "<small>", 100]));
-                assert_eq!(consumer.receive(1), ["small"]);
-            }
-            assert_eq!(refusals(&sidecar), expected, "{queue}");
+/// Sends three large messages to the first queue, and consumes all queues but the last through sizegate. Each comes
+/// with the refusals that it causes for one message. The last queue has to keep the messages.
+fn refuse_in_turn(broker: &OtherBroker, library: &str, queues: &[(&str, usize)]) {
+    let sidecar = Sidecar::start(broker.address, &["--max-receive-size", "10000"]);
+    let (mut sender, mut consumer) = (Driver::java(library), jms(sidecar.listen()));
+    sender.connect(broker.address);
+    let ([(first, _), ..], [refusing @ .., (last, _)]) = (queues, queues) else {
+        panic!("no queues");
+    };
+    // Artemis keeps the second one in a file of its own.
+    sender.ok(json!(["send", first, "<large>", 20_000]));
+    sender.ok(json!(["send", first, "<large>", 2_000_000]));
+    sender.ok(json!(["send_property", first, 100_000]));
+    let mut expected = 0.0;
+    for (queue, each) in refusing {
+        consumer.ok(json!(["subscribe", queue, 0]));
+        expected += 3.0 * *each as f64;
+        sidecar.metric_becomes(
+            "sizegate_messages_total",
+            &[("verdict", "denied")],
+            expected,
+        );
+        // A message that came back would be refused again before the last of these.
+        for _ in 0..3 {
+            sender.ok(json!(["send", queue, "<small>", 100]));
+            assert_eq!(consumer.receive(1), ["small"]);
         }
-        // The last queue keeps them for another consumer.
-        sender.ok(json!(["subscribe", queues.last(), 0]));
-        assert_eq!(sender.receive(3).len(), 3);
+        assert_eq!(refusals(&sidecar), expected, "{queue}");
+    }
+    sender.ok(json!(["subscribe", last, 0]));
+    assert_eq!(sender.receive(3).len(), 3);
+}
+
+#[test]
+fn a_refused_delivery_stays_in_a_queue_to_which_it_would_return() {
+    // Only the second delivery from the default DLQ shows that the message has returned.
+    let queues = [("q", 1), ("DLQ", 2), ("DLQ", 0)];
+    refuse_in_turn(&OtherBroker::artemis(""), "qpid_jms", &queues);
+    refuse_in_turn(&OtherBroker::broker_j(), "qpid_jms", &[("q", 1), ("q", 0)]);
+}
+
+#[test]
+fn a_queue_with_a_dead_letter_address_of_its_own_gets_rid_of_refused_deliveries() {
+    // docs/receive-limits.md recommends this setting.
+    for (library, queues) in [
+        ("artemis_core", &[("q", 1), ("DLQ", 1), ("parked", 0)][..]),
+        ("qpid_jms", &[("DLQ.x", 1), ("parked", 0)]),
+    ] {
+        let setting = format!(
+            "<address-setting match='{}'><dead-letter-address>parked</dead-letter-address></address-setting>",
+            queues[queues.len() - 2].0
+        );
+        refuse_in_turn(&OtherBroker::artemis(&setting), library, queues);
     }
 }
 

@@ -7,6 +7,10 @@ pub enum MissedAnswer {
     Returned,
     /// The answer is a basic.nack, and the library passes that only to a handler.
     Nacked,
+    /// The answer is a basic.nack, and the channel has an open job that sizegate cannot keep.
+    NackedBesideJob,
+    /// The library ignores the basic.nack, and the channel has such a job.
+    IgnoredBesideJob,
     /// The message was sent settled, so there is no answer.
     Settled,
 }
@@ -17,8 +21,14 @@ impl MissedAnswer {
         let why = match self {
             Self::Returned => "without confirms, most applications miss the returned message",
             Self::Nacked => "its library ignores a nack unless the application sets a handler",
+            Self::NackedBesideJob => return JOB_AT_STAKE.to_owned(),
+            Self::IgnoredBesideJob => {
+                return format!("{}; {JOB_AT_STAKE}", Self::Nacked.hint(selector));
+            }
             Self::Settled => "a settled message gets no outcome",
         };
         format!("--on-oversize-for {selector}=detach would give this sender an error; {why}")
     }
 }
+
+const JOB_AT_STAKE: &str = "this channel has an open job; a worker that does not wait for confirms loses that job, and a prefetch of 1 keeps it";

@@ -11,6 +11,8 @@ pub enum Notice {
         size: u64,
         /// The advertised limit in bytes.
         advertised: u64,
+        /// Whether the client has an id of its own, to which no limit is advertised from now on.
+        is_remembered: bool,
     },
     /// A worker has acknowledged its job without waiting for the nack of its result, so its channel was closed.
     JobKept,

@@ -6,7 +6,6 @@
 //! MQTT has no such case. A Will is part of its CONNECT, so refusing the Will is refusing that packet.
 
 use super::{Guard, NackHandling};
-use crate::policy::OnOversize;
 
 /// The facts about a refused message.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,8 +38,7 @@ pub(crate) enum Escalation {
 impl Guard {
     /// What a refusal needs beyond the answer to its message; `None` if the answer is enough.
     pub(crate) fn escalation(&self, message: Circumstances) -> Option<Escalation> {
-        // An operator who chooses `reject` for a client knows that client better than sizegate does.
-        let insists_on_reject = self.chosen_action == Some(OnOversize::Reject);
+        let insists_on_reject = self.insists_on_reject();
         let retries_nacks = matches!(
             self.nack_handling(),
             NackHandling::Retries | NackHandling::RetriesAndForgetsConfirms

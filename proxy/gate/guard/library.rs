@@ -10,18 +10,8 @@ pub(crate) struct Library {
     /// Both for the log, such as `py-amqp 5.3.1`.
     name: Box<str>,
     nack_handling: NackHandling,
-    workers: Workers,
-}
-
-/// How the workers of an AMQP 0-9-1 library share a channel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Workers {
-    /// Several may share it, and each may or may not wait for its confirms.
-    Unknown,
-    /// The library hands out the jobs of a channel one after the other: RabbitMQ's Java client, pika and php-amqplib.
-    OneAtATime,
-    /// Each publish waits for its confirm: aiormq, below aio-pika and FastStream.
-    AwaitConfirms,
+    /// Whether each publish waits for its confirm, as in aiormq, below aio-pika and FastStream.
+    awaits_confirms: bool,
 }
 
 /// What an AMQP 0-9-1 library does with basic.nack, if that is not to report it to the application.
@@ -48,18 +38,11 @@ impl Library {
             "AMQPLib" | "php-amqplib" => NackHandling::Ignores,
             _ => NackHandling::Reports,
         };
-        let workers = match &*product {
-            "RabbitMQ" | "Pika Python Client Library" | "AMQPLib" | "php-amqplib" => {
-                Workers::OneAtATime
-            }
-            "aiormq" => Workers::AwaitConfirms,
-            _ => Workers::Unknown,
-        };
         let name = format!("{} {}", cut(&product, MAX_PART), cut(&version, MAX_PART));
         Self {
             name: name.trim_end().into(),
             nack_handling,
-            workers,
+            awaits_confirms: product == "aiormq",
         }
     }
 
@@ -71,8 +54,8 @@ impl Library {
         self.nack_handling
     }
 
-    pub(crate) fn workers(&self) -> Workers {
-        self.workers
+    pub(crate) fn awaits_confirms(&self) -> bool {
+        self.awaits_confirms
     }
 
     /// Qpid JMS reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with any

@@ -29,7 +29,7 @@ pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::excess::{Excess, cut, size_exceeded};
 pub(crate) use self::keep_alive::KeepAlive;
 use self::library::Library;
-pub(crate) use self::library::{NackHandling, Workers};
+pub(crate) use self::library::NackHandling;
 pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
@@ -216,9 +216,10 @@ impl Guard {
         library.map_or(NackHandling::Reports, Library::nack_handling)
     }
 
-    pub(crate) fn workers(&self) -> Workers {
+    /// Whether the client's library is known to wait for the confirm of each publish.
+    pub(crate) fn awaits_confirms(&self) -> bool {
         let library = self.library.as_deref();
-        library.map_or(Workers::Unknown, Library::workers)
+        library.is_some_and(Library::awaits_confirms)
     }
 
     /// Whether the client's library takes `amqp:transaction:rollback` for an unknown result.
@@ -238,6 +239,11 @@ impl Guard {
     /// Whether a rule has chosen that action.
     pub(crate) fn is_action_chosen(&self) -> bool {
         self.chosen_action.is_some()
+    }
+
+    /// Whether a rule has chosen `reject`. Its operator knows the client better than sizegate does.
+    pub(crate) fn insists_on_reject(&self) -> bool {
+        self.chosen_action == Some(OnOversize::Reject)
     }
 
     /// The limits of the client, once it is identified.
@@ -261,9 +267,9 @@ impl Guard {
             .contains(&self.names.verified().0)
     }
 
-    /// Remembers that the client mishandles an advertised limit.
-    pub(crate) fn stop_advertising(&self) {
-        self.settings.unadvertised().add(&self.names.verified().0);
+    /// Remembers that the client mishandles an advertised limit. Returns whether it can be recognized again.
+    pub(crate) fn stop_advertising(&self) -> bool {
+        self.settings.unadvertised().add(&self.names.verified().0)
     }
 
     /// Whether a message from a side can be over its limit.

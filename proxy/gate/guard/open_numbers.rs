@@ -39,9 +39,14 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
         self.runs.is_empty()
     }
 
-    /// From the oldest open number to the newest.
-    pub(crate) fn span(&self) -> Option<RangeInclusive<u64>> {
-        Some(self.runs.front()?.first..=self.runs.back()?.last)
+    pub(crate) fn oldest(&self) -> Option<u64> {
+        self.runs.front().map(|run| run.first)
+    }
+
+    /// The open number, if there is exactly one.
+    pub(crate) fn only(&self) -> Option<u64> {
+        let newest = self.runs.back()?.last;
+        self.oldest().filter(|oldest| *oldest == newest)
     }
 
     /// The open numbers within a range, in ascending order.
@@ -110,6 +115,15 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
                 }
             }
         }
+    }
+
+    /// Frees memory by making all runs one, so that the numbers between them count as open again. Returns the newest
+    /// number, unless there was nothing to merge.
+    pub(crate) fn merge_runs(&mut self) -> Option<u64> {
+        let last = self.runs.back().filter(|_| self.runs.len() > 1)?.last;
+        let oldest = self.runs.pop_front()?;
+        self.runs = VecDeque::from([Run { last, ..oldest }]);
+        Some(last)
     }
 
     /// Records that the broker has taken back all jobs of a source.

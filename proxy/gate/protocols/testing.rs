@@ -124,10 +124,7 @@ impl Terms {
             .iter()
             .map(|text| unadvertised_spec(text).expect("selectors"));
         let policy = policy.with_unadvertised(unadvertised.collect(), &[]);
-        let actions = self.actions.iter().map(|(text, action)| {
-            ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
-        });
-        let policy = with_actions(policy, &Vec::from_iter(actions), &[]);
+        let policy = with_chosen_actions(policy, self.actions);
         let policy = with_amqp_size(policy, self.amqp_size);
         let policy = match self.is_control_auto {
             true => policy.with_auto_control_size(),
@@ -255,6 +252,14 @@ pub(super) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
         _ => None,
     });
     remedies.collect()
+}
+
+/// A policy with these values of `--on-oversize-for`.
+pub(super) fn with_chosen_actions(policy: Policy, actions: &[(&str, OnOversize)]) -> Policy {
+    let rules = actions.iter().map(|(text, action)| {
+        ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
+    });
+    with_actions(policy, &Vec::from_iter(rules), &[])
 }
 
 impl Deref for TestGate {

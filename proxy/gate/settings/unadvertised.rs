@@ -1,4 +1,6 @@
 //! Remembers the clients to which no limit is advertised any more, until sizegate restarts.
+//!
+//! Only a client that has chosen its own id is remembered. Any other would stand for all clients without an id.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,17 +13,22 @@ use crate::policy::Identity;
 pub(crate) struct UnadvertisedClients(Mutex<VecDeque<u64>>);
 
 impl UnadvertisedClients {
-    pub(crate) fn add(&self, who: &Identity<'_>) {
+    /// Returns whether the client has an id, and is therefore remembered.
+    pub(crate) fn add(&self, who: &Identity<'_>) -> bool {
+        let Some(key) = key(who) else {
+            return false;
+        };
         let mut clients = self.lock();
         if clients.len() == MAX_CLIENTS {
             clients.pop_front();
         }
-        clients.push_back(key(who));
+        clients.push_back(key);
+        true
     }
 
     pub(crate) fn contains(&self, who: &Identity<'_>) -> bool {
         let clients = self.lock();
-        !clients.is_empty() && clients.contains(&key(who))
+        !clients.is_empty() && key(who).is_some_and(|key| clients.contains(&key))
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<u64>> {
@@ -29,12 +36,11 @@ impl UnadvertisedClients {
     }
 }
 
-/// A client with an id may reconnect from another address.
-fn key(who: &Identity<'_>) -> u64 {
-    let peer = who.peer.filter(|_| who.client.is_none());
+/// The IP address is no part of the key, because the client may reconnect from another one.
+fn key(who: &Identity<'_>) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
-    (peer, who.vhost, who.user, who.client).hash(&mut hasher);
-    hasher.finish()
+    (who.vhost, who.user, who.client?).hash(&mut hasher);
+    Some(hasher.finish())
 }
 
 /// They take 128 KiB. A forgotten client is disconnected once more, and is then remembered again.
@@ -49,7 +55,7 @@ fn the_earliest_client_is_forgotten_first() {
         client: Some(&ids[number]),
         ..Identity::default()
     };
-    (0..=MAX_CLIENTS).for_each(|number| clients.add(&who(number)));
+    assert!((0..=MAX_CLIENTS).all(|number| clients.add(&who(number))));
     assert_eq!(
         [0, 1].map(|number| clients.contains(&who(number))),
         [false, true]

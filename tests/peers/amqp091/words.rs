@@ -145,6 +145,16 @@ pub fn reject(channel: u16, tag: u64) -> Vec<u8> {
     method(channel, (60, 90), &[&tag.to_be_bytes(), b"\0"])
 }
 
+/// basic.qos for each consumer that starts later.
+pub fn qos(channel: u16, prefetch: u16) -> Vec<u8> {
+    method(channel, (60, 10), &[&[0; 4], &prefetch.to_be_bytes(), &[0]])
+}
+
+/// basic.qos for all consumers of the channel together.
+pub fn global_qos(channel: u16, prefetch: u16) -> Vec<u8> {
+    method(channel, (60, 10), &[&[0; 4], &prefetch.to_be_bytes(), &[1]])
+}
+
 pub fn get(channel: u16, no_ack: bool) -> Vec<u8> {
     method(channel, (60, 70), &[b"\0\0\x01q", &[no_ack.into()]])
 }

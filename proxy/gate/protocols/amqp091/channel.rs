@@ -40,8 +40,6 @@ pub(super) struct ChannelState {
     pub(super) timer: Timer,
     /// The deliveries that the client has not acknowledged, by their tags.
     pub(super) jobs: Jobs,
-    /// The client's number of the last publish that cannot be the result of an open job, at one result for each job.
-    pub(super) last_result: u64,
     /// Which deliveries are acknowledged.
     pub(super) consumers: Consumers,
     /// The last result of [`ChannelState::weight`].
@@ -196,9 +194,6 @@ impl ChannelState {
             ContentMethod::Publish(_) | ContentMethod::Return => return,
         };
         if self.consumers.is_answered(method) {
-            if self.jobs.is_empty() {
-                self.last_result = self.published();
-            }
             self.jobs.add(tag, ());
         }
     }
@@ -226,23 +221,14 @@ impl ChannelState {
             Method::Other(id) if BASIC_RECOVER.contains(&id) => 0..=u64::MAX,
             _ => return,
         };
-        if self
-            .jobs
-            .span()
-            .is_some_and(|open| tags.contains(open.start()))
-        {
-            self.last_result = self.published().min(self.last_result + 1);
-        }
         self.jobs.finish(tags);
     }
 
-    /// The client's number of the last publish; 0 without confirms.
-    #[inline]
-    fn published(&self) -> u64 {
-        match &self.mode {
-            ChannelMode::Confirm(confirms) => confirms.published(),
-            _ => 0,
-        }
+    /// The tag of the open job, if a prefetch of 1 rules out any other.
+    pub(super) fn only_job(&self) -> Option<u64> {
+        self.jobs
+            .only()
+            .filter(|_| self.consumers.allow_only_one_job())
     }
 
     /// The bytes that are missing from a refused body. On a closing channel, they may never arrive.

@@ -28,8 +28,11 @@ pub(super) struct Confirms {
     latest: Forwarded,
     /// Earlier stretches that may have unconfirmed publishes, in order.
     earlier: VecDeque<Forwarded>,
-    /// By the broker's numbers. A fast queue beside a slow one confirms far out of order.
-    unconfirmed: OpenNumbers<(), 1_024>,
+    /// By the broker's numbers. A fast queue beside a slow one confirms far out of order, so the runs have no ceiling
+    /// of their own: see [`Confirms::forget_gaps`].
+    unconfirmed: OpenNumbers<(), { usize::MAX }>,
+    /// Up to this number of the broker, `unconfirmed` may also hold confirmed publishes.
+    uncertain_up_to: u64,
 }
 
 /// A stretch of publishes that were forwarded without a refusal between them.
@@ -75,6 +78,21 @@ impl Confirms {
     /// Whether the broker has confirmed all forwarded publishes.
     pub(super) fn are_complete(&self) -> bool {
         self.unconfirmed.is_empty()
+    }
+
+    /// Frees the memory for confirms that came out of order. No split names one of the publishes so far, so a confirm
+    /// with `multiple` may cover a nacked one among them. That does less harm than a wrong number or a close.
+    pub(super) fn forget_gaps(&mut self) {
+        if let Some(newest) = self.unconfirmed.merge_runs() {
+            self.uncertain_up_to = newest;
+        }
+    }
+
+    /// Whether the unconfirmed publishes are known exactly.
+    pub(super) fn are_exact(&self) -> bool {
+        self.unconfirmed
+            .oldest()
+            .is_none_or(|oldest| oldest > self.uncertain_up_to)
     }
 
     /// Records a confirm of the broker. Returns the confirms for the client: those for earlier publishes, and the one
@@ -126,9 +144,8 @@ impl Confirms {
         let mut parts = Vec::new();
         let stretches = self.earlier.iter().chain([&self.latest]);
         for stretch in stretches.take_while(|stretch| stretch.after < tag) {
-            let before = self
-                .unconfirmed
-                .within(stretch.after + 1..=stretch.last.min(tag - 1));
+            let first = stretch.after.max(self.uncertain_up_to) + 1;
+            let before = self.unconfirmed.within(first..=stretch.last.min(tag - 1));
             let mut numbers = before.map(|number| number + stretch.offset);
             if unanswered.is_some_and(|nacked| nacked <= stretch.after + stretch.offset) {
                 parts.extend(numbers.map(single));

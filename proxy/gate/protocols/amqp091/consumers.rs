@@ -2,7 +2,7 @@
 //!
 //! If a delivery is dropped, sizegate rejects it on the client's behalf. It must not do so for a consumer
 //! with no-ack, because the broker would close the channel. A delivery names only the exchange and the routing key
-//! of its publisher, but a receive limit may name the queue.
+//! of its publisher, but a receive limit may name the queue. The prefetches show whether a worker can have several jobs.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,7 +15,7 @@ use super::prefetch::{Delivered, Fill, Prefetch};
 /// The consumers and requests of a channel.
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
-    /// The consumers with no-ack, a known queue or a prefetch.
+    /// The consumers with no-ack, and the others while the connection has memory for them.
     known: BTreeMap<Box<[u8]>, Consumer>,
     /// Those that were cancelled with no-wait, because deliveries for them may still arrive. At most
     /// [`MAX_CANCELLED`] with no-ack, and as many without.
@@ -31,6 +31,8 @@ pub(super) struct Consumers {
     /// Whether a consumer with no-ack was started without a name and with no-wait. Its name is unknown,
     /// so any delivery may belong to this consumer.
     any_may_be_no_ack: bool,
+    /// Whether the client has asked for a job with basic.get, to which no prefetch applies.
+    has_polled: bool,
     /// The prefetch count for consumers that start from now on, as in RabbitMQ.
     prefetch_count: u16,
     /// The prefetch that all consumers share.
@@ -44,7 +46,8 @@ struct Consumer {
     no_ack: bool,
     /// Empty if it is unknown.
     queue: Box<[u8]>,
-    prefetch: Prefetch,
+    /// None if the connection had no memory to follow it.
+    prefetch: Option<Prefetch>,
 }
 
 /// A basic.get without an answer.
@@ -86,8 +89,29 @@ impl Consumers {
         Prefetch::new(self.prefetch_count)
     }
 
+    /// Whether another consumer can receive while one is blocked.
     pub(super) fn are_several(&self) -> bool {
-        self.known.len() > 1
+        self.known.len() > 1 && !self.shared_prefetch.is_full()
+    }
+
+    /// Whether a prefetch of 1 allows the whole channel just one open job.
+    pub(super) fn allow_only_one_job(&self) -> bool {
+        if self.has_polled || self.known.len() + self.consumes.len() > MAX_COMPARED {
+            return false;
+        }
+        let running = self
+            .known
+            .iter()
+            .filter(|(tag, _)| !self.cancelled.contains(tag));
+        let all = running.map(|(_, consumer)| consumer).chain(&self.consumes);
+        let mut workers = all.filter(|consumer| !consumer.no_ack);
+        self.shared_prefetch.is_one()
+            || match (workers.next(), workers.next()) {
+                // A worker that shuts down cancels its consumer before it finishes its last job.
+                (None, _) => self.prefetch_count == 1,
+                (Some(only), None) => only.prefetch.is_some_and(|it| it.is_one()),
+                (Some(_), Some(_)) => false,
+            }
     }
 
     /// Counts a delivery to a consumer in the transaction with this number.
@@ -98,14 +122,14 @@ impl Consumers {
         delivered: Delivered,
     ) -> Fill {
         let shared = self.shared_prefetch.add(transaction, delivered);
-        match self.known.get_mut(tag) {
-            Some(consumer) => shared.and(consumer.prefetch.add(transaction, delivered)),
+        match self.known.get_mut(tag).and_then(|it| it.prefetch.as_mut()) {
+            Some(own) => shared.and(own.add(transaction, delivered)),
             None => shared,
         }
     }
 
     /// Records a basic.consume.
-    pub(super) fn consume(&mut self, consume: &Consume<'_>, prefetch: Prefetch) {
+    pub(super) fn consume(&mut self, consume: &Consume<'_>, prefetch: Option<Prefetch>) {
         let (no_ack, queue) = (consume.no_ack, consume.queue.into());
         let consumer = Consumer {
             no_ack,
@@ -199,6 +223,7 @@ impl Consumers {
             requests: self.requests,
         });
         self.get_queues.extend(get.queue);
+        self.has_polled |= !get.no_ack;
     }
 
     /// Records another method from the client that the broker answers.
@@ -239,7 +264,7 @@ impl Consumers {
 
     fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {
         self.end(tag);
-        if consumer.no_ack || !consumer.queue.is_empty() || consumer.prefetch.is_limited() {
+        if consumer.no_ack || consumer.prefetch.is_some() {
             self.weight += consumer.weight(tag);
             self.known.insert(tag.into(), consumer);
         }
@@ -254,3 +279,5 @@ impl Consumer {
 }
 
 const MAX_CANCELLED: usize = 32;
+/// A channel with more consumers is not searched, so that they cannot make each refusal slow.
+const MAX_COMPARED: usize = 4 * MAX_CANCELLED;

@@ -208,13 +208,10 @@ impl Connection {
             }
         }
         let len = header.frame_len();
-        let limit = match from {
-            Side::Broker => usize::MAX,
-            // A frame over the negotiated maximum is refused by the broker, whose answer names both sizes.
-            _ if self.frame_max.is_some_and(|most| header.size > most) => usize::MAX,
-            // The header has to be read, because it may name further addresses.
-            _ if self.guard.heeds_addresses(from) => self.guard.ceiling(),
-            _ => self.guard.streamed_ceiling(len),
+        // A frame over the negotiated maximum is refused by the broker, whose answer names both sizes.
+        let limit = match self.exceeds_frame_max(from, header) {
+            true => usize::MAX,
+            false => self.max_header_len(from, header),
         };
         self.guard.check_control(from, len, limit)?;
         // Check the frame before any state changes, because it may be read again.
@@ -233,6 +230,30 @@ impl Connection {
             }
             _ => self.drop_frame(from, header, input),
         }
+    }
+
+    fn exceeds_frame_max(&self, from: Side, header: &FrameHeader) -> bool {
+        from == Side::Client && self.frame_max.is_some_and(|most| header.size > most)
+    }
+
+    /// The length up to which sizegate forwards this frame with a content header.
+    fn max_header_len(&self, from: Side, header: &FrameHeader) -> usize {
+        match from {
+            Side::Broker => usize::MAX,
+            // The header has to be read, because it may name further addresses.
+            Side::Client if self.guard.heeds_addresses(from) => self.guard.ceiling(),
+            Side::Client => self.guard.streamed_ceiling(header.frame_len()),
+        }
+    }
+
+    /// Whether a message over its limit would arrive with `--amqp-size body`.
+    fn passes_by_its_body(&self, incoming: &IncomingContent<'_>, excess: &Excess) -> bool {
+        let (from, header) = (incoming.from, &incoming.header);
+        let by_body = body_size(&self.guard, incoming.size, incoming.body_size);
+        self.guard.settings().policy.amqp_size() == AmqpSize::Message
+            && excess.limit.allows(by_body)
+            && !self.exceeds_frame_max(from, header)
+            && header.frame_len() <= self.max_header_len(from, header)
     }
 
     /// Reads a body frame.
@@ -334,10 +355,9 @@ impl Connection {
         let uncounted = excess.is_none().then_some(size);
         match excess {
             Some(excess) => {
-                let by_body = body_size(&self.guard, size, incoming.body_size);
-                let counts_all = self.guard.settings().policy.amqp_size() == AmqpSize::Message;
-                let remedy =
-                    (counts_all && excess.limit.allows(by_body)).then_some(Remedy::CountBody);
+                let remedy = self
+                    .passes_by_its_body(incoming, &excess)
+                    .then_some(Remedy::CountBody);
                 if excess.is_denied() {
                     return self.refuse(incoming, &excess, remedy, recorder);
                 }

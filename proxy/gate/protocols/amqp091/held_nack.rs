@@ -4,10 +4,8 @@
 //! between, so the job stays. To tell this worker from one that waits, sizegate holds the nack back for a moment.
 //! If the job is acknowledged meanwhile, the worker cannot have seen the nack, and sizegate closes the channel instead.
 //!
-//! The result does not name its job, and several workers may share a channel. So an acknowledgement counts only if it
-//! must be for that job. A client that has waited once gets its later nacks on that channel at once.
-
-use std::ops::RangeInclusive;
+//! A result does not name its job, and a close returns all open jobs to their queue. So this is done only if a prefetch
+//! of 1 allows the channel just one. A client that has waited once gets its later nacks on that channel at once.
 
 use parsers::amqp091::{Ack, Channel, encode};
 
@@ -16,7 +14,7 @@ use super::connection::Connection;
 use super::refuse::single;
 use crate::contract::Side;
 use crate::contract::notice::Notice;
-use crate::guard::{Circumstances, Workers};
+use crate::guard::{Circumstances, Jobs};
 use crate::timer::Timer;
 
 /// The nack for a message that may be the result of a job.
@@ -32,8 +30,8 @@ pub(super) struct Nack {
 #[derive(Debug)]
 pub(super) struct HeldNack {
     nack: Nack,
-    /// The tags of the jobs that the message may be the result of.
-    jobs: RangeInclusive<u64>,
+    /// The tag of the channel's only job.
+    job: u64,
 }
 
 impl HeldNack {
@@ -41,10 +39,9 @@ impl HeldNack {
         self.nack.number
     }
 
-    /// Whether an ack of the client is for all of these jobs.
-    pub(super) fn is_overtaken_by(&self, ack: Ack) -> bool {
-        let tags = acknowledged(ack);
-        tags.contains(self.jobs.start()) && tags.contains(self.jobs.end())
+    /// Whether an ack of the client is for that job, and no other is `open`.
+    pub(super) fn is_overtaken_by(&self, ack: Ack, open: &Jobs) -> bool {
+        open.only() == Some(self.job) && acknowledged(ack).contains(&self.job)
     }
 }
 
@@ -55,25 +52,17 @@ impl Connection {
             has_job_at_stake: true,
             ..Circumstances::default()
         };
-        let may_close = self.guard.escalation(at_stake).is_some();
+        let may_close = self.guard.escalation(at_stake).is_some() && !self.guard.awaits_confirms();
         let Some(state) = self.channels.get_mut(&channel) else {
             return;
         };
         let is_untried = state.close_state == CloseState::Open
             && state.held_nack.is_none()
             && !state.awaits_nacks;
-        let jobs = match (
-            state.jobs.span().filter(|_| may_close && is_untried),
-            self.guard.workers(),
-        ) {
-            (None, _) | (_, Workers::AwaitConfirms) => return self.send_nack(channel, nack.number),
-            // The later jobs are only prefetched. After other results, the oldest job may just be waiting for a confirm.
-            (Some(open), Workers::OneAtATime) if nack.number == state.last_result + 1 => {
-                *open.start()..=*open.start()
-            }
-            (Some(open), Workers::OneAtATime | Workers::Unknown) => open,
+        let Some(job) = state.only_job().filter(|_| may_close && is_untried) else {
+            return self.send_nack(channel, nack.number);
         };
-        state.held_nack = Some(Box::new(HeldNack { nack, jobs }));
+        state.held_nack = Some(Box::new(HeldNack { nack, job }));
         state.timer = Timer::default();
         self.waiting.insert(channel);
     }

@@ -11,7 +11,6 @@ use super::consumers::DroppedGet;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
-use super::prefetch::Prefetch;
 use crate::contract::{Recorder, Side};
 use crate::walk::MAX_TO_SEND;
 
@@ -59,7 +58,7 @@ impl Connection {
         }
         if from == Side::Client {
             if let (M::BasicAck(ack), Some(held)) = (method, &state.held_nack)
-                && held.is_overtaken_by(*ack)
+                && held.is_overtaken_by(*ack, &state.jobs)
             {
                 self.keep_job(channel);
                 return Err(Halt::drop(len));
@@ -114,9 +113,14 @@ impl Connection {
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
             return Ok(());
         };
+        // Confirms out of order must not end the connection, nor the watch over its jobs.
+        if self.kept >= Self::MOST_KEPT / 4 {
+            confirms.forget_gaps();
+        }
         let held = state.held_nack.as_ref().map(|held| held.number());
-        if ack.multiple && held.is_some_and(|held| confirms.published() - held > MAX_PAST_HELD_NACK)
-        {
+        let cannot_split =
+            |held| confirms.published() - held > MAX_PAST_HELD_NACK || !confirms.are_exact();
+        if ack.multiple && held.is_some_and(cannot_split) {
             self.release_nack(channel);
             return self.confirm(channel, ack, frame);
         }
@@ -199,10 +203,7 @@ impl Connection {
         match (from, method) {
             (Side::Client, Method::BasicConsume(consume)) => {
                 let queue = if keeps_queue { consume.queue } else { b"" };
-                let prefetch = match self.answers_broker && has_room {
-                    true => consumers.next_prefetch(),
-                    false => Prefetch::default(),
-                };
+                let prefetch = has_room.then(|| consumers.next_prefetch());
                 consumers.consume(&Consume { queue, ..*consume }, prefetch);
             }
             (Side::Broker, Method::BasicConsumeOk(tag)) => consumers.consume_ok(tag),

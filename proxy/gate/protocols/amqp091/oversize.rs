@@ -162,18 +162,12 @@ impl Connection {
         meter: &Meter,
     ) -> Refusal {
         let (action, position) = (self.action(incoming, remedy), meter.reports.len());
-        let mode = self
+        let is_rejected_publish = incoming.from == Side::Client && action == Action::Reject;
+        let state = self
             .channels
             .get(&incoming.channel)
-            .map(|state| &state.mode);
-        let ignores_nacks = self.guard.nack_handling() == NackHandling::Ignores;
-        let missed = match (incoming.from, action, mode) {
-            (Side::Client, Action::Reject, Some(ChannelMode::Plain)) => {
-                Some(MissedAnswer::Returned)
-            }
-            (Side::Client, Action::Reject, _) if ignores_nacks => Some(MissedAnswer::Nacked),
-            _ => None,
-        };
+            .filter(|_| is_rejected_publish);
+        let missed = state.and_then(|state| self.how_sender_may_miss(state));
         // Later positions are from an earlier meter.
         let earlier = self.remarks.partition_point(|it| it.position < position);
         self.remarks.truncate(earlier);
@@ -185,6 +179,21 @@ impl Connection {
             });
         }
         excess.report(incoming.from, action, Some(&self.address))
+    }
+
+    /// Why the client may miss the answer to a rejected publish on this channel.
+    fn how_sender_may_miss(&self, state: &ChannelState) -> Option<MissedAnswer> {
+        if matches!(state.mode, ChannelMode::Plain) {
+            return Some(MissedAnswer::Returned);
+        }
+        let ignores_nacks = self.guard.nack_handling() == NackHandling::Ignores;
+        let may_lose_job = !state.jobs.is_empty() && state.only_job().is_none();
+        match (ignores_nacks, may_lose_job) {
+            (true, true) => Some(MissedAnswer::IgnoredBesideJob),
+            (true, false) => Some(MissedAnswer::Nacked),
+            (false, true) => Some(MissedAnswer::NackedBesideJob),
+            (false, false) => None,
+        }
     }
 
     /// Counts a refused publish, and returns the number for its nack. `None` if its channel has no confirms.

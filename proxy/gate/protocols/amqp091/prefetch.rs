@@ -40,8 +40,12 @@ impl Prefetch {
         }
     }
 
-    pub(super) fn is_limited(&self) -> bool {
-        self.max > 0
+    pub(super) fn is_one(&self) -> bool {
+        self.max == 1
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.max > 0 && self.deliveries >= u32::from(self.max)
     }
 
     /// Counts a delivery in the transaction with this number.

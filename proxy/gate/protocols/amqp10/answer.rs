@@ -7,6 +7,7 @@ use parsers::internal::annotation_text;
 use super::Halt;
 use super::incoming::IncomingTransfer;
 use crate::contract::Side;
+use crate::guard::Guard;
 
 /// The outcome for a refused delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,22 +48,21 @@ impl BrokerKind {
         }
     }
 
-    /// The outcome for a delivery with this first frame, on a link with this address. Reads at most `ceiling` bytes.
+    /// The outcome for a delivery with this first frame, on a link with this address.
     #[cold]
     pub(super) fn answer(
         self,
         incoming: &IncomingTransfer<'_>,
         address: &str,
-        ceiling: usize,
+        guard: &Guard,
     ) -> Result<RefusalOutcome, Halt> {
         Ok(match (incoming.from, self) {
             (Side::Client, _) if self.is_mirror(address) => RefusalOutcome::Accepted,
+            // The operator may have given the queue a way to get rid of rejected messages.
+            (Side::Broker, _) if guard.insists_on_reject() => RefusalOutcome::Rejected,
             (Side::Broker, Self::BrokerJ) => RefusalOutcome::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
-            (Side::Broker, Self::Artemis)
-                if address.split(['.', ':']).next() == Some("DLQ")
-                    || has_returned(incoming, address, ceiling)? =>
-            {
+            (Side::Broker, Self::Artemis) if has_returned(incoming, address, guard.ceiling())? => {
                 RefusalOutcome::Undeliverable
             }
             _ => RefusalOutcome::Rejected,
@@ -76,13 +76,15 @@ impl BrokerKind {
 }
 
 /// Whether Artemis has moved the message from this very address or queue to itself. Diverted and expired messages
-/// name another origin.
+/// name another origin. This reads at most `ceiling` bytes of the frame.
 fn has_returned(
     incoming: &IncomingTransfer<'_>,
     address: &str,
     ceiling: usize,
 ) -> Result<bool, Halt> {
-    let max_len = ceiling.min(incoming.payload_len());
+    let max_len = ceiling
+        .saturating_sub(incoming.transfer.payload_at)
+        .min(incoming.payload_len());
     let payload = incoming.payload();
     match annotations(payload.get(..max_len).unwrap_or(payload)) {
         Ok(Parsed::Value(found)) => {

@@ -2,13 +2,13 @@
 //!
 //! The Maximum Packet Size in a CONNACK limits what the client sends. Paho Java 5 applies it to what it receives, and
 //! closes its socket at a longer delivery. With a session, that repeats at each reconnect. So if a client leaves right
-//! after such a delivery, sizegate warns, and advertises no limit to it from then on. Its limits still apply.
+//! after such a delivery, sizegate warns. If the client has an id, it is advertised no limit from then on. Its limits
+//! still apply.
 
 use std::time::{Duration, Instant};
 
 use parsers::mqtt::QoS;
 
-use crate::contract::notice::Notice;
 use crate::timer::Timer;
 
 /// The first delivery over the advertised limit, until the client shows that it has read it.
@@ -49,12 +49,12 @@ impl LongDelivery {
         self.timer.is_over(now)
     }
 
-    /// The notice for a client that has left meanwhile.
-    pub(super) fn notice(&self) -> Notice {
-        Notice::LeftAtDelivery {
-            size: self.size,
-            advertised: self.advertised,
-        }
+    pub(super) fn size(&self) -> u64 {
+        self.size
+    }
+
+    pub(super) fn advertised(&self) -> u64 {
+        self.advertised
     }
 }
 

@@ -16,6 +16,7 @@ use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
 use super::refuse::{Answer, Answers};
 use super::{Halt, VhostSource};
+use crate::contract::notice::Notice;
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
@@ -346,8 +347,12 @@ impl FrameHandler for Connection {
         let has_left = ending.side == Some(Side::Client)
             && matches!(ending.reason, Reason::Closed | Reason::Reset);
         if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
-            self.guard.stop_advertising();
-            self.guard.notify(delivery.notice());
+            let is_remembered = self.guard.stop_advertising();
+            self.guard.notify(Notice::LeftAtDelivery {
+                size: delivery.size(),
+                advertised: delivery.advertised(),
+                is_remembered,
+            });
         }
     }
 

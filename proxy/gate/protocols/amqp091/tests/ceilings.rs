@@ -110,6 +110,26 @@ fn rejects_that_are_kept_count_towards_the_same_ceiling() {
 }
 
 #[test]
+fn confirms_out_of_order_never_end_a_connection_and_never_get_a_wrong_number() {
+    let mut gate = confirming(Terms::DEFAULT);
+    gate.forwards(Client, publish(10).repeat(2));
+    gate.forwards(Broker, ack(1, 2, false));
+    gate.drops(Client, publish(101));
+    gate.sends(Client, nack(1, 3, false));
+    // Each gap would take 16 bytes.
+    let last = 2 * (CEILING as u64 / 16 + 1_000);
+    for after in (2..last).step_by(2_000) {
+        gate.forwards(Client, publish(10).repeat(2_000));
+        let every_second = |offset| {
+            Vec::from_iter((1..=1_000).flat_map(|it| ack(1, after + 2 * it + offset, false)))
+        };
+        gate.converts(Broker, every_second(0), every_second(1));
+    }
+    // A split would have to name 1 or 2, and which of them is open has been forgotten.
+    gate.converts(Broker, ack(1, 3, true), ack(1, 4, true));
+}
+
+#[test]
 fn a_client_is_not_read_while_many_answers_wait_for_the_end_of_a_content() {
     let mut gate = confirming(Terms::DEFAULT);
     gate.forwards(Client, consume(1, "c", true, true));

@@ -268,6 +268,44 @@ fn by_channel(mut stream: &[u8]) -> BTreeMap<[u8; 2], Vec<u8>> {
     channels
 }
 
+/// Publishes to a slow queue, each followed by this many to a queue that confirms at once.
+fn publish_to_two_queues(play: &mut Play, slow: usize, fast: usize, earlier_slow: usize) {
+    for waiting in earlier_slow + 1..=earlier_slow + slow {
+        for _ in 0..=fast {
+            play.client.publish(1, 10, 1);
+            play.run();
+        }
+        for _ in 0..fast {
+            play.broker.confirm(1, waiting, false, Outcome::Acked);
+        }
+    }
+    play.run();
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 6,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    /// The strict client fails at a confirm whose number is not outstanding.
+    #[test]
+    fn no_confirm_names_a_confirmed_number(stretches in vec((1..40_usize, 1..3_usize), 1..4), last in 1_030..1_100_usize) {
+        let mut play = Play::new(Terms::DEFAULT, 300, [true; CHANNELS as usize]);
+        let mut waiting = 0;
+        for (slow, fast) in stretches {
+            publish_to_two_queues(&mut play, slow, fast, waiting);
+            waiting += slow;
+            play.client.publish(1, 101, 1);
+        }
+        publish_to_two_queues(&mut play, last, 1, waiting);
+        play.broker.confirm_all(1);
+        play.finish();
+        play.assert_publishes();
+    }
+}
+
 fn plans() -> impl Strategy<Value = Plan> {
     (any::<Modes>(), vec(any::<Event>(), 15..120))
 }

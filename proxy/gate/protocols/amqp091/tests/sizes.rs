@@ -135,3 +135,18 @@ fn the_log_advises_amqp_size_body_only_if_that_would_help() {
         assert_eq!(remedies(&gate), [Some(Remedy::CountBody), None]);
     }
 }
+
+#[test]
+fn the_log_does_not_advise_amqp_size_body_for_a_header_over_frame_max() {
+    for (frame_max, remedy) in [(4_096, None), (8_192, Some(Remedy::CountBody))] {
+        let mut gate = opened_with(Terms::DEFAULT.max_control_size(16_384), frame_max, 0);
+        let message = Message::on(1, 10);
+        let frames = [
+            message.publish(),
+            message.header_with(&[0; 5_000]),
+            message.body_in(10),
+        ];
+        gate.feed(Client, &frames.concat());
+        assert_eq!(remedies(&gate), [remedy]);
+    }
+}

@@ -19,13 +19,9 @@ fn play(terms: Terms, steps: &str) -> TestGate {
     let (mut tag, mut job) = (0, 0);
     for step in steps.split(' ') {
         let (verb, object) = step.split_once(':').unwrap_or((step, ""));
-        let qos = |global| {
-            let count = object.parse::<u16>().unwrap().to_be_bytes();
-            method(1, (60, 10), &[&[0; 4], &count, &[global]])
-        };
         match verb {
-            "prefetch" => gate.forwards(Client, qos(0)),
-            "global" => gate.forwards(Client, qos(1)),
+            "prefetch" => gate.forwards(Client, qos(1, object.parse().unwrap())),
+            "global" => gate.forwards(Client, global_qos(1, object.parse().unwrap())),
             "a" | "b" => {
                 gate.forwards(Client, consume(1, "", false, false));
                 gate.forwards(Broker, consume_ok(1, verb));

@@ -1,7 +1,7 @@
-//! A client that publishes a result over the limit without confirms, on a channel on which it consumes.
+//! A client that publishes a result over the limit, on a channel on which it consumes.
 
 use super::*;
-use crate::internal::Notice;
+use crate::internal::{MissedAnswer, Notice};
 
 #[test]
 fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result() {
@@ -106,63 +106,121 @@ fn a_delivery_that_sizegate_has_refused_is_no_job() {
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
 
-/// A worker with confirms that holds this many jobs, and whose result has been refused.
-fn after_a_refused_result(terms: Terms, product: &str, jobs: u64) -> TestGate {
+/// A worker with confirms that has sent these requests and holds this many jobs, and whose result has been refused.
+fn after_a_refused_result(
+    terms: Terms,
+    product: &str,
+    requests: &[Vec<u8>],
+    jobs: u64,
+) -> TestGate {
     let mut gate = announcing(terms.limits([100, 0]), product, "1");
-    gate.forwards(Client, consume(1, "c", false, true));
+    gate.forwards(Client, requests.concat());
     (1..=jobs).for_each(|tag| gate.forwards(Broker, deliver(10, "c", tag)));
     gate.drops(Client, publish(101));
     gate
 }
 
+/// Starts a consumer that acknowledges.
+fn worker(name: &str) -> Vec<u8> {
+    consume(1, name, false, true)
+}
+
+/// The usual requests of a worker with a prefetch of 1.
+fn one_at_a_time() -> Vec<Vec<u8>> {
+    vec![qos(1, 1), worker("c")]
+}
+
+fn missed_answer(gate: &TestGate) -> Option<MissedAnswer> {
+    let [Report::Refused(refusal)] = &gate.meter.reports[..] else {
+        panic!("no single refusal");
+    };
+    gate.gate.missed_answer(0, refusal)
+}
+
 #[test]
-fn a_job_stays_if_it_is_acknowledged_before_the_nack_of_its_result() {
-    for (product, jobs, acknowledgement) in [
-        ("RabbitMQ", 3, ack(1, 1, false)),
-        ("any", 1, ack(1, 1, false)),
-        ("any", 3, ack(1, 3, true)),
+fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nack() {
+    for requests in [
+        one_at_a_time(),
+        vec![global_qos(1, 1), worker("c"), worker("d")],
+        vec![qos(1, 1), worker("c"), consume(1, "replies", true, true)],
+        vec![qos(1, 1), worker("c"), qos(1, 10)],
+        vec![qos(1, 1), worker("c"), cancel(1, "c", true)],
+        vec![
+            worker("old"),
+            cancel(1, "old", true),
+            qos(1, 1),
+            worker("c"),
+        ],
     ] {
-        let mut gate = after_a_refused_result(Terms::DEFAULT, product, jobs);
-        gate.sends_nothing();
-        gate.converts(Client, acknowledgement, refused_for_broker(101));
-        gate.sends(Client, nack(1, 1, false));
-        gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
-        assert_eq!(gate.gate.take_notice().as_deref(), Some(&Notice::JobKept));
+        for acknowledgement in [ack(1, 1, false), ack(1, 0, true)] {
+            let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &requests, 1);
+            gate.sends_nothing();
+            assert_eq!(missed_answer(&gate), None);
+            gate.converts(Client, acknowledgement, refused_for_broker(101));
+            gate.sends(Client, nack(1, 1, false));
+            gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
+            assert_eq!(gate.gate.take_notice().as_deref(), Some(&Notice::JobKept));
+        }
     }
+}
+
+#[test]
+fn a_channel_that_may_have_several_jobs_is_nacked_at_once_and_stays_open() {
+    for (requests, jobs) in [
+        (vec![worker("c")], 1),
+        (vec![qos(1, 2), worker("c")], 1),
+        (vec![qos(1, 250), worker("c")], 250),
+        (vec![global_qos(1, 2), worker("c")], 1),
+        (vec![worker("c"), qos(1, 1)], 1),
+        (vec![qos(1, 1), worker("c"), worker("d")], 1),
+        (vec![worker("d"), qos(1, 1), worker("c")], 1),
+        (
+            vec![qos(1, 1), worker("c"), consume(1, "d", false, false)],
+            1,
+        ),
+        (vec![qos(1, 1), worker("c"), get(1, false)], 1),
+        (vec![qos(2, 1), worker("c")], 1),
+        // The broker does not keep the prefetch.
+        (one_at_a_time(), 2),
+    ] {
+        for product in ["RabbitMQ", "Pika Python Client Library", "any"] {
+            let mut gate = after_a_refused_result(Terms::DEFAULT, product, &requests, jobs);
+            gate.sends(Client, nack(1, 1, false));
+            assert_eq!(missed_answer(&gate), Some(MissedAnswer::NackedBesideJob));
+            gate.forwards(Client, ack(1, jobs, true));
+        }
+    }
+}
+
+#[test]
+fn the_hint_names_the_job_only_if_one_is_open() {
+    for (product, jobs, missed) in [
+        ("any", 0, None),
+        ("AMQPLib", 0, Some(MissedAnswer::Nacked)),
+        ("AMQPLib", 2, Some(MissedAnswer::IgnoredBesideJob)),
+    ] {
+        let gate = after_a_refused_result(Terms::DEFAULT, product, &[worker("c")], jobs);
+        assert_eq!(missed_answer(&gate), missed);
+    }
+}
+
+#[test]
+fn a_second_job_behind_a_held_nack_keeps_the_channel_open() {
+    let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
+    gate.forwards(Client, worker("d"));
+    gate.forwards(Broker, deliver(10, "d", 2));
+    gate.forwards(Client, ack(1, 1, false));
 }
 
 #[test]
 fn a_worker_that_waits_for_its_nack_keeps_its_channel_and_waits_only_once() {
-    for (product, others_job) in [("any", 1), ("any", 3), ("RabbitMQ", 2)] {
-        let mut gate = after_a_refused_result(Terms::DEFAULT, product, 3);
-        gate.forwards(Client, ack(1, others_job, false));
-        gate.tick();
-        gate.sends(Client, nack(1, 1, false));
-        gate.drops(Client, publish(102));
-        gate.sends(Client, nack(1, 2, false));
-        gate.forwards(Client, ack(1, 0, true));
-    }
-}
-
-#[test]
-fn the_oldest_job_is_at_stake_only_if_it_has_no_earlier_result() {
-    for (results, acknowledged, is_closed) in
-        [(2, 0, false), (2, 1, false), (2, 2, true), (3, 2, false)]
-    {
-        let mut gate = announcing(Terms::DEFAULT.limits([100, 0]), "RabbitMQ", "1");
-        // This one is no result.
-        gate.forwards(Client, [publish(10), consume(1, "c", false, true)].concat());
-        (1..=5).for_each(|tag| gate.forwards(Broker, deliver(10, "c", tag)));
-        gate.forwards(Client, publish(10).repeat(results));
-        (1..=acknowledged).for_each(|tag| gate.forwards(Client, ack(1, tag, false)));
-        gate.drops(Client, publish(101));
-        gate.feed(Client, &ack(1, acknowledged + 1, false));
-        assert_eq!(
-            gate.gate.take_notice().is_some(),
-            is_closed,
-            "{results} {acknowledged}"
-        );
-    }
+    let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
+    gate.sends_nothing();
+    gate.tick();
+    gate.sends(Client, nack(1, 1, false));
+    gate.drops(Client, publish(102));
+    gate.sends(Client, nack(1, 2, false));
+    gate.forwards(Client, ack(1, 0, true));
 }
 
 #[test]
@@ -171,15 +229,16 @@ fn no_nack_is_held_without_a_job_for_aiormq_or_against_the_operators_choice() {
     for (terms, product, jobs) in [
         (Terms::DEFAULT, "any", 0),
         (Terms::DEFAULT, "aiormq", 1),
-        (chosen, "RabbitMQ", 1),
+        (chosen, "any", 1),
     ] {
-        after_a_refused_result(terms, product, jobs).sends(Client, nack(1, 1, false));
+        after_a_refused_result(terms, product, &one_at_a_time(), jobs)
+            .sends(Client, nack(1, 1, false));
     }
 }
 
 #[test]
 fn confirms_pass_a_held_nack_one_by_one_up_to_a_ceiling() {
-    let mut gate = after_a_refused_result(Terms::DEFAULT, "any", 1);
+    let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
     gate.forwards(Client, publish(10).repeat(2));
     gate.converts(
         Broker,

@@ -182,8 +182,7 @@ impl Session {
             let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
             if refuses && delivery.may_exceed(incoming) {
                 let address = link.address().unwrap_or_default();
-                let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
-                delivery.set_answer(cx.shared.broker.answer(incoming, address, ceiling)?);
+                delivery.set_answer(cx.shared.broker.answer(incoming, address, guard)?);
             }
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
                 delivery.set_change(change(incoming, link, &delivery, guard.ceiling())?);

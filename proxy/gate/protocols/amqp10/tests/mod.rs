@@ -13,6 +13,7 @@ use super::{METRICS, Presettled};
 use crate::contract::Side;
 use crate::contract::harness::Harness;
 use crate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
+use crate::protocols::testing::with_chosen_actions;
 use crate::protocols::{Advertise, OnUnknown, Opening, Settings};
 
 /// Pre-settled deliveries that were sent to the broker unsettled and have no outcome.
@@ -53,6 +54,8 @@ struct Terms {
     limit: u64,
     receive_limit: u64,
     on_oversize: OnOversize,
+    /// The values of `--on-oversize-for`.
+    actions: &'static [(&'static str, OnOversize)],
     mode: Mode,
     advertise: Advertise,
     max_control_size: u64,
@@ -64,6 +67,7 @@ impl Terms {
         limit: LIMIT,
         receive_limit: LIMIT,
         on_oversize: OnOversize::Reject,
+        actions: &[],
         mode: Mode::Enforce,
         advertise: Advertise::Nothing,
         max_control_size: 128 * 1024,
@@ -90,7 +94,7 @@ impl Terms {
             self.on_oversize,
             self.mode,
         );
-        self.open_with(policy, None, None)
+        self.open_with(with_chosen_actions(policy, self.actions), None, None)
     }
 
     /// A gate with this policy, for a client with this server name and certificate subject.

@@ -150,6 +150,7 @@ fn advertises_after(delivery: &[u8], then: impl Fn(&mut TestGate), ending: Endin
     let expected = Notice::LeftAtDelivery {
         size: 501,
         advertised: 500,
+        is_remembered: true,
     };
     assert_eq!(notice, (!advertises).then_some(expected));
     advertises
@@ -174,5 +175,29 @@ fn a_client_that_leaves_at_a_delivery_over_the_advertised_limit_is_advertised_no
         assert_eq!(advertises_after(&long, sends(ack(0x40, 7)), left), qos > 0);
         let stays = |gate: &mut TestGate| assert_eq!(gate.tick(), qos == 0);
         assert_eq!(advertises_after(&long, stays, left), qos == 0);
+    }
+}
+
+#[test]
+fn a_client_without_an_id_that_leaves_at_a_delivery_changes_nothing_for_others() {
+    let settings = TERMS.settings();
+    let without_id = [&string("MQTT")[..], &[V5, 2, 0, 60, 0], &string("")].concat();
+    let assigned_id = [&[0x12][..], &string("auto-1")].concat();
+    for _ in 0..2 {
+        let mut gate = TERMS.open_with("mqtt", &settings);
+        gate.forwards(Client, packet(0x10, &without_id));
+        gate.feed(Broker, &connack_with(0, &assigned_id));
+        gate.sent_to(Client);
+        assert_eq!(gate.gate.advertised(), Some(500));
+        gate.forwards(Broker, publish(V5, 0, 0, 501));
+        gate.gate.ended(Ending::by(Client, Reason::Reset));
+        let notice = gate.gate.take_notice().map(|it| *it);
+        assert!(matches!(
+            notice,
+            Some(Notice::LeftAtDelivery {
+                is_remembered: false,
+                ..
+            })
+        ));
     }
 }

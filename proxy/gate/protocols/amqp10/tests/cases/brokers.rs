@@ -21,7 +21,8 @@ fn first_state(received: &[u8]) -> &[u8] {
 }
 
 #[test]
-fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here() {
+fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here_unless_a_rule_chooses_reject()
+{
     let moved = [
         &b"\0\x53\x72"[..],
         &compound(0xC1, &[&text("x-opt-ORIG-QUEUE"), &text("q")]),
@@ -30,8 +31,9 @@ fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here() {
     for (broker, address, head, is_undeliverable) in [
         (("product", "qpid"), "q", &[][..], true),
         (("qpid.instance_name", "b"), "q", &[], true),
-        (ARTEMIS, "DLQ", &[], true),
-        (ARTEMIS, "DLQ::DLQ.orders", &[], true),
+        (ARTEMIS, "DLQ", &[], false),
+        (ARTEMIS, "DLQ.x", &moved, false),
+        (ARTEMIS, "DLQ::DLQ.orders", &moved, false),
         (ARTEMIS, "ordersDLQ", &[], false),
         (ARTEMIS, "q", &moved, true),
         (ARTEMIS, "parked::q", &moved, true),
@@ -40,19 +42,30 @@ fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here() {
         (RABBITMQ, "DLQ", &moved, false),
         (("product", "qpid-dispatch-router"), "DLQ", &moved, false),
     ] {
-        let mut raw = before(broker, OnOversize::Reject);
-        raw.attach(&link(address, Handle(3), Role::Receiver));
-        let transfer = on(at_broker(Handle(3)), first(0));
-        for byte in
-            written(|out| encode::transfer(out, BROKER, &transfer, &[head, &data(101)].concat()))
-        {
-            raw.is_kept(Side::Broker, &[byte]);
-        }
-        let received = raw.received(Side::Broker);
+        let state = |terms: Terms| {
+            let mut raw = Raw::start(Start {
+                terms,
+                property: Some((Side::Broker, broker.0, broker.1)),
+                ..Start::USUAL
+            });
+            raw.attach(&link(address, Handle(3), Role::Receiver));
+            let transfer = on(at_broker(Handle(3)), first(0));
+            let payload = [head, &data(101)].concat();
+            for byte in written(|out| encode::transfer(out, BROKER, &transfer, &payload)) {
+                raw.is_kept(Side::Broker, &[byte]);
+            }
+            first_state(&raw.received(Side::Broker)).to_vec()
+        };
+        let is_rejected = |state: Vec<u8>| state.starts_with(&[0, 0x53, 0x25]);
         match is_undeliverable {
-            true => assert_eq!(first_state(&received), described(0x27, &[&[0x41], &[0x41]])),
-            false => assert!(first_state(&received).starts_with(&[0, 0x53, 0x25])),
+            true => assert_eq!(state(Terms::USUAL), described(0x27, &[&[0x41], &[0x41]])),
+            false => assert!(is_rejected(state(Terms::USUAL))),
         }
+        let chosen = Terms {
+            actions: &[("peer:0.0.0.0/0", OnOversize::Reject)],
+            ..Terms::USUAL
+        };
+        assert!(is_rejected(state(chosen)), "{broker:?} {address}");
     }
 }
 
