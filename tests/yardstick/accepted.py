@@ -33,6 +33,8 @@ ACKNOWLEDGED = (
     scenarios.publish_with_acknowledgements,
     scenarios.small_large_small,
     scenarios.workers_wait_for_confirms,
+    scenarios.publisher_beside_a_worker,
+    scenarios.jobs_side_by_side,
     scenarios.acknowledge_at_the_confirm,
     scenarios.idle,
     scenarios.fleet,

@@ -37,6 +37,9 @@ class AmqpObserver:
     def create(self, address: str) -> None:
         self.channel.queue_declare(address, durable=True)
 
+    def create_quorum_queue(self, address: str) -> None:
+        self.channel.queue_declare(address, durable=True, arguments={"x-queue-type": "quorum"})
+
     def watch(self, address: str) -> None:
         self.create(address)
 
@@ -52,7 +55,7 @@ class AmqpObserver:
         for name in names:
             self.channel.basic_publish("", address, padded(name, size))
         # The broker handles a channel's frames in order.
-        self.create(address)
+        self.channel.queue_declare(address, passive=True)
 
     def arrivals(self, address: str, seconds: float) -> Iterator[str]:
         """The labels of the messages at an address, until none has arrived for this long."""

@@ -104,11 +104,15 @@ class Play:
         if count:
             self.faults[fault] = self.faults.get(fault, 0) + count
 
-    def connect(self, *, acknowledged: bool, library: Library | None = None, is_distant: bool = False) -> Client:
-        """A distant client is behind the delay line, so its case has to be a remote one."""
+    def connect(
+        self, *, acknowledged: bool, library: Library | None = None, is_distant: bool = False, option: str = ""
+    ) -> Client:
+        """A distant client is behind the delay line, so its case has to be a remote one. `option` is the library's."""
         case = self.case
         client = Client(library or case.library, self.site.on_client_host if case.is_remote else [])
         self.clients.append(client)
+        if option:
+            client.call("option", option)
         port, ca = (self.entrance.tls, str(self.site.ca)) if case.uses_tls else (self.entrance.plain, None)
         nearby = BROKER_HOST if case.is_remote else "127.0.0.1"
         client.call("connect", DISTANT_BROKER_HOST if is_distant else nearby, port, ca, acknowledged)

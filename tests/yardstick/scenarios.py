@@ -20,6 +20,7 @@ CLIENTS = MQTT_CLIENTS + AMQP_CLIENTS
 JAVA_AND_GO = ["Paho Java", "Paho Java 5", "HiveMQ 5", "paho.golang 5", "amqp091-go", "Qpid JMS"]
 SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
 MAX_CONNECTIONS = 50
+LISTENER = "spring.rabbitmq.listener.simple"
 RATE = "--rate 20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 
@@ -136,8 +137,8 @@ def job_with_unread_confirms(play: Play) -> None:
 
 
 def listener_with_confirms(play: Play) -> None:
-    """The listener publishes its result, and acknowledges without waiting. It has prefetched further jobs."""
-    client = play.connect(acknowledged=True)
+    """The listener publishes its result, and acknowledges without waiting. Its prefetch is 1."""
+    client = play.connect(acknowledged=True, option=f"{LISTENER}.prefetch=1")
     play.observer.send(play.inbox, ["job", "job-1", "job-2"], 100)
     client.call("work", play.inbox, play.outbox, play.large_size(client))
     # A job that stays is delivered again.
@@ -150,15 +151,73 @@ def listener_with_confirms(play: Play) -> None:
         play.expect(["large", "job-1", "job-2"])
 
 
+def work_off_a_backlog(play: Play, inbox: str, option: str = "") -> None:
+    """A listener with its library's default prefetch answers 300 jobs. Only the sixth has a large result."""
+    client = play.connect(acknowledged=True, option=option)
+    others = [f"job-{number}" for number in range(299)]
+    play.observer.send(inbox, [*others[:5], "job", *others[5:]], 100)
+    client.call("work", inbox, play.outbox, play.large_size(client))
+    arrived = play.arrived(others if play.case.is_oversized else [*others, "large"])
+    client.process.kill()
+    undone = len(set(others) - arrived)
+    play.add(LOST, undone)
+    # The broker's own limit stops this listener too, so a loss alone would pass the comparison.
+    play.add(HUNG, undone > 0 and play.is_through_sizegate)
+    if "large" not in arrived:
+        play.add(LOST, "job" not in play.arrived(["job"], inbox))
+
+
+def backlog_in_a_classic_queue(play: Play) -> None:
+    work_off_a_backlog(play, play.inbox)
+
+
+def backlog_in_a_quorum_queue(play: Play) -> None:
+    """Each close of the channel would count against the delivery limit of all prefetched jobs."""
+    assert isinstance(play.observer, AmqpObserver)
+    inbox = f"{play.inbox}-quorum"
+    play.observer.create_quorum_queue(inbox)
+    work_off_a_backlog(play, inbox)
+
+
+def backlog_in_batches(play: Play) -> None:
+    """The listener acknowledges ten jobs at once, so a close would make it run finished jobs again."""
+    work_off_a_backlog(play, play.inbox, f"{LISTENER}.batch-size=10")
+
+
 def workers_wait_for_confirms(play: Play) -> None:
     """Two workers share a channel. The older job is acknowledged while the other worker waits for its confirm."""
+    acknowledge_during_a_send(play, jobs=["job-0", "job-1"])
+
+
+def publisher_beside_a_worker(play: Play) -> None:
+    """The only open job has nothing to do with the publisher that shares its channel."""
+    acknowledge_during_a_send(play, jobs=["job-0"])
+
+
+def acknowledge_during_a_send(play: Play, jobs: list[str]) -> None:
     client = play.connect(acknowledged=True)
     client.call("subscribe", play.inbox, 2)
-    play.observer.send(play.inbox, ["job-0", "job-1"], 100)
-    play.receive(client, 2)
+    play.observer.send(play.inbox, jobs, 100)
+    play.receive(client, len(jobs))
     client.call("ack_during_send", play.outbox, "<large>", play.large_size(client))
     play.send(client, "last")
     play.expect(["last"])
+    # The broker's own limit cuts the channel too, so a cut alone would pass the comparison.
+    play.add(CUT, client.is_cut and play.is_through_sizegate)
+
+
+def jobs_side_by_side(play: Play) -> None:
+    """Like MassTransit, a pool runs many jobs on one channel. The oldest ends while a later one waits for its confirm."""
+    client = play.connect(acknowledged=False)
+    client.call("subscribe", play.inbox, 16)
+    play.observer.send(play.inbox, [f"job-{number}" for number in range(16)], 100)
+    play.receive(client, 16)
+    client.call("select_confirms")
+    large = play.send_large(client)
+    client.call("ack")
+    client.call("receive", 1, 1)
+    play.send(client, "last")
+    play.expect([*large, "last"])
     # The broker's own limit cuts the channel too, so a cut alone would pass the comparison.
     play.add(CUT, client.is_cut and play.is_through_sizegate)
 
@@ -423,6 +482,11 @@ SCENARIOS = [
     Scenario(publish_and_exit, SENDERS),
     Scenario(listener_with_confirms, ["Spring Boot"]),
     Scenario(workers_wait_for_confirms, ["aio-pika", "amqplib"]),
+    Scenario(backlog_in_a_classic_queue, ["Spring Boot"]),
+    Scenario(backlog_in_a_quorum_queue, ["Spring Boot"]),
+    Scenario(backlog_in_batches, ["Spring Boot"]),
+    Scenario(publisher_beside_a_worker, ["aio-pika", "amqplib"]),
+    Scenario(jobs_side_by_side, ["pika"]),
     Scenario(acknowledge_at_the_confirm, ["pika"]),
     Scenario(short_job, AMQP_CLIENTS),
     Scenario(all_jobs_done, AMQP_CLIENTS),
