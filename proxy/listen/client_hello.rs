@@ -90,12 +90,13 @@ impl TlsLibrary {
                     MAX_FRAGMENT_LENGTH | ENCRYPT_THEN_MAC | EXTENDED_MASTER_SECRET,
                     ..,
                 ] => return Self::MbedTls,
-                // A client for TLS 1.3 alone sends no point formats.
+                // A client for TLS 1.3 alone sends no point formats. picotls differs only in the fourth extension.
                 [SIGNATURE_ALGORITHMS, EC_POINT_FORMATS, SUPPORTED_GROUPS, ..]
                 | [
                     SUPPORTED_VERSIONS,
                     SIGNATURE_ALGORITHMS,
                     SUPPORTED_GROUPS,
+                    ENCRYPT_THEN_MAC | MAX_FRAGMENT_LENGTH,
                     ..,
                 ] => {
                     return Self::WolfSsl;
@@ -256,7 +257,8 @@ mod tests {
             (&[45, 51, 43, 13, 11, 10, 22, 1, 23], TlsLibrary::WolfSsl),
             (&[45, 51, 43, 13, 10, 22], TlsLibrary::WolfSsl),
             (&[65_037, 45, 43, 13, 10, 22, 51], TlsLibrary::WolfSsl),
-            // Mbed TLS 3.6, BearSSL and OpenSSL.
+            // picotls, Mbed TLS 3.6, BearSSL and OpenSSL.
+            (&[51, 0, 43, 13, 10, 45], TlsLibrary::Other),
             (&[10, 13, 11, 22, 23, 35], TlsLibrary::Other),
             (&[65_281, 0, 1, 13, 10, 11], TlsLibrary::Other),
             (&[1, 11, 10, 35, 22, 23, 13, 43, 45, 51], TlsLibrary::Other),
