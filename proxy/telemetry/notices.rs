@@ -31,13 +31,16 @@ pub(crate) fn report_notice(notice: &Notice, metrics: &Metrics, fields: &Connect
             is_remembered,
         } => {
             let kind = "client left at delivery";
-            let measure = match is_remembered {
-                true => ", so none is advertised to it until a restart;",
-                false => "; if this repeats,",
+            let (measure, selector) = match is_remembered {
+                true => (
+                    ", so none is advertised to it until a restart;",
+                    selector_for(fields),
+                ),
+                // An id that the broker has assigned will not come again.
+                false => ("; if this repeats,", super::verified_selector_for(fields)),
             };
             let hint = format!(
-                "its library may apply the advertised limit to deliveries{measure} add --no-advertise-to {}",
-                selector_for(fields)
+                "its library may apply the advertised limit to deliveries{measure} add --no-advertise-to {selector}"
             );
             connection_line!(
                 warn,

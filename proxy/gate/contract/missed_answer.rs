@@ -31,4 +31,4 @@ impl MissedAnswer {
     }
 }
 
-const JOB_AT_STAKE: &str = "this channel has an open job; a worker that does not wait for confirms loses that job, and a prefetch of 1 keeps it";
+const JOB_AT_STAKE: &str = "this channel has an open job; a worker that does not wait for confirms loses that job, and a prefetch of 1 keeps it (with several consumers or basic.get, only the mode detach does)";
