@@ -21,6 +21,7 @@ JAVA_AND_GO = ["Paho Java", "Paho Java 5", "HiveMQ 5", "paho.golang 5", "amqp091
 SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
 MAX_CONNECTIONS = 50
 LISTENER = "spring.rabbitmq.listener.simple"
+DETACH = "--on-oversize-for user:guest=detach"
 RATE = "--rate 20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 
@@ -134,6 +135,25 @@ def job_with_unread_confirms(play: Play) -> None:
     client = play.connect(acknowledged=False)
     client.call("select_confirms")
     work(play, client, prefetch=1, seconds=0)
+
+
+def worker_on_two_queues(play: Play) -> None:
+    """Each consumer has a prefetch of 1, so the channel may hold two jobs. The log's hint then names `detach`."""
+    client = play.connect(acknowledged=False)
+    client.call("select_confirms")
+    idle_queue = f"{play.inbox}-idle"
+    play.observer.create(idle_queue)
+    client.call("subscribe", idle_queue, 1)
+    work(play, client, prefetch=1, seconds=0)
+
+
+def worker_polls_its_job(play: Play) -> None:
+    """No prefetch limits basic.get, so this worker needs `detach` too."""
+    client = play.connect(acknowledged=False)
+    client.call("select_confirms")
+    play.observer.send(play.inbox, ["job"], 20_000)
+    client.call("get", play.inbox)
+    expect_the_result_or_the_job(play, client, send_the_result(play, client))
 
 
 def listener_with_confirms(play: Play) -> None:
@@ -486,6 +506,8 @@ SCENARIOS = [
     Scenario(backlog_in_a_quorum_queue, ["Spring Boot"]),
     Scenario(backlog_in_batches, ["Spring Boot"]),
     Scenario(publisher_beside_a_worker, ["aio-pika", "amqplib"]),
+    Scenario(worker_on_two_queues, ["pika"], flags=DETACH),
+    Scenario(worker_polls_its_job, ["pika"], flags=DETACH),
     Scenario(jobs_side_by_side, ["pika"]),
     Scenario(acknowledge_at_the_confirm, ["pika"]),
     Scenario(short_job, AMQP_CLIENTS),

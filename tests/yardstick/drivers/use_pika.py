@@ -50,6 +50,13 @@ class Library(Driver):
     def poll(self, address):
         self.channel.basic_get(address)
 
+    def get(self, address):
+        """Asks the queue until it has a message, and keeps that unacknowledged."""
+        method = None
+        while not method:
+            method, _properties, _body = self.channel.basic_get(address)
+        self.unacknowledged.append(method.delivery_tag)
+
     def begin(self):
         self.channel.tx_select()
 
