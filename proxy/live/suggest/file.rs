@@ -254,7 +254,7 @@ fn copy_remark(basis: &[&SizeClass]) -> Option<String> {
     largest.is_job_copy().then(|| {
         format!(
             "{REMARK} A consumer has received {} bytes. It may need {COPY_FACTOR} times as much to copy a failed job to an error queue.",
-            largest.largest.size / COPY_FACTOR
+            largest.seen_size()
         )
     })
 }

@@ -36,6 +36,8 @@ pub(super) struct Plan<'a> {
     pub(super) in_force: RulesInForce<'a>,
     /// The traffic, the largest first.
     pub(super) observations: Vec<Observation<'a>>,
+    /// Whether any of it was sent by a client.
+    has_seen_senders: bool,
     /// The new rules and the guards, in the order of the file.
     pub(super) added: Vec<AddedRule>,
     /// The need of each limit that changes; 0 if all its messages are small. Other limits stay as they are.
@@ -73,6 +75,7 @@ impl<'a> Plan<'a> {
             configured,
             in_force: RulesInForce::new(&configured.rules, &configured.groups),
             observations: observe(classes, policy),
+            has_seen_senders: !classes.iter().all(SizeClass::is_job_copy),
             added: Vec::new(),
             needs: BTreeMap::new(),
             basis: BTreeMap::new(),
@@ -220,6 +223,8 @@ impl<'a> Plan<'a> {
             return old;
         };
         match target {
+            // Deliveries alone do not show what the senders need.
+            Target::Default if !self.has_seen_senders => with_room(need).max(old),
             Target::Default => with_room(need),
             // The operator has exempted these messages.
             Target::InForce(_) if old == 0 => 0,

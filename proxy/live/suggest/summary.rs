@@ -9,14 +9,13 @@
 use std::cmp::Reverse;
 
 use gate::Histogram;
-use gate::policy::Direction;
 
 use super::plan::{Plan, Target};
 use crate::cli::counted;
 use crate::config::{Line, REMARK, size_text};
 use crate::live::text::bytes;
 use crate::telemetry::ClientSums;
-use crate::telemetry::traffic::{COPY_FACTOR, SizeClass, with_room};
+use crate::telemetry::traffic::{SizeClass, with_room};
 
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
 pub(super) fn summary(plan: &Plan<'_>, clients: &[ClientSums], proposals: usize) -> Vec<String> {
@@ -66,21 +65,16 @@ fn evidence(basis: &[&SizeClass], clients: &[ClientSums]) -> String {
     let Some(largest) = basis.iter().max_by_key(|class| class.largest.size) else {
         return String::new();
     };
-    let size = largest.largest.size;
-    if largest.is_job_copy() {
-        return format!(
-            ", for copies of failed jobs of up to {}",
-            bytes(size / COPY_FACTOR)
-        );
-    }
     let deciding = basis
         .iter()
-        .filter(|class| with_room(class.largest.size) == with_room(size));
-    match Vec::from_iter(deciding)[..] {
-        [class] if is_single(class, clients) => {
-            format!(", rests on a single message of {}", bytes(size))
-        }
-        _ => format!(", for messages of up to {}", bytes(size)),
+        .filter(|class| with_room(class.largest.size) == with_room(largest.largest.size));
+    let is_single = matches!(Vec::from_iter(deciding)[..], [class] if is_single(class, clients));
+    let size = bytes(largest.seen_size());
+    match (is_single, largest.is_job_copy()) {
+        (true, false) => format!(", rests on a single message of {size}"),
+        (true, true) => format!(", rests on a single received message of {size}"),
+        (false, false) => format!(", for messages of up to {size}"),
+        (false, true) => format!(", for copies of failed jobs of up to {size}"),
     }
 }
 
@@ -89,8 +83,10 @@ fn is_single(class: &SizeClass, clients: &[ClientSums]) -> bool {
     let note = &class.largest;
     let sender = clients.iter().find(|it| it.client == note.client);
     let similar = sender.and_then(|sender| {
-        let [_, day] = sender.latest(Direction::ToBroker);
-        day.counts.get(Histogram::bucket(note.size)).copied()
+        let [_, day] = sender.latest(note.direction);
+        day.counts
+            .get(Histogram::bucket(class.seen_size()))
+            .copied()
     });
     class.samples == 1 && similar.is_none_or(|count| count <= 1)
 }

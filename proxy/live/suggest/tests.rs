@@ -66,6 +66,11 @@ impl Site {
 
     /// Sends messages. Returns the suggestion and the oversized ones.
     pub(super) fn run(&self, messages: &[Message]) -> (String, Vec<Message>) {
+        let (suggested, oversized) = self.suggest(messages);
+        (suggested.file, oversized)
+    }
+
+    fn suggest(&self, messages: &[Message]) -> (Suggested, Vec<Message>) {
         let traffic = Traffic::new(tokio::time::Instant::now());
         let oversized = messages.iter().filter(|it| !self.send(&traffic, it));
         let oversized = oversized.cloned().collect();
@@ -76,10 +81,7 @@ impl Site {
             problems: &[],
             time: Duration::from_secs(11_530),
         };
-        (
-            suggest(&watched, &self.config.settings.policy).file,
-            oversized,
-        )
+        (suggest(&watched, &self.config.settings.policy), oversized)
     }
 
     /// Returns whether the message is within its limit.
@@ -434,4 +436,25 @@ fn every_consumer_gets_room_even_without_any_sender() {
             .0
             .contains(IDLE)
     );
+}
+
+#[test]
+fn deliveries_alone_do_not_lower_the_default() {
+    let day = [message("worker", RECEIVED, 280_000)];
+    let (file, _) = run("--max-message-size 512Ki", Name, &day);
+    let next = Site::new(&file, Name);
+    let limits = ["producer", "worker"].map(|user| next.limit(user, "/jobs").size.0 >> 10);
+    assert_eq!(limits, [512, 2_048], "{file}");
+}
+
+#[test]
+fn the_summary_tells_one_received_job_from_several() {
+    let job = |size| message("worker", RECEIVED, size);
+    for (day, evidence) in [
+        (vec![job(280_000)], "a single received message of 273.5Ki"),
+        (vec![job(250_000), job(280_000)], "jobs of up to 273.5Ki"),
+    ] {
+        let summary = Site::new("", Name).suggest(&day).0.summary.concat();
+        assert!(summary.contains(evidence), "{summary}");
+    }
 }

@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use gate::{Direction, Meter, VerdictKind};
 
-use super::Note;
 use super::sampler::Novelty;
 use super::shape::{has_name, shape, words};
+use super::{COPY_FACTOR, Note};
 
 /// Messages of similar size.
 #[derive(Clone, Debug)]
@@ -40,6 +40,14 @@ impl SizeClass {
     /// Whether it stands for no sent message, but for the copy that a consumer may make of a failed job.
     pub(crate) fn is_job_copy(&self) -> bool {
         self.largest.direction == Direction::ToClient
+    }
+
+    /// The size of the message that sizegate has really seen. For a copy, that is the job.
+    pub(crate) fn seen_size(&self) -> u64 {
+        match self.is_job_copy() {
+            true => self.largest.size / COPY_FACTOR,
+            false => self.largest.size,
+        }
     }
 
     fn new(note: &Arc<Note>) -> Self {
