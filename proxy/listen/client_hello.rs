@@ -90,7 +90,7 @@ impl TlsLibrary {
                     MAX_FRAGMENT_LENGTH | ENCRYPT_THEN_MAC | EXTENDED_MASTER_SECRET,
                     ..,
                 ] => return Self::MbedTls,
-                // A client for TLS 1.3 alone sends no point formats. picotls differs only in the fourth extension.
+                // wolfSSL's client for TLS 1.3 only sends no point formats. Its fourth extension tells it from picotls.
                 [SIGNATURE_ALGORITHMS, EC_POINT_FORMATS, SUPPORTED_GROUPS, ..]
                 | [
                     SUPPORTED_VERSIONS,

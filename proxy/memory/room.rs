@@ -93,7 +93,7 @@ impl FirstBuffers {
         });
         Self {
             from_client: share.max(MIN_FROM_CLIENT),
-            from_broker: if share >= EARLY_SHARE {
+            from_broker: if share >= SHARE_IN_SMALL_FLEET {
                 MAX_FROM_BROKER
             } else {
                 MIN_FROM_BROKER
@@ -144,8 +144,9 @@ const SENDING_TLS: usize = 50 << 10;
 /// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
 /// connection ends the last one while that still sends.
 const MIN_FROM_CLIENT: usize = 64 << 10;
-/// The share of the first two clients for each MiB of the limit.
-const EARLY_SHARE: usize = 64 << 10;
+/// While a client's share is this large, the fleet is small enough for [`MAX_FROM_BROKER`]. That holds for about two
+/// clients for each MiB of the limit.
+const SHARE_IN_SMALL_FLEET: usize = 64 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
 /// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both
 /// were measured on Linux 6.12, for window scales from 7 to 10.

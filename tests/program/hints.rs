@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use crate::support::amqp091::{self, long, method, short};
-use crate::support::{Conversation, LINK, amqp10, field, greeting, message, program};
+use crate::support::mqtt::{self, Connect, Version};
+use crate::support::{
+    Conversation, FakeBroker, LINK, Sidecar, amqp10, field, greeting, message, pass, program,
+};
 
 /// The line about one refused message, and the hints that `top` lists.
 fn refuse(
@@ -88,3 +91,67 @@ fn only_a_settled_amqp10_message_has_a_hint() {
         );
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_worker_whose_job_cannot_be_kept_has_a_hint() {
+    let (line, hints) = refuse(&[], |conversation| {
+        let (mut client, mut broker) = conversation.greeted("amqp091");
+        let select_confirms = method(1, (85, 10), &[&[1]]);
+        let consume = [&[0, 0][..], &short("jobs"), &short("c"), &[8], &long(b"")];
+        let requests = [select_confirms, method(1, (60, 20), &consume)].concat();
+        pass(&mut client, &mut broker, &requests, "requests");
+        let deliver = [
+            &short("c")[..],
+            &1_u64.to_be_bytes(),
+            &[0],
+            &short(""),
+            &short("jobs"),
+        ];
+        let empty_content = amqp091::frame(2, 1, &[&[0, 60][..], &[0; 12]].concat());
+        let job = [method(1, (60, 60), &deliver), empty_content].concat();
+        pass(&mut broker, &mut client, &job, "job");
+        client.send(message("amqp091", 0, 200));
+        Box::new((client, broker))
+    });
+    let hint = field(&line, "hint");
+    assert!(hint.contains("a prefetch of 1 keeps it"), "{line}");
+    assert_eq!(hints, [hint]);
+}
+
+#[test]
+fn a_client_that_leaves_at_a_long_delivery_is_named_by_what_will_come_again() {
+    for (id, assigned_id, selector) in [
+        ("sensor", "", "client:sensor"),
+        ("", "auto-1", "peer:127.0.0.1"),
+    ] {
+        let broker = FakeBroker::start();
+        let sidecar = Sidecar::start(broker.address, &["--max-message-size=100"]);
+        let conversation = Conversation { sidecar, broker };
+        let (mut client, mut broker) = conversation.client_waiting(&Connect::new(Version::V5, id));
+        let properties = match assigned_id {
+            "" => Vec::new(),
+            _ => [&[ASSIGNED_CLIENT_IDENTIFIER][..], &mqtt::text(assigned_id)].concat(),
+        };
+        let connack = [&[0, 0, properties.len() as u8][..], &properties].concat();
+        broker.send(mqtt::packet(0x20, &connack));
+        client.read_packet();
+        pass(
+            &mut broker,
+            &mut client,
+            &message("mqtt", 0, 200),
+            "delivery",
+        );
+        client.reset();
+        let line = conversation
+            .sidecar
+            .log_line(|line| line.get("hint").is_some());
+        let hint = field(&line, "hint");
+        assert!(
+            hint.ends_with(&format!("--no-advertise-to {selector}")),
+            "{line}"
+        );
+    }
+}
+
+const ASSIGNED_CLIENT_IDENTIFIER: u8 = 0x12;

@@ -289,7 +289,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// The strict client fails at a confirm whose number is not outstanding.
+    /// The assertion is in the strict client, which panics at a confirm whose number is not outstanding.
     #[test]
     fn no_confirm_names_a_confirmed_number(stretches in vec((1..40_usize, 1..3_usize), 1..4), last in 1_030..1_100_usize) {
         let mut play = Play::new(Terms::DEFAULT, 300, [true; CHANNELS as usize]);

@@ -106,7 +106,7 @@ fn a_delivery_that_sizegate_has_refused_is_no_job() {
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
 
-/// A worker with confirms that has sent these requests and holds this many jobs, and whose result has been refused.
+/// The gate of a worker with confirms, after these requests, this many open jobs, and one refused result.
 fn after_a_refused_result(
     terms: Terms,
     product: &str,
