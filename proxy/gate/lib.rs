@@ -3,23 +3,34 @@
 //!
 //! `contract` is the interface to the relay. `protocols` finds the messages in the bytes, with their
 //! sizes and addresses, and writes refusals. `policy` finds the limit of a message. `guard` holds
-//! the rules that all protocols share, and `walk` carries out their decisions.
+//! the rules that all protocols share, and `walk` carries out their decisions. `quirks` recognizes
+//! particular libraries and brokers.
 
 pub mod contract;
 mod guard;
 pub mod policy;
 pub mod protocols;
+mod quirks;
 mod settings;
+mod text;
 mod timer;
 mod walk;
 
 /// For the program only; these items may change.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::contract::missed_answer::MissedAnswer;
-    pub use crate::contract::notice::{Notice, Remedy};
+    pub use crate::contract::hints::{Hints, MissedAnswer, Remedy};
+    pub use crate::contract::notice::Notice;
     pub use crate::contract::recorder::{Observer, Recorder};
+    pub use crate::contract::relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
     pub use crate::policy::internal::*;
+    use crate::protocols::{Opening, Protocol};
+
+    /// Makes the gate of a connection for the relay, with a protocol from [`PROTOCOLS`](crate::protocols::PROTOCOLS).
+    pub fn open_gate(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayGate> {
+        let gate = (protocol.open)(opening).into_relay_gate();
+        gate.expect("the gate of each protocol is a front")
+    }
 }
 
 pub use contract::{

@@ -7,7 +7,8 @@
 //! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
 
 use gate::contract::Ceiling;
-use gate::{Ending, Gate, PerSide, Phase, Reason, Side};
+use gate::internal::Termination;
+use gate::{Ending, PerSide, Phase, Reason, Side};
 
 /// How far a connection has ended.
 #[derive(Debug, Default)]
@@ -126,7 +127,7 @@ pub(super) enum ClosingEvent {
 }
 
 impl Closing {
-    pub(super) fn handle(&mut self, event: ClosingEvent, gate: &mut dyn Gate) {
+    pub(super) fn handle(&mut self, event: ClosingEvent, gate: &mut dyn Termination) {
         match event {
             ClosingEvent::HungUp(side, reason) => self.hung_up(side, reason, gate),
             ClosingEvent::Exhausted(side, reason) => {
@@ -168,7 +169,7 @@ impl Closing {
                 }
             }
             ClosingEvent::HangUp => {
-                gate.hang_up();
+                gate.drain();
                 self.advance_to(ClosingStage::HangingUp);
             }
             ClosingEvent::Quiet => self.linger(DRAINED, gate),
@@ -274,7 +275,7 @@ impl Closing {
         [Side::Client, Side::Broker].map(|side| self.stream(side)) == [StreamState::Sent; 2]
     }
 
-    fn hung_up(&mut self, side: Side, reason: Reason, gate: &dyn Gate) {
+    fn hung_up(&mut self, side: Side, reason: Reason, gate: &dyn Termination) {
         let presence = match reason {
             Reason::Closed | Reason::WebSocket => PeerState::Finished,
             _ => PeerState::Unreachable,
@@ -288,7 +289,7 @@ impl Closing {
         }
     }
 
-    fn exhausted(&mut self, side: Side, reason: Reason, gate: &dyn Gate) {
+    fn exhausted(&mut self, side: Side, reason: Reason, gate: &dyn Termination) {
         self.hung_up(side, reason, gate);
         let end = self.sides.of_mut(side);
         assert!(!end.is_exhausted, "a stream ends once");
@@ -306,7 +307,7 @@ impl Closing {
         }
     }
 
-    fn abandoned(&mut self, ending: Ending, gate: &dyn Gate) {
+    fn abandoned(&mut self, ending: Ending, gate: &dyn Termination) {
         self.linger(ending, gate);
         self.sides.client.stream = StreamState::Sent;
         self.sides.broker.presence = PeerState::Unreachable;
@@ -329,25 +330,25 @@ impl Closing {
     }
 
     /// In a shutdown, frames in flight have more time than `--linger`.
-    fn gate_ends(&mut self, ending: Ending, gate: &dyn Gate) {
+    fn gate_ends(&mut self, ending: Ending, gate: &dyn Termination) {
         match self.stage {
             ClosingStage::HangingUp => self.record(ending, gate),
             _ => self.linger(ending, gate),
         }
     }
 
-    fn linger(&mut self, ending: Ending, gate: &dyn Gate) {
+    fn linger(&mut self, ending: Ending, gate: &dyn Termination) {
         self.record(ending, gate);
         self.advance_to(ClosingStage::Lingering);
     }
 
-    fn end_now(&mut self, ending: Ending, gate: &dyn Gate) {
+    fn end_now(&mut self, ending: Ending, gate: &dyn Termination) {
         self.record(ending, gate);
         self.advance_to(ClosingStage::Over);
     }
 
     /// Records a reason for the end, unless there is an earlier one.
-    fn record(&mut self, ending: Ending, gate: &dyn Gate) {
+    fn record(&mut self, ending: Ending, gate: &dyn Termination) {
         // The gate comes first: a side may leave because the gate has closed the connection.
         let decided = gate.ending().filter(|it| *it != CLIENT_CLOSED);
         self.ending = self.ending.or(decided).or(Some(ending));

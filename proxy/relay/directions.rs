@@ -12,7 +12,8 @@
 
 use std::task::Context;
 
-use gate::{Gate, PerSide, Reason, Side};
+use gate::internal::RelayGate;
+use gate::{PerSide, Reason, Side};
 use tokio::time::Instant;
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
@@ -120,7 +121,7 @@ impl<S: Socket> Directions<S> {
 
     /// Prepares both for the sleep of the task. Returns whether one of them waits for a batch of refused bytes.
     #[inline]
-    pub(super) fn end_turn(&mut self, gate: &mut dyn Gate) -> bool {
+    pub(super) fn end_turn(&mut self, gate: &mut dyn RelayGate) -> bool {
         let mut awaits_batch = false;
         for from in SIDES {
             let (forwarder, sockets) = self.split(from);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use gate::internal::Recorder;
-use gate::{Ending, Gate, Meter, PerSide, Phase, Reason, Report, Side};
+use gate::internal::{Recorder, RelayGate};
+use gate::{Ending, Meter, PerSide, Phase, Reason, Report, Side};
 use tokio::time::Instant;
 
 use super::closing::{Closing, ClosingEvent, StreamState};
@@ -34,7 +34,7 @@ pub(super) struct Pump<S: Socket> {
     /// Declared before `directions`, so that it is dropped before the broker's socket.
     _entry: Option<Box<OwnConnectionEntry>>,
     directions: Directions<S>,
-    gate: Box<dyn Gate>,
+    gate: Box<dyn RelayGate>,
     closing: Closing,
     timers: Timers,
     /// None unless the connection is held up, or has borrowed memory.
@@ -72,7 +72,7 @@ impl<S: Socket> Pump<S> {
     pub(super) fn new(
         client: S,
         sources: PerSide<Source>,
-        gate: Box<dyn Gate>,
+        gate: Box<dyn RelayGate>,
         record: ConnectionRecord,
         handshake: Handshake,
         shared: &Arc<RelayContext>,
@@ -182,7 +182,7 @@ impl<S: Socket> Pump<S> {
         self.record.take_notice(&mut *self.gate);
         let mut meter = self.record.meter();
         self.gate
-            .finish_observed(&mut Recorder::new(&mut meter, &mut self.record));
+            .finish(&mut Recorder::new(&mut meter, &mut self.record));
         self.record.take(&mut meter, [0; 2], &*self.gate);
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record

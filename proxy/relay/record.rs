@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
-use gate::internal::{JudgedMessage, Observer};
+use gate::internal::{Facts, Hints, JudgedMessage, Observer};
 use gate::{
-    Direction, Ending, Gate, Limits, Meter, OwnChanges, PerSide, Reason, Report, Side, VerdictKind,
+    Direction, Ending, Limits, Meter, OwnChanges, PerSide, Reason, Refusal, Report, Side,
+    VerdictKind,
 };
 use tokio::time::Instant;
 
@@ -35,6 +36,8 @@ pub(super) struct ConnectionRecord {
     own: Option<Box<OwnChanges>>,
     /// What is known about the traffic of the client.
     traffic: ConnectionTraffic,
+    /// The messages over their limit in the current turn. Their lines need the names that the gate has after it.
+    refusals: Vec<(Refusal, Hints)>,
     /// Whether the client is remote, but its broker sees a loopback address.
     seems_local: bool,
     /// Whether the outcome of the login has been handled.
@@ -73,14 +76,14 @@ struct ConnectionDetails {
 
 impl ConnectionDetails {
     /// The fields that identify the connection in log lines.
-    fn fields<'a>(&self, gate: Option<&'a dyn Gate>) -> ConnectionFields<'a> {
+    fn fields<'a>(&self, gate: Option<&'a dyn Facts>) -> ConnectionFields<'a> {
         ConnectionFields {
             connection: self.connection,
             peer: self.peer,
             protocol: self.protocol,
-            identity: gate.map(Gate::identity).unwrap_or_default(),
+            identity: gate.map(Facts::identity).unwrap_or_default(),
             is_accepted: self.is_accepted,
-            group: gate.and_then(Gate::limits).and_then(Limits::group),
+            group: gate.and_then(Facts::limits).and_then(Limits::group),
         }
     }
 }
@@ -103,6 +106,7 @@ impl ConnectionRecord {
             carried: [0; 2],
             own: None,
             traffic: ConnectionTraffic::default(),
+            refusals: Vec::new(),
             seems_local: false,
             has_login_outcome: false,
             is_closed: false,
@@ -124,7 +128,7 @@ impl ConnectionRecord {
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
-    pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Gate) {
+    pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Facts) {
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
         if !self.has_login_outcome
             && let Some(outcome) = gate.login_outcome()
@@ -148,14 +152,20 @@ impl ConnectionRecord {
                 *sum += bytes;
             }
         }
-        for (position, report) in meter.reports.drain(..).enumerate() {
-            self.report(position, report, gate);
+        if !self.refusals.is_empty() {
+            // Taking the list also frees it, so that an idle connection keeps no memory.
+            for (refusal, hints) in std::mem::take(&mut self.refusals) {
+                self.log_refusal(refusal, hints, gate);
+            }
+        }
+        for report in meter.reports.drain(..) {
+            self.report(report, gate);
         }
     }
 
     /// Logs the gate's notice, if it has one.
     #[inline]
-    pub(super) fn take_notice(&self, gate: &mut dyn Gate) {
+    pub(super) fn take_notice(&self, gate: &mut dyn Facts) {
         if let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
         }
@@ -182,7 +192,12 @@ impl ConnectionRecord {
     }
 
     /// Warns if the connection has ended without an answer of the broker in the client's protocol.
-    pub(super) fn check_answer(&mut self, first: &PerSide<&[u8]>, ending: Ending, gate: &dyn Gate) {
+    pub(super) fn check_answer(
+        &mut self,
+        first: &PerSide<&[u8]>,
+        ending: Ending,
+        gate: &dyn Facts,
+    ) {
         let (BrokerAnswer::Awaited(leg), Some(protocol)) = (&self.answer, self.details.protocol)
         else {
             return;
@@ -204,7 +219,7 @@ impl ConnectionRecord {
     }
 
     #[cold]
-    fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Gate) {
+    fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Facts) {
         self.has_login_outcome = true;
         // The connection may have ended in the turn in which it was accepted. An AMQP 1.0 broker refuses
         // a client with an open and a close.
@@ -248,28 +263,28 @@ impl ConnectionRecord {
 
     /// Counts and logs what quotas have done to the client.
     #[inline]
-    pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn Gate) {
+    pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn Facts) {
         for event in events {
             event.report(&self.metrics, &self.details.fields(Some(gate)));
         }
     }
 
     /// Logs the TLS error of a side.
-    pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Gate) {
+    pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn Facts) {
         let explained = transport::fault(fault).map(|it| io::Error::other(certs::explain(it)));
         let fault = explained.as_ref().unwrap_or(fault);
         self.incident(Incident::Tls(side, fault), Some(gate));
     }
 
     /// Logs the ceiling that ends the connection, if there is one.
-    pub(super) fn exceeded(&self, ceiling: Option<Ceiling>, gate: Option<&dyn Gate>) {
+    pub(super) fn exceeded(&self, ceiling: Option<Ceiling>, gate: Option<&dyn Facts>) {
         if let Some(ceiling) = ceiling {
             self.incident(Incident::Ceiling(ceiling), gate);
         }
     }
 
     #[cold]
-    pub(super) fn incident(&self, incident: Incident<'_>, gate: Option<&dyn Gate>) {
+    pub(super) fn incident(&self, incident: Incident<'_>, gate: Option<&dyn Facts>) {
         incident.report(&self.metrics, &self.details.fields(gate));
     }
 
@@ -280,10 +295,10 @@ impl ConnectionRecord {
     }
 
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
-    pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Gate>, lost: [u64; 2]) {
+    pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Facts>, lost: [u64; 2]) {
         self.metrics.lost(lost);
-        self.exceeded(gate.and_then(Gate::exceeded), gate);
-        let closing = gate.and_then(Gate::closed_by);
+        self.exceeded(gate.and_then(Facts::exceeded), gate);
+        let closing = gate.and_then(Facts::closed_by);
         // In the bytes of another protocol, the gate may have found something that looks like a close.
         let closing = closing.filter(|_| !matches!(self.answer, BrokerAnswer::Missing));
         let closing = closing.filter(|_| matches!(ending.reason, Reason::Closed | Reason::Reset));
@@ -292,7 +307,7 @@ impl ConnectionRecord {
         let ending = closing.map_or(ending, |it| Ending::by(it.side, Reason::Closed));
         let closed = ConnectionSummary {
             close_reason: closing.and_then(|closing| closing.why.as_deref()),
-            advertised_limit: gate.and_then(Gate::advertised),
+            advertised_limit: gate.and_then(Facts::advertised),
             ..self.end(ending)
         };
         let fields = self.details.fields(gate);
@@ -315,41 +330,44 @@ impl ConnectionRecord {
         }
     }
 
+    /// Counts and logs a message over its limit.
     #[cold]
-    fn report(&mut self, position: usize, report: Report, gate: &dyn Gate) {
-        let fields = self.details.fields(Some(gate));
-        let (traffic, log) = (self.metrics.traffic(), self.metrics.refusals());
-        let limits = gate.limits();
+    fn log_refusal(&self, refusal: Refusal, hints: Hints, gate: &dyn Facts) {
+        let (fields, limits) = (self.details.fields(Some(gate)), gate.limits());
+        if refusal.verdict == VerdictKind::Denied {
+            let vhost = limits.map_or(OTHER, Limits::vhost_label);
+            let group = limits.map_or(OTHER, Limits::group_label);
+            self.protocol
+                .denied(refusal.direction, refusal.action, vhost, group);
+        }
+        let warning = hints.warning(|| telemetry::selector_for(&fields));
+        if let Some(warning) = &warning {
+            let problems = self.metrics.traffic().problems();
+            problems.add("sender may miss refusals", &fields, warning);
+        }
+        let remedy = hints
+            .remedy
+            .map(|remedy| remedy.hint(&telemetry::verified_selector_for(&fields)));
+        let hint = remedy
+            .into_iter()
+            .chain(warning)
+            .reduce(|one, other| format!("{one}; {other}"));
+        let remarks = RefusalRemarks {
+            is_lower_bound: hints.is_lower_bound,
+            library: gate.library(),
+            hint: hint.as_deref(),
+        };
+        self.metrics
+            .refusals()
+            .refused_with(Instant::now(), &fields, refusal, remarks);
+    }
+
+    #[cold]
+    fn report(&mut self, report: Report, gate: &dyn Facts) {
+        let (fields, log) = (self.details.fields(Some(gate)), self.metrics.refusals());
         match report {
-            Report::Refused(refusal) => {
-                if refusal.verdict == VerdictKind::Denied {
-                    let vhost = limits.map_or(OTHER, Limits::vhost_label);
-                    let group = limits.map_or(OTHER, Limits::group_label);
-                    self.protocol
-                        .denied(refusal.direction, refusal.action, vhost, group);
-                }
-                let missed = gate.missed_answer(position, &refusal);
-                let missed = missed.map(|it| it.hint(&telemetry::selector_for(&fields)));
-                if let Some(hint) = &missed {
-                    traffic
-                        .problems()
-                        .add("sender may miss refusals", &fields, hint);
-                }
-                let remedy = gate.remedy(position, &refusal);
-                let remedy = remedy.map(|it| it.hint(&telemetry::verified_selector_for(&fields)));
-                let hint = remedy
-                    .into_iter()
-                    .chain(missed)
-                    .reduce(|one, other| format!("{one}; {other}"));
-                let remarks = RefusalRemarks {
-                    is_lower_bound: gate.is_lower_bound(position),
-                    library: gate.library(),
-                    hint: hint.as_deref(),
-                };
-                log.refused_with(Instant::now(), &fields, refusal, remarks);
-            }
-            // The gate shows large messages to its observer instead.
-            Report::Large(_) => {}
+            // The gate shows messages to its observer instead.
+            Report::Refused(_) | Report::Large(_) => {}
             Report::ControlOversize {
                 side,
                 verdict,
@@ -370,6 +388,10 @@ impl ConnectionRecord {
 impl Observer for ConnectionRecord {
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
         self.metrics.traffic().observe(&mut self.traffic, message)
+    }
+
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
+        self.refusals.push((refusal, hints));
     }
 }
 
@@ -397,36 +419,18 @@ const OTHER: &str = "other";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gate::{Identity, PeerClose, Phase, Step};
+    use gate::{PeerClose, Phase};
 
     /// A gate on which a side has closed the connection.
     struct ClosedGate(PeerClose);
 
-    impl Gate for ClosedGate {
-        fn step(&mut self, _: Side, _: &[u8], _: &mut Meter, _: &mut Vec<u8>) -> Step {
-            Step::Wait
-        }
-
-        fn pending(&self, _: Side) -> bool {
-            false
-        }
-
-        fn hang_up(&mut self) {}
-
+    impl Facts for ClosedGate {
         fn closed_by(&self) -> Option<&PeerClose> {
             Some(&self.0)
         }
 
         fn phase(&self) -> Phase {
             Phase::Accepted
-        }
-
-        fn identity(&self) -> Identity<'_> {
-            Identity::default()
-        }
-
-        fn limits(&self) -> Option<&Limits> {
-            None
         }
     }
 

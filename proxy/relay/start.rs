@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use gate::internal::tolerates_unknown;
+use gate::internal::{RelayGate, open_gate, tolerates_unknown};
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
-use gate::{Ending, Gate, PerSide, Reason, Side};
+use gate::{Ending, PerSide, Reason, Side};
 use ipnet::IpNet;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
@@ -154,7 +154,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
             greeted = detect_protocol(shared, &mut client, &mut source, opening) => greeted,
             () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
                 if may_stay_unread(opening) => {
-                Ok((None, Box::new(Opaque::default()) as Box<dyn Gate>))
+                Ok((None, Box::new(Opaque::default()) as Box<dyn RelayGate>))
             }
         }
     };
@@ -296,7 +296,7 @@ async fn detect_protocol<S: Socket>(
     client: &mut S,
     source: &mut Source,
     opening: &Opening<'_>,
-) -> Result<(Option<&'static str>, Box<dyn Gate>), Ending> {
+) -> Result<(Option<&'static str>, Box<dyn RelayGate>), Ending> {
     let policy = &opening.settings.policy;
     let only = match shared.protocol {
         ProtocolChoice::Auto => None,
@@ -311,7 +311,7 @@ async fn detect_protocol<S: Socket>(
         })?;
         let reason = match (detect(source.input(), only), shared.on_unknown) {
             (Detection::Known(protocol), _) => {
-                let mut gate = (protocol.open)(opening);
+                let mut gate = open_gate(protocol, opening);
                 if has_paused(client, connected.elapsed()) {
                     gate.client_paused();
                 }

@@ -23,10 +23,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gate::internal::{JudgedMessage, Observer, Recorder};
+use gate::internal::{Hints, JudgedMessage, Observer, Recorder, RelayGate, open_gate};
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
-use gate::{Gate, Meter, Side, Step};
+use gate::{Meter, Refusal, Side, Step};
 use wire::mqtt::Version::{V5, V311};
 
 use crate::traffic::{Kind, Traffic};
@@ -160,7 +160,7 @@ fn run(name: &str, messages: u64) {
     let first = &traffic.greeting[0][0];
     let ours =
         |protocol: &&gate::protocols::Protocol| (protocol.recognise)(first) == Recognition::Ours;
-    let mut gate = (PROTOCOLS.iter().find(ours).expect("a protocol").open)(&opening);
+    let mut gate = open_gate(PROTOCOLS.iter().find(ours).expect("a protocol"), &opening);
     let now = Instant::now();
     let batches = batches.iter().take((messages / batch) as usize);
     let greeting = traffic
@@ -177,10 +177,10 @@ fn run(name: &str, messages: u64) {
 }
 
 /// Asks the gate about all bytes, as the relay does. The gate must forward them unchanged.
-fn forward(gate: &mut dyn Gate, from: Side, mut bytes: &[u8], now: Instant) {
+fn forward(gate: &mut dyn RelayGate, from: Side, mut bytes: &[u8], now: Instant) {
     let (mut meter, mut inject) = (Meter::default(), Vec::new());
     loop {
-        match gate.step_observed(
+        match gate.step(
             from,
             bytes,
             &mut Recorder::new(&mut meter, &mut Unasked),
@@ -202,4 +202,6 @@ impl Observer for Unasked {
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
         panic!("{message:?} was not asked for")
     }
+
+    fn over_limit(&mut self, _: Refusal, _: Hints) {}
 }

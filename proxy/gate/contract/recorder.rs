@@ -6,35 +6,46 @@
 
 use std::ops::{Deref, DerefMut};
 
-use super::{Direction, Limits, Meter, Refusal, Report, VerdictKind};
+use super::{Direction, Hints, Limits, Meter, Refusal, Report, VerdictKind};
 use crate::policy::internal::JudgedMessage;
 use crate::policy::{ByteSize, Limit};
 
 /// Where a gate records the events of a step.
 pub struct Recorder<'a> {
     meter: &'a mut Meter,
-    /// `None` for a caller of [`Gate::step`](super::Gate::step), which gets a [`Report::Large`] instead.
-    observer: Option<&'a mut dyn Observer>,
+    audience: Audience<'a>,
+}
+
+/// Where single messages are recorded.
+enum Audience<'a> {
+    Observer(&'a mut dyn Observer),
+    /// A caller of [`Gate::step`](super::Gate::step) gets reports in its meter. They have no room for hints, so these
+    /// are listed with the index of their report.
+    Reports(&'a mut Vec<(usize, Hints)>),
 }
 
 /// Is shown judged messages while the gate reads them.
 pub trait Observer {
     /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64;
+
+    /// Takes the report of a message over its limit, for the log.
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints);
 }
 
 impl<'a> Recorder<'a> {
     /// Counts in a meter, and shows messages to an observer.
     #[inline]
     pub fn new(meter: &'a mut Meter, observer: &'a mut dyn Observer) -> Self {
-        let observer = Some(observer);
-        Self { meter, observer }
+        let audience = Audience::Observer(observer);
+        Self { meter, audience }
     }
 
+    /// Counts in a meter, and reports single messages there too. `hints` gets the hints of its refusals.
     #[inline]
-    pub(crate) fn unobserved(meter: &'a mut Meter) -> Self {
-        let observer = None;
-        Self { meter, observer }
+    pub fn unobserved(meter: &'a mut Meter, hints: &'a mut Vec<(usize, Hints)>) -> Self {
+        let audience = Audience::Reports(hints);
+        Self { meter, audience }
     }
 
     /// Records the verdict on a message within its limit. `find` returns its address and its limit, which few
@@ -73,7 +84,7 @@ impl<'a> Recorder<'a> {
         find: impl FnOnce() -> (&'m [u8], &'m Limit),
     ) {
         let (address, limit) = find();
-        if self.observer.is_none() {
+        if let Audience::Reports(_) = self.audience {
             return self.meter.report_if_large(direction, size, || address);
         }
         self.show(&JudgedMessage {
@@ -89,7 +100,13 @@ impl<'a> Recorder<'a> {
 
     /// Counts a message of `size` bytes that is over its limit, and records its verdict and its line for the log.
     #[cold]
-    pub(crate) fn over_limit(&mut self, limits: Option<&Limits>, size: u64, refusal: Refusal) {
+    pub(crate) fn over_limit(
+        &mut self,
+        limits: Option<&Limits>,
+        size: u64,
+        refusal: Refusal,
+        hints: Hints,
+    ) {
         let (direction, verdict) = (refusal.direction, refusal.verdict);
         self.meter.message(direction, verdict, size);
         if let Some(limits) = limits {
@@ -103,11 +120,20 @@ impl<'a> Recorder<'a> {
                 limits,
             });
         }
-        self.meter.reports.push(Report::Refused(refusal));
+        match &mut self.audience {
+            Audience::Observer(observer) => observer.over_limit(refusal, hints),
+            Audience::Reports(listed) => {
+                let position = self.meter.reports.len();
+                // Later positions are from an earlier meter.
+                listed.truncate(listed.partition_point(|(at, _)| *at < position));
+                listed.push((position, hints));
+                self.meter.reports.push(Report::Refused(refusal));
+            }
+        }
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {
-        if let Some(observer) = &mut self.observer {
+        if let Audience::Observer(observer) = &mut self.audience {
             let noted_from = observer.observe(message);
             self.meter.set_noted_from(message.direction, noted_from);
         }

@@ -5,7 +5,8 @@
 //!
 //! MQTT has no such case. A Will is part of its CONNECT, so refusing the Will is refusing that packet.
 
-use super::{Guard, NackHandling};
+use super::Guard;
+use crate::quirks::libraries::NackHandling;
 
 /// The facts about a refused message.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,7 +41,7 @@ impl Guard {
     pub(crate) fn escalation(&self, message: Circumstances) -> Option<Escalation> {
         let insists_on_reject = self.insists_on_reject();
         let retries_nacks = matches!(
-            self.nack_handling(),
+            self.library_quirks().nack_handling,
             NackHandling::Retries | NackHandling::RetriesAndForgetsConfirms
         );
         if message.is_in_transaction {

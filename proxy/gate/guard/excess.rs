@@ -36,7 +36,7 @@ impl Excess {
         self.verdict == VerdictKind::Denied
     }
 
-    /// The report for [`Recorder::over_limit`](crate::contract::Recorder::over_limit).
+    /// The report for [`Guard::over_limit`](super::Guard::over_limit).
     #[cold]
     pub(crate) fn report(&self, from: Side, action: Action, address: Option<&[u8]>) -> Refusal {
         Refusal {
@@ -59,19 +59,4 @@ impl Excess {
 /// The reason for the refusal of a message, a packet or a frame.
 pub(crate) fn size_exceeded(what: &str, size: impl Display, limit: u64, rule: &str) -> String {
     format!("{what} size exceeded: {size} bytes, limit {limit}, set by {rule}")
-}
-
-/// The text, cut to this many bytes.
-pub(crate) fn cut(text: &str, most: usize) -> &str {
-    let mut ends = (0..=text.len().min(most)).rev();
-    ends.find_map(|end| text.get(..end)).unwrap_or_default()
-}
-
-#[cfg(test)]
-#[test]
-fn a_text_is_cut_between_two_characters() {
-    assert_eq!(
-        [2, 3, 4, 9].map(|most| cut("aéé", most)),
-        ["a", "aé", "aé", "aéé"]
-    );
 }

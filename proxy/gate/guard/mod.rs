@@ -9,13 +9,13 @@
 //! | the client logs in | [`Guard::log_in`] |
 //! | the client is identified | [`Guard::identify`] |
 //! | the client is accepted | [`Guard::accept`] |
-//! | a message is judged | [`Recorder`](crate::contract::Recorder) |
+//! | a message is allowed | [`Recorder::allowed`] |
+//! | a message is over its limit | [`Guard::over_limit`] |
 
 mod admission;
 mod escalation;
 mod excess;
 mod keep_alive;
-mod library;
 mod login;
 mod names;
 mod open_numbers;
@@ -26,20 +26,20 @@ use std::sync::Arc;
 use self::admission::Admission;
 pub(crate) use self::admission::{Unadmitted, observe_control};
 pub(crate) use self::escalation::{Circumstances, Escalation};
-pub(crate) use self::excess::{Excess, cut, size_exceeded};
+pub(crate) use self::excess::{Excess, size_exceeded};
 pub(crate) use self::keep_alive::KeepAlive;
-use self::library::Library;
-pub(crate) use self::library::NackHandling;
 pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
 use crate::contract::notice::Notice;
 use crate::contract::{
-    Ceiling, Ending, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason, Report,
-    Side, Standing, VerdictKind,
+    Ceiling, Ending, Hints, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason,
+    Recorder, Refusal, Report, Side, Standing, VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode, OnOversize};
+use crate::quirks::amqp10_brokers::BrokerKind;
+use crate::quirks::libraries::{Library, LibraryQuirks};
 use crate::settings::{Advertise, Opening, Settings};
 
 /// The shared part of the gate of one connection.
@@ -58,8 +58,8 @@ pub(crate) struct Guard {
     chosen_action: Option<OnOversize>,
     /// The library that the client has announced.
     library: Option<Box<Library>>,
-    /// Whether the broker has shown that it is not RabbitMQ, for which `$cbs` and the like are ordinary queues.
-    has_management_nodes: bool,
+    /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
+    broker: BrokerKind,
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -114,7 +114,7 @@ impl Guard {
             refuses: PerSide::default(),
             chosen_action: None,
             library: None,
-            has_management_nodes: false,
+            broker: BrokerKind::default(),
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,
@@ -175,7 +175,7 @@ impl Guard {
     pub(crate) fn identify(&mut self) {
         let policy = &self.settings.policy;
         let mut limits = self.names.limits(policy, self.grammar.addresses);
-        if !self.has_management_nodes {
+        if self.broker == BrokerKind::RabbitMq {
             limits = limits.for_rabbitmq();
         }
         self.limits = Some(limits);
@@ -187,18 +187,19 @@ impl Guard {
         self.admission.claim();
     }
 
-    /// Records that the AMQP 1.0 broker is not RabbitMQ. Until then sizegate assumes that it is, so that no message
-    /// can pass as a management request before the broker's open. An honest client has no credit by then.
-    pub(crate) fn broker_has_management_nodes(&mut self) {
-        self.has_management_nodes = true;
-        if self.limits.is_some() {
+    /// Records the AMQP 1.0 broker. Until then sizegate assumes RabbitMQ, so that no message can pass as a management
+    /// request before the broker's open. An honest client has no credit by then.
+    pub(crate) fn set_broker(&mut self, broker: BrokerKind) {
+        self.broker = broker;
+        if broker == BrokerKind::RabbitMq {
+            self.broker_is_rabbitmq();
+        } else if self.limits.is_some() {
             self.identify();
         }
     }
 
-    /// Whether the AMQP 1.0 broker is RabbitMQ, or has not yet shown that it is not.
-    pub(crate) fn may_face_rabbitmq(&self) -> bool {
-        !self.has_management_nodes
+    pub(crate) fn broker(&self) -> BrokerKind {
+        self.broker
     }
 
     /// Records the product and the version that the client announces.
@@ -206,27 +207,14 @@ impl Guard {
         self.library = product.map(|product| Box::new(Library::new(product, version)));
     }
 
-    /// Both for the log.
-    pub(crate) fn library(&self) -> Option<&str> {
+    /// The client's product and version, for the log.
+    pub(crate) fn library_name(&self) -> Option<&str> {
         self.library.as_deref().map(Library::name)
     }
 
-    pub(crate) fn nack_handling(&self) -> NackHandling {
+    pub(crate) fn library_quirks(&self) -> LibraryQuirks {
         let library = self.library.as_deref();
-        library.map_or(NackHandling::Reports, Library::nack_handling)
-    }
-
-    /// Whether the client's library is known to wait for the confirm of each publish.
-    pub(crate) fn awaits_confirms(&self) -> bool {
-        let library = self.library.as_deref();
-        library.is_some_and(Library::awaits_confirms)
-    }
-
-    /// Whether the client's library takes `amqp:transaction:rollback` for an unknown result.
-    pub(crate) fn doubts_rollbacks(&self) -> bool {
-        self.library
-            .as_deref()
-            .is_some_and(Library::doubts_rollbacks)
+        library.map(Library::quirks).unwrap_or_default()
     }
 
     /// The configured action on a message over its limit, for this client.
@@ -234,11 +222,6 @@ impl Guard {
     pub(crate) fn on_oversize(&self) -> OnOversize {
         self.chosen_action
             .unwrap_or_else(|| self.settings.policy.on_oversize())
-    }
-
-    /// Whether a rule has chosen that action.
-    pub(crate) fn is_action_chosen(&self) -> bool {
-        self.chosen_action.is_some()
     }
 
     /// Whether a rule has chosen `reject`. Its operator knows the client better than sizegate does.
@@ -304,6 +287,22 @@ impl Guard {
         }
     }
 
+    /// Records a message of `size` bytes that is over its limit. Every protocol reports its refusals here.
+    #[cold]
+    pub(crate) fn over_limit(
+        &self,
+        size: u64,
+        refusal: Refusal,
+        mut hints: Hints,
+        recorder: &mut Recorder<'_>,
+    ) {
+        // An operator who has chosen a mode for this client needs no advice on modes.
+        if self.chosen_action.is_some() {
+            (hints.missed_answer, hints.is_job_at_risk) = (None, false);
+        }
+        recorder.over_limit(self.limits(), size, refusal, hints);
+    }
+
     /// Requests to change messages within their limits. Returns whether that is allowed.
     pub(crate) fn begin_rewriting(&mut self) -> bool {
         if self.enforces() {
@@ -365,7 +364,7 @@ impl Guard {
         self.exceeded.get_or_insert_with(|| Box::new(ceiling));
     }
 
-    /// See [`Gate::exceeded`](crate::Gate::exceeded).
+    /// See [`Facts::exceeded`](crate::contract::Facts::exceeded).
     pub(crate) fn exceeded(&self) -> Option<Ceiling> {
         self.exceeded.as_deref().copied()
     }
@@ -376,7 +375,7 @@ impl Guard {
             .get_or_insert(Box::new(PeerClose { side, why }));
     }
 
-    /// See [`Gate::closed_by`](crate::Gate::closed_by).
+    /// See [`Facts::closed_by`](crate::contract::Facts::closed_by).
     pub(crate) fn closed_by(&self) -> Option<&PeerClose> {
         self.closed_by.as_deref()
     }
@@ -387,7 +386,7 @@ impl Guard {
         self.notice = Some(Box::new(notice));
     }
 
-    /// See [`Gate::take_notice`](crate::Gate::take_notice).
+    /// See [`Facts::take_notice`](crate::contract::Facts::take_notice).
     #[inline]
     pub(crate) fn take_notice(&mut self) -> Option<Box<Notice>> {
         self.notice.take()

@@ -8,8 +8,6 @@ pub mod amqp10;
 pub mod mqtt;
 mod opaque;
 #[cfg(test)]
-mod testing;
-#[cfg(test)]
 mod tests;
 
 pub use self::opaque::Opaque;

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use super::Settings;
-use crate::contract::{Ending, Gate, Identity, Limits, Meter, Phase, Reason, Side, Step};
+use crate::contract::{
+    Drops, Ending, Facts, Gate, Identity, Limits, Meter, Phase, Reason, Recorder, Side, Step,
+    Steps, Termination, Timing,
+};
 
 /// Forwards everything unread (`--on-unknown forward`).
 #[derive(Debug, Default)]
@@ -23,7 +26,7 @@ impl Opaque {
         }
     }
 
-    fn refresh(&mut self) {
+    fn next_step(&mut self, input: &[u8]) -> Step {
         let replacement = self.settings.as_ref().and_then(|it| it.replacement());
         if let Some(settings) = replacement {
             if !settings.policy.only_observes() {
@@ -31,29 +34,55 @@ impl Opaque {
             }
             self.settings = Some(settings);
         }
-    }
-}
-
-impl Gate for Opaque {
-    fn step(&mut self, _: Side, input: &[u8], _: &mut Meter, _: &mut Vec<u8>) -> Step {
-        self.refresh();
         match (self.ending, input.len()) {
             (Some(ending), _) => Step::End(ending),
             (None, 0) => Step::More(1),
             (None, len) => Step::Forward(len as u64),
         }
     }
+}
+
+impl Steps for Opaque {
+    fn step(&mut self, _: Side, input: &[u8], _: &mut Recorder<'_>, _: &mut Vec<u8>) -> Step {
+        self.next_step(input)
+    }
 
     fn pending(&self, _: Side) -> bool {
         self.ending.is_some()
     }
+}
+
+impl Drops for Opaque {}
+
+impl Timing for Opaque {}
+
+impl Termination for Opaque {
+    fn drain(&mut self) {
+        self.ending = Some(Ending::ours(Reason::Drain));
+    }
+}
+
+impl Facts for Opaque {
+    fn phase(&self) -> Phase {
+        Phase::Accepted
+    }
+}
+
+impl Gate for Opaque {
+    fn step(&mut self, _: Side, input: &[u8], _: &mut Meter, _: &mut Vec<u8>) -> Step {
+        self.next_step(input)
+    }
+
+    fn pending(&self, from: Side) -> bool {
+        Steps::pending(self, from)
+    }
 
     fn hang_up(&mut self) {
-        self.ending = Some(Ending::ours(Reason::Drain));
+        self.drain();
     }
 
     fn phase(&self) -> Phase {
-        Phase::Accepted
+        Facts::phase(self)
     }
 
     fn identity(&self) -> Identity<'_> {

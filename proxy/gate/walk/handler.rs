@@ -6,12 +6,19 @@ use parsers::Parsed;
 
 use super::Unfinished;
 use super::leftovers::{Leftover, Leftovers};
-use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::notice::Remedy;
-use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Refusal, Report, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Report, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive, Unadmitted};
 
-/// The part of a protocol that the walker calls. Methods without a comment are those of [`Gate`](crate::Gate).
+/// The part of a protocol that the walker calls.
+///
+/// For each step of a side, the walker goes through the numbered groups below, until one of them gives a step:
+///
+/// 1. It applies new limits.
+/// 2. It carries out the open [`Decision`], and then the action that follows it.
+/// 3. It sends sizegate's own frames to the other side.
+/// 4. If the connection ends, it returns the last step, or drops the remaining frames.
+/// 5. It calls [`FrameHandler::frame`] for each frame, until one is not forwarded unchanged. A refusal begins there.
+/// 6. After a frame that is not allowed, it lets the protocol end the connection.
 pub(crate) trait FrameHandler {
     /// The action after a [`Decision`] has been carried out.
     type FollowUp;
@@ -20,61 +27,57 @@ pub(crate) trait FrameHandler {
     /// The heartbeat periods of silence after which every known broker has given a client up.
     const PATIENCE: u32;
 
+    // The state that the walker shares with the protocol.
+
     /// The walker's state for one side.
     fn stream(&self, side: Side) -> &Stream<Self::FollowUp>;
+
     /// The walker's state for one side, mutable.
     fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp>;
 
     /// The shared part of the gate.
     fn guard(&self) -> &Guard;
+
     /// The shared part of the gate, mutable.
     fn guard_mut(&mut self) -> &mut Guard;
+
+    // 1. New limits.
 
     /// Updates the state that depends on the limits, after they have changed.
     fn apply_limits(&mut self) {}
 
-    /// Ends the connection because of a shared rule, in the words of the protocol.
-    fn close_for(&mut self, breach: Breach, ending: Ending);
+    // 2. The action after a decision.
 
-    /// Called when the frame boundaries are lost. No frame may be written from then on.
-    fn stop_writing(&mut self);
+    /// Whether the action after a decision may run now.
+    fn may_continue(&self, _from: Side, _then: &Self::FollowUp) -> bool {
+        true
+    }
+
+    /// Runs the action after a decision.
+    fn proceed(&mut self, from: Side, then: Self::FollowUp) -> Option<Decision<Self::FollowUp>>;
+
+    // 3. sizegate's own frames.
+
+    /// Whether sizegate has frames to send to a side.
+    fn has_frames_for(&self, to: Side) -> bool {
+        !self.stream(to).to_send.is_empty()
+    }
+
+    /// Whether sizegate may send its own frames to a side now.
+    fn may_send(&self, _to: Side) -> bool {
+        true
+    }
+
+    /// Writes the frames for a side into its `to_send`, if that is still to be done.
+    fn write_frames(&mut self, _to: Side) {}
 
     /// Writes a frame without a meaning to a side, if the state of the connection allows one.
     fn write_sign_of_life(&mut self, to: Side);
 
-    /// Forwards everything unread from now on, if the guard allows it. Returns whether it does.
-    fn forward_unread(&mut self) -> bool {
-        let is_unread = self.guard_mut().stop_reading();
-        if is_unread {
-            self.stop_writing();
-        }
-        is_unread
-    }
+    /// Whether the protocol has a step between two frames that needs no input, such as the last step.
+    fn has_own_step(&self, from: Side) -> bool;
 
-    /// Reports bytes that cannot be read, and then tries [`FrameHandler::forward_unread`].
-    fn tolerate(&mut self, side: Side, what: String, meter: &mut Meter) -> bool {
-        meter.reports.push(Report::Malformed { side, what });
-        self.forward_unread()
-    }
-
-    /// Records a full table for [`Gate::exceeded`](crate::Gate::exceeded). Returns the ending with which
-    /// the protocol closes the connection; `None` if it is forwarded unread instead.
-    fn exceed(&mut self, ceiling: Ceiling) -> Option<Ending> {
-        self.guard_mut().record_exceeded(ceiling);
-        (!self.forward_unread()).then(|| Ending::by(Side::Client, Reason::Oversize))
-    }
-
-    /// Looks at the first frame of `input`, which may be empty. Returns its length if it is forwarded
-    /// unchanged.
-    fn frame(
-        &mut self,
-        from: Side,
-        input: &[u8],
-        recorder: &mut Recorder<'_>,
-    ) -> Result<usize, Halt<Self::FollowUp, Self::Fault>>;
-
-    /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
-    fn malformed(&mut self, from: Side, fault: Self::Fault, meter: &mut Meter);
+    // 4. The end of the connection.
 
     /// The next step of a stream once the connection is ending.
     fn last_step(&mut self, from: Side, input: &[u8]) -> Option<Step>;
@@ -94,86 +97,101 @@ pub(crate) trait FrameHandler {
         input: &[u8],
     ) -> Result<Leftover, Halt<Self::FollowUp, Self::Fault>>;
 
-    /// Whether the protocol has a step between two frames that needs no input, such as the last step.
-    fn has_own_step(&self, from: Side) -> bool;
-
-    /// Whether sizegate has frames to send to a side.
-    fn has_frames_for(&self, to: Side) -> bool {
-        !self.stream(to).to_send.is_empty()
-    }
-
-    /// Writes the frames for a side into its `to_send`, if that is still to be done.
-    fn write_frames(&mut self, _to: Side) {}
-
-    /// Whether sizegate may send its own frames to a side now.
-    fn may_send(&self, _to: Side) -> bool {
-        true
-    }
+    // 5. The next frames.
 
     /// Whether the frames of a side have to wait although they are complete.
     fn must_wait(&self, _from: Side) -> bool {
         false
     }
 
+    /// Looks at the first frame of `input`, which may be empty. Returns its length if it is forwarded
+    /// unchanged.
+    fn frame(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt<Self::FollowUp, Self::Fault>>;
+
     /// Called when all received frames of a side have been read.
     fn has_read_all(&mut self, _from: Side) {}
 
-    /// Whether the action after a decision may run now.
-    fn may_continue(&self, _from: Side, _then: &Self::FollowUp) -> bool {
-        true
+    // 6. Frames that are not allowed.
+
+    /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
+    fn malformed(&mut self, from: Side, fault: Self::Fault, meter: &mut Meter);
+
+    /// Ends the connection because of a shared rule, in the words of the protocol.
+    fn close_for(&mut self, breach: Breach, ending: Ending);
+
+    /// Called when the frame boundaries are lost. No frame may be written from then on.
+    fn stop_writing(&mut self);
+
+    /// Forwards everything unread from now on, if the guard allows it. Returns whether it does.
+    fn forward_unread(&mut self) -> bool {
+        let is_unread = self.guard_mut().stop_reading();
+        if is_unread {
+            self.stop_writing();
+        }
+        is_unread
     }
 
-    /// Runs the action after a decision.
-    fn proceed(&mut self, from: Side, then: Self::FollowUp) -> Option<Decision<Self::FollowUp>>;
+    /// Reports bytes that cannot be read, and then tries [`FrameHandler::forward_unread`].
+    fn tolerate(&mut self, side: Side, what: String, meter: &mut Meter) -> bool {
+        meter.reports.push(Report::Malformed { side, what });
+        self.forward_unread()
+    }
+
+    /// Records a full table for [`Facts::exceeded`](crate::contract::Facts::exceeded). Returns the ending with which
+    /// the protocol closes the connection; `None` if it is forwarded unread instead.
+    fn exceed(&mut self, ceiling: Ceiling) -> Option<Ending> {
+        self.guard_mut().record_exceeded(ceiling);
+        (!self.forward_unread()).then(|| Ending::by(Side::Client, Reason::Oversize))
+    }
+
+    // Reports, before and after a step.
 
     /// Whether [`FrameHandler::finish`] is due before the next step.
     fn has_due_reports(&self) -> bool {
         false
     }
 
+    fn finish(&mut self, _recorder: &mut Recorder<'_>) {}
+
     /// Updates the protocol's own metrics.
     fn after_step(&mut self, _meter: &mut Meter) {}
 
-    fn hang_up(&mut self);
+    // The walker only passes these on; see `RelayGate`.
+
+    fn refused_ahead(&self, _from: Side) -> u64 {
+        0
+    }
+
     fn next_tick(&mut self, now: Instant) -> Option<Instant>;
+
     fn tick(&mut self, now: Instant);
-    fn finish(&mut self, _recorder: &mut Recorder<'_>) {}
+
+    fn client_paused(&mut self) {}
+
+    fn drain(&mut self);
 
     fn client_left(&mut self) -> bool {
         false
-    }
-
-    fn ending(&self) -> Option<Ending> {
-        None
     }
 
     fn is_done_with_client(&self) -> bool {
         false
     }
 
+    fn ended(&mut self, _ending: Ending) {}
+
     fn advertised(&self) -> Option<u64> {
         None
     }
 
-    fn refused_ahead(&self, _from: Side) -> u64 {
-        0
-    }
-
-    fn is_lower_bound(&self, _position: usize) -> bool {
-        false
-    }
-
-    fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
+    fn ending(&self) -> Option<Ending> {
         None
     }
-
-    fn remedy(&self, _position: usize, _refusal: &Refusal) -> Option<Remedy> {
-        None
-    }
-
-    fn ended(&mut self, _ending: Ending) {}
-
-    fn client_paused(&mut self) {}
 }
 
 /// The walker's state for one side.

@@ -2,25 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use super::{PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
-use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::notice::{Notice, Remedy};
+use super::{FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
 use crate::contract::{
-    Ceiling, Ending, Gate, Identity, Limits, LoginOutcome, Meter, Paced, PeerClose, Phase,
-    Recorder, Refusal, SIDES, Side, Step,
+    Ceiling, Drops, Ending, Facts, Identity, Limits, LoginOutcome, Meter, Notice, Paced, PeerClose,
+    Phase, Recorder, SIDES, Side, Step, Steps, Termination, Timing,
 };
 use crate::timer::earliest;
 
 /// Walks over the frames of the protocol `P`.
 pub(crate) struct Walker<P>(pub(crate) P);
 
-impl<P: PacedHandler + Send> Gate for Walker<P> {
-    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        self.step_observed(from, input, &mut Recorder::unobserved(meter), inject)
-    }
-
+impl<P: PacedHandler> Steps for Walker<P> {
     #[inline]
-    fn step_observed(
+    fn step(
         &mut self,
         from: Side,
         input: &[u8],
@@ -48,8 +42,26 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         is_pending(&self.0, from) || self.0.has_due_reports()
     }
 
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        Some(&mut self.0)
+    }
+
+    fn refresh(&mut self, meter: &mut Meter) {
+        refresh(&mut self.0, meter);
+    }
+
+    fn finish(&mut self, recorder: &mut Recorder<'_>) {
+        self.0.finish(recorder);
+    }
+}
+
+impl<P: FrameHandler> Drops for Walker<P> {
     fn drop_unseen(&mut self, from: Side, bytes: u64) -> u64 {
         count_dropped(&mut self.0, from, bytes)
+    }
+
+    fn refused_ahead(&self, from: Side) -> u64 {
+        self.0.refused_ahead(from)
     }
 
     fn lost_of(&mut self, from: Side, seen: &[u8], len: u64) -> u64 {
@@ -60,28 +72,9 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         leftovers::follow(&mut self.0, from, unfinished);
         self.lost_of(from, bytes, bytes.len() as u64)
     }
+}
 
-    fn paced(&mut self) -> Option<&mut dyn Paced> {
-        Some(&mut self.0)
-    }
-
-    fn refresh(&mut self, meter: &mut Meter) {
-        refresh(&mut self.0, meter);
-    }
-
-    fn heartbeat(&self, from: Side) -> Option<Duration> {
-        self.0.stream(from.other()).keep_alive.period()
-    }
-
-    fn broker_patience(&self) -> Option<Duration> {
-        Some(self.heartbeat(Side::Client)? * P::PATIENCE)
-    }
-
-    fn client_stalled(&mut self) {
-        let stream = self.0.stream_mut(Side::Client);
-        stream.is_stalled = !stream.to_send.is_empty();
-    }
-
+impl<P: FrameHandler> Timing for Walker<P> {
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
         let mut sign = |to| self.0.stream_mut(to).keep_alive.next_tick(now);
         let signs = earliest(sign(Side::Client), sign(Side::Broker));
@@ -97,72 +90,43 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         }
     }
 
-    fn refused_ahead(&self, from: Side) -> u64 {
-        self.0.refused_ahead(from)
+    fn heartbeat(&self, from: Side) -> Option<Duration> {
+        self.0.stream(from.other()).keep_alive.period()
     }
 
-    fn hang_up(&mut self) {
-        self.0.hang_up();
-    }
-
-    fn client_left(&mut self) -> bool {
-        self.0.client_left()
-    }
-
-    fn finish(&mut self, meter: &mut Meter) {
-        self.0.finish(&mut Recorder::unobserved(meter));
-    }
-
-    fn finish_observed(&mut self, recorder: &mut Recorder<'_>) {
-        self.0.finish(recorder);
-    }
-
-    fn is_lower_bound(&self, position: usize) -> bool {
-        self.0.is_lower_bound(position)
-    }
-
-    fn missed_answer(&self, position: usize, refusal: &Refusal) -> Option<MissedAnswer> {
-        // An operator who has chosen a mode for this client needs no advice.
-        let missed = self.0.missed_answer(position, refusal);
-        missed.filter(|_| !self.0.guard().is_action_chosen())
-    }
-
-    fn remedy(&self, position: usize, refusal: &Refusal) -> Option<Remedy> {
-        self.0.remedy(position, refusal)
-    }
-
-    fn take_notice(&mut self) -> Option<Box<Notice>> {
-        self.0.guard_mut().take_notice()
-    }
-
-    fn ended(&mut self, ending: Ending) {
-        self.0.ended(ending);
+    fn broker_patience(&self) -> Option<Duration> {
+        Some(self.heartbeat(Side::Client)? * P::PATIENCE)
     }
 
     fn client_paused(&mut self) {
         self.0.client_paused();
     }
 
-    fn library(&self) -> Option<&str> {
-        self.0.guard().library()
+    fn client_stalled(&mut self) {
+        let stream = self.0.stream_mut(Side::Client);
+        stream.is_stalled = !stream.to_send.is_empty();
+    }
+}
+
+impl<P: FrameHandler> Termination for Walker<P> {
+    fn drain(&mut self) {
+        self.0.drain();
     }
 
-    fn ending(&self) -> Option<Ending> {
-        self.0.ending()
+    fn client_left(&mut self) -> bool {
+        self.0.client_left()
     }
 
     fn is_done_with_client(&self) -> bool {
         self.0.is_done_with_client()
     }
 
-    fn closed_by(&self) -> Option<&PeerClose> {
-        self.0.guard().closed_by()
+    fn ended(&mut self, ending: Ending) {
+        self.0.ended(ending);
     }
+}
 
-    fn advertised(&self) -> Option<u64> {
-        self.0.advertised()
-    }
-
+impl<P: FrameHandler> Facts for Walker<P> {
     fn phase(&self) -> Phase {
         self.0.guard().phase()
     }
@@ -171,15 +135,35 @@ impl<P: PacedHandler + Send> Gate for Walker<P> {
         self.0.guard().login_outcome()
     }
 
-    fn exceeded(&self) -> Option<Ceiling> {
-        self.0.guard().exceeded()
-    }
-
     fn identity(&self) -> Identity<'_> {
         self.0.guard().identity()
     }
 
+    fn library(&self) -> Option<&str> {
+        self.0.guard().library_name()
+    }
+
     fn limits(&self) -> Option<&Limits> {
         self.0.guard().limits()
+    }
+
+    fn advertised(&self) -> Option<u64> {
+        self.0.advertised()
+    }
+
+    fn ending(&self) -> Option<Ending> {
+        self.0.ending()
+    }
+
+    fn closed_by(&self) -> Option<&PeerClose> {
+        self.0.guard().closed_by()
+    }
+
+    fn exceeded(&self) -> Option<Ceiling> {
+        self.0.guard().exceeded()
+    }
+
+    fn take_notice(&mut self) -> Option<Box<Notice>> {
+        self.0.guard_mut().take_notice()
     }
 }

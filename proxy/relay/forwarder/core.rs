@@ -4,8 +4,8 @@
 
 use std::task::Context;
 
-use gate::internal::Recorder;
-use gate::{Gate, Side, Step};
+use gate::internal::{Recorder, RelayGate};
+use gate::{Side, Step};
 
 use super::pacer::{Pacer, Permit};
 
@@ -68,7 +68,7 @@ impl Core {
         &mut self,
         cx: &mut Context<'_>,
         input: &[u8],
-        gate: &mut dyn Gate,
+        gate: &mut dyn RelayGate,
         recorder: &mut Recorder<'_>,
         inject: &mut Vec<u8>,
     ) -> Ruling {
@@ -85,10 +85,7 @@ impl Core {
                 Permit::Delay | Permit::Await => &[],
                 Permit::Step(step) => break step,
             };
-            let step = match (
-                gate.step_observed(self.from, shown, recorder, inject),
-                permit,
-            ) {
+            let step = match (gate.step(self.from, shown, recorder, inject), permit) {
                 (Step::More(_), Permit::Delay) => return Ruling::Delayed,
                 (Step::More(_), Permit::Await) => Step::Wait,
                 (Step::More(len), _) if len <= input.len() => {

@@ -30,8 +30,8 @@ mod source;
 
 use std::task::{Context, Poll, ready};
 
-use gate::internal::Recorder;
-use gate::{Gate, Reason, Side, Step};
+use gate::internal::{Recorder, RelayGate};
+use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
@@ -199,7 +199,7 @@ impl<S: Socket> Forwarder<S> {
 
     /// Drops input, at most the `left` bytes of the step.
     #[inline]
-    fn withhold(&mut self, left: u64, gate: &mut dyn Gate) {
+    fn withhold(&mut self, left: u64, gate: &mut dyn RelayGate) {
         let input = self.source.input();
         let dropped = input.get(..at_most(left)).unwrap_or(input);
         let len = dropped.len();
@@ -251,7 +251,7 @@ impl<S: Socket> Forwarder<S> {
     }
 
     /// Records bytes that the kernel has dropped.
-    fn dropped_unseen(&mut self, len: usize, gate: &mut dyn Gate) {
+    fn dropped_unseen(&mut self, len: usize, gate: &mut dyn RelayGate) {
         let from = self.core.from();
         self.sink.lose(gate.lost_of(from, &[], len as u64));
         match self.core.run() {
@@ -357,7 +357,7 @@ impl<S: Socket> Forwarder<S> {
     }
 
     /// Gives up the current step, drops the input, and returns its length. The gate says how much of it is a loss.
-    pub(super) fn discard(&mut self, gate: &mut dyn Gate) -> usize {
+    pub(super) fn discard(&mut self, gate: &mut dyn RelayGate) -> usize {
         let (from, mut unfinished) = (self.core.from(), self.core.abandon());
         for part in self.source.parts() {
             self.sink.lose(gate.discard(from, unfinished.take(), part));
@@ -383,7 +383,7 @@ impl<S: Socket> Forwarder<S> {
 
     /// Prepares for the sleep of the task. Returns whether only a batch of refused bytes wakes it.
     #[inline]
-    pub(super) fn end_turn(&mut self, sender: Option<&S>, gate: &mut dyn Gate) -> bool {
+    pub(super) fn end_turn(&mut self, sender: Option<&S>, gate: &mut dyn RelayGate) -> bool {
         self.source.shrink();
         self.sink.shrink();
         let is_idle = self.core.run() == Run::Undecided && self.awaits == Awaited::Input;

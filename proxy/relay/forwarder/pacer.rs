@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::task::Context;
 
 use gate::contract::{FrameKind, FrameRole, Outline, Paced};
-use gate::{Direction, Ending, Gate, Meter, Reason, Side, Step, VerdictKind};
+use gate::internal::RelayGate;
+use gate::{Direction, Ending, Meter, Reason, Side, Step, VerdictKind};
 use tokio::time::Instant;
 
 use super::Awaited;
@@ -69,7 +70,7 @@ impl Pacer {
         pacer: &mut Option<Box<Self>>,
         shared: &RelayContext,
         connection: u64,
-        gate: &mut dyn Gate,
+        gate: &mut dyn RelayGate,
     ) {
         let policy = &shared.settings().policy;
         if (pacer.is_some() || policy.quotas().is_some())
@@ -122,7 +123,7 @@ impl Pacer {
         &mut self,
         cx: &mut Context<'_>,
         input: &[u8],
-        gate: &mut dyn Gate,
+        gate: &mut dyn RelayGate,
         meter: &Meter,
         inject: &mut Vec<u8>,
     ) -> Permit {
@@ -167,7 +168,7 @@ impl Pacer {
         &mut self,
         step: Step,
         shown: &[u8],
-        gate: &mut dyn Gate,
+        gate: &mut dyn RelayGate,
         meter: &Meter,
         inject: &mut Vec<u8>,
     ) -> Step {
@@ -255,7 +256,7 @@ impl Pacer {
 
     /// Reports a connection that ends while it is behind, if that has cost it messages or may have. `lost` bytes
     /// were received and not forwarded.
-    pub(in crate::relay) fn end(&mut self, lost: u64, ending: Ending, gate: &dyn Gate) {
+    pub(in crate::relay) fn end(&mut self, lost: u64, ending: Ending, gate: &dyn RelayGate) {
         let has_given_up = ending.side == Some(Side::Client) && gate.closed_by().is_none();
         let has_cost = lost > 0 || self.has_overflowed && has_given_up;
         if let Some(rule) = self.lag.take().filter(|_| has_cost) {
@@ -269,7 +270,7 @@ impl Pacer {
         &mut self,
         awaits: Awaited,
         closing: &mut Closing,
-        gate: &mut dyn Gate,
+        gate: &mut dyn RelayGate,
     ) -> Consequence {
         let is_delayed = matches!(awaits, Awaited::Rate | Awaited::RateAndMemory);
         let is_ending = closing.is_draining() || closing.is_lingering();
@@ -312,7 +313,7 @@ impl Pacer {
     }
 }
 
-pub(super) fn paced(gate: &mut dyn Gate) -> &mut dyn Paced {
+pub(super) fn paced(gate: &mut dyn RelayGate) -> &mut dyn Paced {
     gate.paced()
         .expect("only a gate that can be paced gets a pacer")
 }

@@ -3,8 +3,8 @@
 
 use std::task::Context;
 
-use gate::internal::Observer;
-use gate::{Gate, Meter};
+use gate::Meter;
+use gate::internal::{Observer, RelayGate};
 
 use crate::memory::Allowance;
 use crate::relay::closing::{Closing, ClosingEvent};
@@ -12,7 +12,7 @@ use crate::relay::closing::{Closing, ClosingEvent};
 /// The parts of the connection that both directions use.
 pub(in crate::relay) struct Round<'a, 'b, 'm> {
     pub(in crate::relay) cx: &'a mut Context<'b>,
-    pub(in crate::relay) gate: &'a mut dyn Gate,
+    pub(in crate::relay) gate: &'a mut dyn RelayGate,
     pub(in crate::relay) meter: &'a mut Meter,
     pub(in crate::relay) observer: &'a mut dyn Observer,
     pub(in crate::relay) closing: &'a mut Closing,

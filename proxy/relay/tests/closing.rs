@@ -1,7 +1,8 @@
 //! What each event does to [`Closing`], without sockets and time.
 
 use gate::Side::{Broker, Client};
-use gate::{Ending, Gate, Identity, Limits, Meter, Phase, Reason, Side, Step};
+use gate::internal::{Facts, Termination};
+use gate::{Ending, Phase, Reason};
 
 use crate::relay::closing::ClosingEvent::{self, *};
 use crate::relay::closing::{Closing, StreamState};
@@ -13,26 +14,20 @@ struct FixedGate {
     ending: Option<Ending>,
     /// Whether it closes the connection with the broker for a client that has left, as in AMQP.
     closes_for_client: bool,
-    has_hung_up: bool,
+    is_draining: bool,
 }
 
-impl Gate for FixedGate {
-    fn step(&mut self, _: Side, _: &[u8], _: &mut Meter, _: &mut Vec<u8>) -> Step {
-        Step::Wait
-    }
-
-    fn pending(&self, _: Side) -> bool {
-        false
-    }
-
-    fn hang_up(&mut self) {
-        self.has_hung_up = true;
+impl Termination for FixedGate {
+    fn drain(&mut self) {
+        self.is_draining = true;
     }
 
     fn client_left(&mut self) -> bool {
         self.closes_for_client
     }
+}
 
+impl Facts for FixedGate {
     fn ending(&self) -> Option<Ending> {
         self.ending
     }
@@ -40,21 +35,13 @@ impl Gate for FixedGate {
     fn phase(&self) -> Phase {
         self.phase
     }
-
-    fn identity(&self) -> Identity<'_> {
-        Identity::default()
-    }
-
-    fn limits(&self) -> Option<&Limits> {
-        None
-    }
 }
 
 const MQTT: FixedGate = FixedGate {
     phase: Phase::Accepted,
     ending: None,
     closes_for_client: false,
-    has_hung_up: false,
+    is_draining: false,
 };
 const AMQP: FixedGate = FixedGate {
     closes_for_client: true,
@@ -214,10 +201,10 @@ fn a_failed_handshake_a_cut_and_a_drain_without_names_do_not_linger() {
 fn a_shutdown_lingers_only_after_the_frames_in_flight() {
     let (mut closing, mut gate) = (Closing::default(), MQTT);
     closing.handle(Drain, &mut gate);
-    assert!(closing.is_draining() && !closing.is_hanging_up() && !gate.has_hung_up);
+    assert!(closing.is_draining() && !closing.is_hanging_up() && !gate.is_draining);
     closing.handle(HangUp, &mut gate);
     closing.handle(GateEnds(Ending::ours(Reason::Drain)), &mut gate);
-    assert!(closing.is_hanging_up() && gate.has_hung_up);
+    assert!(closing.is_hanging_up() && gate.is_draining);
     closing.handle(Quiet, &mut gate);
     assert!(closing.is_lingering() && !closing.is_over());
 }

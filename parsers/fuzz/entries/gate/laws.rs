@@ -171,7 +171,7 @@ impl Outcome {
                     gate.tick();
                 }
                 Event::HangUp => {
-                    gate.gate.hang_up();
+                    gate.gate.drain();
                     gate.run_steps();
                 }
                 Event::ClientLeft => {

@@ -11,7 +11,7 @@ mod amqp10;
     unused_imports,
     reason = "a test of a gate uses other parts of it"
 )]
-#[path = "../../../../proxy/gate/contract/harness.rs"]
+#[path = "../../../../proxy/gate/protocols/tests/support/harness.rs"]
 mod harness;
 mod laws;
 mod mqtt;
@@ -19,6 +19,7 @@ mod scene;
 mod terms;
 
 // Imports for the harness.
+use gate::internal::{Hints, Recorder, RelayGate};
 use gate::{Ending, Gate, Meter, Side, Step};
 
 use super::script::Script;

@@ -1,36 +1,30 @@
-//! Opens and closes channels, for the peers or after a refusal.
-//!
-//! After a refusal, sizegate closes the channel towards the broker first, and waits for close-ok before
-//! it closes the channel towards the client. Otherwise the client could open the same number again too
-//! early, and the broker would close the connection. Until close-ok, the broker's frames are forwarded,
-//! and the close itself waits for outstanding confirms (see `waits`).
+//! Opens and closes channels, for the peers or after a refusal. `channel/close.rs` has the states.
 
 use parsers::amqp091::{Channel, Method, encode};
 
 use super::Halt;
-use super::channel::{ChannelMode, CloseState, Refused};
-use super::confirms::Confirms;
+use super::channel::{ChannelMode, CloseOk, CloseState, Confirms, Refused};
+use super::channels::Channels;
 use super::connection::Connection;
-use super::refuse::{PRECONDITION_FAILED, close};
-use crate::contract::{Ceiling, PerSide, Side};
-use crate::guard::NackHandling;
-use crate::timer::Timer;
+use super::texts::{PRECONDITION_FAILED, close};
+use crate::contract::{Ceiling, Side};
+use crate::quirks::libraries::NackHandling;
 
 impl Connection {
     /// The client opens a channel. If its number is in use, the broker refuses it.
     pub(super) fn channel_open(&mut self, channel: Channel) -> Result<(), Halt> {
-        match self.channels.get(&channel).map(|state| &state.close_state) {
-            Some(CloseState::Open) => return Ok(()),
-            // For the client the channel is closed, although a close-ok is still missing.
-            Some(_) => self.forget(channel),
-            None if self.channels.len() >= Self::MOST_CHANNELS => {
-                return Err(self.too_many(Ceiling::new("channels", Self::MOST_CHANNELS)));
-            }
-            None => {}
+        // In any other state the channel is closed for the client, although a close-ok is still missing.
+        if self
+            .channels
+            .get(channel)
+            .is_some_and(|state| state.close_state.is_open())
+        {
+            return Ok(());
         }
-        debug_assert!(self.channels.len() < Self::MOST_CHANNELS);
-        let state = self.channels.entry(channel).or_default();
-        state.awaited = 1;
+        let Some(state) = self.channels.open(channel) else {
+            return Err(self.too_many(Ceiling::new("channels", Channels::MAX)));
+        };
+        state.outbox.expect_answer();
         // The client believes that this channel still has confirms, and would wait for the next one for ever.
         if self.lost_confirms.remove(&channel) {
             state.mode = ChannelMode::Confirm(Confirms::default());
@@ -52,32 +46,24 @@ impl Connection {
         // The broker confirms nothing after its own close.
         if self
             .channels
-            .get(&channel)
-            .is_some_and(|it| it.close_awaits_confirms)
+            .get(channel)
+            .is_some_and(|it| it.confirm_wait.is_waiting())
         {
             self.release_close(channel);
         }
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(len);
         };
-        let is_unsaid = !state.parked.broker.is_empty();
-        match &mut state.close_state {
-            // The broker has not been sent sizegate's close yet, so its own comes first.
-            CloseState::Refused(_) | CloseState::Left(_) if !is_unsaid => {
-                if let Some(to_send) = self.sides.broker.outgoing() {
-                    encode::channel_close_ok(to_send, channel);
-                }
-                return Err(Halt::drop(len));
+        // If sizegate's close is still parked, the broker's own comes first.
+        if state.close_state.awaits_broker() && state.outbox.len(Side::Broker) == 0 {
+            if let Some(to_send) = self.sides.broker.outgoing() {
+                encode::channel_close_ok(to_send, channel);
             }
-            CloseState::Closing(owes) => *owes.of_mut(from.other()) = true,
-            _ => {
-                let mut owes = PerSide::default();
-                *owes.of_mut(from.other()) = true;
-                state.close_state = CloseState::Closing(owes);
-            }
+            return Err(Halt::drop(len));
         }
-        state.parked = PerSide::default();
-        state.held_nack = None;
+        state.close_state.closed_by(from);
+        state.outbox.drop_frames();
+        state.nack_wait.release();
         Ok(len)
     }
 
@@ -88,28 +74,25 @@ impl Connection {
         channel: Channel,
         len: usize,
     ) -> Result<usize, Halt> {
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(len);
         };
-        match &mut state.close_state {
-            CloseState::Open | CloseState::AwaitingCloseOk => {}
-            CloseState::Closing(owes) => {
-                *owes.of_mut(from) = false;
-                if !owes.client && !owes.broker {
-                    self.forget(channel);
-                }
-            }
-            CloseState::Refused(refused) | CloseState::Left(refused) => {
-                let close = close(PRECONDITION_FAILED, &refused.text, refused.failed);
+        match state.close_state.close_ok(from) {
+            CloseOk::Passes => {}
+            CloseOk::Completes => self.channels.remove(channel),
+            CloseOk::AnswersOurs {
+                why,
+                has_client_left,
+            } => {
                 if let Some(to_send) = self.sides.client.outgoing() {
-                    to_send.append(&mut state.parked.client);
+                    state.outbox.move_into(Side::Client, to_send);
+                    let close = close(PRECONDITION_FAILED, &why.text, why.failed);
                     encode::channel_close(to_send, channel, &close);
                     // A client that publishes and closes at once still learns the reason, as from RabbitMQ.
-                    if matches!(state.close_state, CloseState::Left(_)) {
+                    if has_client_left {
                         encode::channel_close_ok(to_send, channel);
                     }
                 }
-                state.close_state = CloseState::AwaitingCloseOk;
                 return Err(Halt::drop(len));
             }
         }
@@ -122,16 +105,16 @@ impl Connection {
         let mut frame = Vec::new();
         encode::channel_close(&mut frame, channel, &why);
         self.release_nack(channel);
-        if let Some(state) = self.channels.get_mut(&channel) {
+        if let Some(state) = self.channels.get_mut(channel) {
             state.close_state = CloseState::Refused(refused);
-            if state.has_unconfirmed() {
-                (state.close_awaits_confirms, state.timer) = (true, Timer::default());
-                self.waiting.insert(channel);
-            }
-            let forgets_confirms =
-                self.guard.nack_handling() == NackHandling::RetriesAndForgetsConfirms;
+            let forgets_confirms = self.guard.library_quirks().nack_handling
+                == NackHandling::RetriesAndForgetsConfirms;
             if forgets_confirms && matches!(state.mode, ChannelMode::Confirm(_)) {
                 self.lost_confirms.insert(channel);
+            }
+            if state.has_unconfirmed() {
+                state.confirm_wait.begin();
+                self.channels.mark_waiting(channel);
             }
         }
         self.send(Side::Broker, channel, &frame);
@@ -143,7 +126,7 @@ impl Connection {
         channel: Channel,
         method: &Method<'_>,
     ) -> Result<bool, Halt> {
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(false);
         };
         match (&state.close_state, method) {
@@ -156,7 +139,7 @@ impl Connection {
                     encode::channel_close_ok(to_send, channel);
                 }
             }
-            (CloseState::AwaitingCloseOk, Method::ChannelCloseOk) => self.forget(channel),
+            (CloseState::AwaitingCloseOk, Method::ChannelCloseOk) => self.channels.remove(channel),
             (CloseState::AwaitingCloseOk, Method::ChannelOpen) => {
                 return self.channel_open(channel).map(|()| true);
             }

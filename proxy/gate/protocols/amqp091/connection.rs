@@ -2,22 +2,19 @@
 //!
 //! `walk` reads the streams frame by frame, and `frames` decides on each frame.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Instant;
 
 use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 
 use super::Halt;
-use super::channel::ChannelState;
+use super::channels::Channels;
 use super::leftovers::RefusedContents;
-use super::oversize::Remarks;
-use super::refuse::{CloseReason, RESOURCE_ERROR};
 use super::streak::Streak;
+use super::texts::{CloseReason, RESOURCE_ERROR};
 use super::waits::PendingClose;
-use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::notice::Remedy;
-use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
@@ -36,10 +33,7 @@ pub(super) struct Connection {
     /// The largest frame that the client may send, if there is a maximum. RabbitMQ accepts payloads of
     /// this size, because some clients do not count the 8 bytes around them.
     pub(super) frame_max: Option<u32>,
-    /// The channels; at most [`Connection::MOST_CHANNELS`]. Boxed, because the map reserves room for eleven.
-    pub(super) channels: BTreeMap<Channel, Box<ChannelState>>,
-    /// The memory for all channels in bytes; at most [`Connection::MOST_KEPT`].
-    pub(super) kept: usize,
+    pub(super) channels: Channels,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker on the client's behalf.
     pub(super) answers_broker: bool,
@@ -48,12 +42,6 @@ pub(super) struct Connection {
     /// The channels that sizegate has closed, and that the client will reopen without selecting confirms again. At
     /// most one entry for each channel number.
     pub(super) lost_confirms: BTreeSet<Channel>,
-    /// The remarks on the refusals in the current meter, in their order.
-    pub(super) remarks: Vec<Remarks>,
-    /// The channels on which a nack or a close may wait.
-    pub(super) waiting: BTreeSet<Channel>,
-    /// The channels whose transactions hold a refused delivery.
-    pub(super) uncommitted: BTreeSet<Channel>,
     /// The nacks since the last forwarded publish.
     pub(super) streak: Streak,
     /// A buffer for addresses: exchange and routing key.
@@ -126,25 +114,16 @@ impl Peer {
 }
 
 impl Connection {
-    /// The most channels of a connection.
-    pub(super) const MOST_CHANNELS: usize = 8_192;
-    /// The most memory for all channels of a connection, in bytes.
-    pub(super) const MOST_KEPT: usize = 4 << 20;
-
     pub(super) fn new(opening: &Opening<'_>) -> Self {
         Self {
             guard: Guard::new(opening, GRAMMAR),
             version: Version::default(),
             sides: PerSide::default(),
             frame_max: None,
-            channels: BTreeMap::new(),
-            kept: 0,
+            channels: Channels::default(),
             answers_broker: false,
             watches_jobs: false,
             lost_confirms: BTreeSet::new(),
-            remarks: Vec::new(),
-            waiting: BTreeSet::new(),
-            uncommitted: BTreeSet::new(),
             streak: Streak::default(),
             address: Vec::new(),
             pending_close: None,
@@ -163,20 +142,13 @@ impl Connection {
         self.sides.client.layer >= Layer::Opened
     }
 
-    fn remarks_at(&self, position: usize) -> Option<&Remarks> {
-        let at = self
-            .remarks
-            .binary_search_by_key(&position, |it| it.position);
-        self.remarks.get(at.ok()?)
-    }
-
     /// Sends frames to a side on an open channel, now or as soon as possible.
     pub(super) fn send(&mut self, to: Side, channel: Channel, octets: &[u8]) {
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return;
         };
         if state.must_wait(to) {
-            state.parked.of_mut(to).extend_from_slice(octets);
+            state.outbox.park(to, octets);
         } else if let Some(to_send) = self.sides.of_mut(to).outgoing() {
             to_send.extend_from_slice(octets);
         }
@@ -184,35 +156,22 @@ impl Connection {
 
     /// Sends the frames that waited on a channel, if nothing has to come before them.
     pub(super) fn send_parked(&mut self, to: Side, channel: Channel) {
-        if let Some(state) = self.channels.get_mut(&channel)
+        if let Some(state) = self.channels.get_mut(channel)
             && !state.must_wait(to)
             && let Some(to_send) = self.sides.of_mut(to).outgoing()
         {
-            to_send.append(state.parked.of_mut(to));
+            state.outbox.move_into(to, to_send);
         }
     }
 
     /// Updates the memory of a channel. Ends the connection if all channels together use too much.
     pub(super) fn weigh(&mut self, channel: Channel) -> Result<(), Halt> {
-        if let Some(state) = self.channels.get_mut(&channel) {
-            debug_assert!(state.kept <= self.kept, "the sum includes each channel");
-            let weight = state.weight();
-            self.kept = self.kept - state.kept + weight;
-            state.kept = weight;
-        }
-        if self.kept > Self::MOST_KEPT {
-            let ceiling = Ceiling::new("pending messages and requests", Self::MOST_KEPT);
+        self.channels.weigh(channel);
+        if self.channels.weight() > Channels::MAX_WEIGHT {
+            let ceiling = Ceiling::new("pending messages and requests", Channels::MAX_WEIGHT);
             return Err(self.too_many(ceiling));
         }
         Ok(())
-    }
-
-    /// Removes a channel.
-    pub(super) fn forget(&mut self, channel: Channel) {
-        if let Some(state) = self.channels.remove(&channel) {
-            self.kept -= state.kept;
-        }
-        debug_assert!(!self.channels.is_empty() || self.kept == 0);
     }
 
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
@@ -256,14 +215,6 @@ impl FrameHandler for Connection {
         let closes = self.guard.on_oversize() == OnOversize::Close;
         self.answers_broker = self.needs_queues() || !closes && self.guard.has_limit(Side::Broker);
         self.watches_jobs = self.guard.has_limit(Side::Client);
-    }
-
-    fn missed_answer(&self, position: usize, _: &Refusal) -> Option<MissedAnswer> {
-        self.remarks_at(position)?.missed
-    }
-
-    fn remedy(&self, position: usize, _: &Refusal) -> Option<Remedy> {
-        self.remarks_at(position)?.remedy
     }
 
     fn stop_writing(&mut self) {
@@ -329,14 +280,14 @@ impl FrameHandler for Connection {
     }
 
     fn refused_ahead(&self, from: Side) -> u64 {
-        let only = self.channels.values().next();
-        let only = only.filter(|_| self.channels.len() == 1 && self.ending.is_none());
+        let only = self.channels.iter().next();
+        let only = only.filter(|_| self.channels.iter().len() == 1 && self.ending.is_none());
         let begun = self.sides.of(from).partial.as_ref();
-        only.map_or(0, |channel| channel.refused_left(from))
+        only.map_or(0, |(_, state)| state.refused_left(from))
             .saturating_sub(begun.map_or(0, |it| it.header.size.into()))
     }
 
-    fn hang_up(&mut self) {
+    fn drain(&mut self) {
         self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down");
     }
 
@@ -366,10 +317,7 @@ impl FrameHandler for Connection {
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
         let mut next = self.streak.next_tick(&self.guard, now);
-        if !self.uncommitted.is_empty() {
-            next = earliest(next, self.next_blocked_tick(now));
-        }
-        if !self.waiting.is_empty() || self.pending_close.is_some() {
+        if self.channels.has_waits() || self.pending_close.is_some() {
             next = earliest(next, self.next_wait_tick(now));
         }
         next
@@ -377,7 +325,6 @@ impl FrameHandler for Connection {
 
     fn tick(&mut self, now: Instant) {
         self.streak.tick(now);
-        self.close_blocked(now);
         self.end_waits(now);
     }
 }

@@ -9,13 +9,13 @@ use parsers::amqp091::{
 };
 
 use super::Halt;
-use super::channel::{ChannelMode, CloseState, Content, Fate};
+use super::channel::{CloseState, Content, Fate};
 use super::connection::Connection;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::{ContentMethod, IncomingContent, body_size, counted_size, look_ahead};
 use super::returned::marked_size;
-use crate::contract::notice::Remedy;
+use crate::contract::Remedy;
 use crate::contract::{Direction, Meter, Recorder, Side, VerdictKind};
 use crate::guard::{Excess, observe_control};
 use crate::policy::Verdict;
@@ -43,12 +43,12 @@ impl Connection {
         };
         let follows_jobs = from == Side::Broker && self.follows_consumers();
         let (Some(limits), Some(state)) =
-            (self.guard.limits(), self.channels.get_mut(&common.channel))
+            (self.guard.limits(), self.channels.get_mut(common.channel))
         else {
             return false;
         };
-        let is_free = state.close_state == CloseState::Open
-            && matches!(state.contents.of(from), Content::None);
+        let is_free =
+            state.close_state.is_open() && matches!(state.contents.of(from), Content::None);
         let control = common.method_len.max(common.header_len);
         if !is_free || control > self.guard.ceiling() {
             return false;
@@ -63,13 +63,8 @@ impl Connection {
         {
             return false;
         }
-        if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
-            confirms.forward();
+        if state.record_forwarded(&method, follows_jobs) {
             self.streak.forwarded(&self.guard);
-        }
-        state.record_in_transaction(&method);
-        if follows_jobs {
-            state.record_delivery(&method);
         }
         recorder.message(direction, VerdictKind::Allowed, size);
         recorder.allowed(limits, direction, size, || {
@@ -136,7 +131,7 @@ impl Connection {
     /// Records what happens to a content. Returns whether it is forwarded.
     fn set_fate(&mut self, from: Side, channel: Channel, fate: Fate) -> bool {
         let passes = matches!(fate, Fate::Passes { .. });
-        if let Some(state) = self.channels.get_mut(&channel) {
+        if let Some(state) = self.channels.get_mut(channel) {
             *state.contents.of_mut(from) = match state.discards(from) {
                 true => Content::None,
                 false => Content::Header(fate),
@@ -155,7 +150,7 @@ impl Connection {
         len: usize,
     ) -> Result<usize, Halt> {
         let passes = !self.guard.may_refuse(from);
-        if let Some(state) = self.channels.get_mut(&channel) {
+        if let Some(state) = self.channels.get_mut(channel) {
             let frame = input.get(..len).unwrap_or_default().to_vec();
             *state.contents.of_mut(from) = Content::Held { frame, passes };
         }
@@ -180,7 +175,7 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let channel = header.channel;
-        let state = self.channels.get(&channel).ok_or_else(unexpected)?;
+        let state = self.channels.get(channel).ok_or_else(unexpected)?;
         let held = match state.contents.of(from) {
             Content::Held { frame, passes } => Some((frame.clone(), *passes)),
             Content::Header(_) => None,
@@ -216,7 +211,7 @@ impl Connection {
         self.guard.check_control(from, len, limit)?;
         // Check the frame before any state changes, because it may be read again.
         header.whole(input)?;
-        let state = self.channels.get_mut(&channel).ok_or_else(unexpected)?;
+        let state = self.channels.get_mut(channel).ok_or_else(unexpected)?;
         let due = state.contents.of_mut(from);
         // Without a fate, the channel is closed because of this content.
         if let Content::Header(fate) = std::mem::take(due) {
@@ -264,7 +259,7 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let due = self.channels.get(&header.channel);
+        let due = self.channels.get(header.channel);
         match due.map(|state| state.contents.of(from)) {
             Some(&Content::Body(_, left)) if u64::from(header.size) > left => {
                 let size = header.size;
@@ -282,7 +277,7 @@ impl Connection {
     /// Called after the last byte of a frame.
     pub(super) fn frame_ended(&mut self, from: Side, header: &FrameHeader) -> Result<(), Halt> {
         let channel = header.channel;
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
         let Content::Body(_, left) = state.contents.of_mut(from) else {
@@ -295,7 +290,7 @@ impl Connection {
             return Ok(());
         }
         let content = std::mem::take(state.contents.of_mut(from));
-        let is_open = state.close_state == CloseState::Open;
+        let is_open = state.close_state.is_open();
         // After a refusal, the client does not know about the close yet, and still waits for answers.
         let is_awaited = is_open || matches!(state.close_state, CloseState::Refused(_));
         self.send_parked(from.other(), channel);
@@ -330,7 +325,7 @@ impl Connection {
             return self.refuse(incoming, &excess, Some(Remedy::StopResending), recorder);
         }
         let (Some(limits), Some(state)) =
-            (self.guard.limits(), self.channels.get(&incoming.channel))
+            (self.guard.limits(), self.channels.get(incoming.channel))
         else {
             return Err(unexpected());
         };
@@ -361,8 +356,7 @@ impl Connection {
                 if excess.is_denied() {
                     return self.refuse(incoming, &excess, remedy, recorder);
                 }
-                let refusal = self.report(incoming, &excess, remedy, recorder);
-                recorder.over_limit(self.guard.limits(), size, refusal);
+                self.report(incoming, &excess, remedy, recorder);
             }
             None => {
                 recorder.allowed(limits, direction, size, || {
@@ -372,14 +366,9 @@ impl Connection {
             }
         }
         let follows_consumers = self.follows_consumers();
-        if let Some(state) = self.channels.get_mut(&incoming.channel) {
-            if let (Side::Client, ChannelMode::Confirm(confirms)) = (from, &mut state.mode) {
-                confirms.forward();
+        if let Some(state) = self.channels.get_mut(incoming.channel) {
+            if state.record_forwarded(&method, follows_consumers) {
                 self.streak.forwarded(&self.guard);
-            }
-            state.record_in_transaction(&method);
-            if follows_consumers {
-                state.record_delivery(&method);
             }
             if matches!(method, ContentMethod::GetOk(_)) {
                 state.consumers.get_answered();

@@ -2,8 +2,9 @@
 
 use parsers::amqp091::Malformed;
 
+use super::channels::Channels;
 use super::connection::{Connection, Layer};
-use super::refuse::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
+use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side};
 use crate::guard::Breach;
 use crate::walk::FrameHandler;
@@ -101,8 +102,7 @@ impl Connection {
             for side in SIDES {
                 self.refused_contents(side);
             }
-            self.channels.clear();
-            self.kept = 0;
+            self.channels = Channels::default();
         }
     }
 

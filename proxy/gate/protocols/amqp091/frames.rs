@@ -106,7 +106,7 @@ impl Connection {
             return self.pass(from, header, input);
         }
         let is_closing = from == Side::Client && self.sides.client.layer == Layer::Closing;
-        let channel = self.channels.get(&header.channel);
+        let channel = self.channels.get(header.channel);
         if is_closing || channel.is_some_and(|channel| channel.discards(from)) {
             return self.discard(from, header, input);
         }
@@ -161,7 +161,7 @@ impl Connection {
         self.guard.check_control(from, len, limit)?;
         let passing = self.pass(from, header, input)?;
         observe_control(from, len, limit, recorder);
-        if let Some(state) = self.channels.get_mut(&header.channel) {
+        if let Some(state) = self.channels.get_mut(header.channel) {
             state.consumers.request();
         }
         // The rest of the handshake cannot be followed without this method.

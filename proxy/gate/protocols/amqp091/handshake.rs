@@ -8,9 +8,10 @@ use super::Halt;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::incoming::ContentMethod;
-use super::refuse::REPLY_SUCCESS;
+use super::texts::REPLY_SUCCESS;
 use crate::contract::{LoginRefusal, Meter, Side};
-use crate::guard::{Login, cut};
+use crate::guard::Login;
+use crate::text::cut;
 use crate::walk::{FrameHandler, arrived};
 
 impl Connection {

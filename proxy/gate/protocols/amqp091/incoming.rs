@@ -6,7 +6,7 @@ use parsers::amqp091::{
 };
 
 use super::Halt;
-use super::consumers::Consumers;
+use super::channel::Consumers;
 use crate::contract::{Limits, Side};
 use crate::guard::Guard;
 use crate::policy::{Limit, Verdict};

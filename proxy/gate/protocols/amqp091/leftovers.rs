@@ -29,7 +29,7 @@ impl Connection {
         self.sides.of_mut(from).refused.get_or_insert_with(|| {
             let dropping = channels.iter().filter(|(_, it)| it.drops_content(from));
             Box::new(RefusedContents {
-                channels: dropping.map(|(channel, _)| *channel).collect(),
+                channels: dropping.map(|(channel, _)| channel).collect(),
                 is_method_next: false,
             })
         })

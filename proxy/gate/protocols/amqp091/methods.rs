@@ -4,10 +4,9 @@ use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method, encode
 use parsers::internal::{BASIC_QOS, basic_qos};
 
 use super::Halt;
-use super::channel::{ChannelMode, CloseState, Content};
-use super::confirms::Confirms;
+use super::channel::{ChannelMode, Confirms, Content, DroppedGet};
+use super::channels::Channels;
 use super::connection::{Connection, Layer};
-use super::consumers::DroppedGet;
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
@@ -30,7 +29,7 @@ impl Connection {
             return Err(unexpected());
         }
         let content = ContentMethod::of(method);
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return match (from, method, content) {
                 (Side::Client, M::ChannelOpen, _) => self.channel_open(channel).map(|()| len),
                 (_, _, Some(it)) if it.sender() == from => {
@@ -47,7 +46,7 @@ impl Connection {
             return Err(unexpected());
         }
         if let Some(content) = content {
-            if from == Side::Client && state.parked.client.len() > MAX_TO_SEND {
+            if from == Side::Client && state.outbox.len(Side::Client) > MAX_TO_SEND {
                 return Err(Halt::Wait);
             }
             return self.content_method(from, header, content, input, recorder);
@@ -57,8 +56,8 @@ impl Connection {
             state.consumers.request();
         }
         if from == Side::Client {
-            if let (M::BasicAck(ack), Some(held)) = (method, &state.held_nack)
-                && held.is_overtaken_by(*ack, &state.jobs)
+            if let M::BasicAck(ack) = method
+                && state.nack_wait.is_overtaken_by(*ack, &state.jobs)
             {
                 self.keep_job(channel);
                 return Err(Halt::drop(len));
@@ -75,7 +74,7 @@ impl Connection {
             (_, M::ChannelClose(_), _) => return self.channel_close(from, channel, len),
             (_, M::ChannelCloseOk, _) => return self.channel_close_ok(from, channel, len),
             (Side::Broker, M::ChannelOpenOk | M::ConfirmSelectOk, _) => {
-                state.awaited = state.awaited.saturating_sub(1);
+                state.outbox.answered();
                 self.send_parked(Side::Client, channel);
             }
             // A second confirm.select changes nothing, and in a transaction the broker refuses it.
@@ -83,7 +82,9 @@ impl Connection {
                 if matches!(mode, Mode::Plain) {
                     *mode = Mode::Confirm(Confirms::default());
                 }
-                state.awaited = state.awaited.saturating_add(u32::from(!no_wait));
+                if !no_wait {
+                    state.outbox.expect_answer();
+                }
             }
             (Side::Broker, M::BasicAck(ack) | M::BasicNack(ack), Mode::Confirm(_)) => {
                 self.confirm(channel, *ack, input.get(..len).unwrap_or_default())?;
@@ -107,17 +108,18 @@ impl Connection {
 
     /// Reads an ack or a nack of the broker, and replaces its frame if the client needs other numbers.
     fn confirm(&mut self, channel: Channel, ack: Ack, frame: &[u8]) -> Result<(), Halt> {
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let weight = self.channels.weight();
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
             return Ok(());
         };
         // Confirms out of order must not end the connection, nor the watch over its jobs.
-        if self.kept >= Self::MOST_KEPT / 4 {
+        if weight >= Channels::MAX_WEIGHT / 4 {
             confirms.forget_gaps();
         }
-        let held = state.held_nack.as_ref().map(|held| held.number());
+        let held = state.nack_wait.held();
         let cannot_split =
             |held| confirms.published() - held > MAX_PAST_HELD_NACK || !confirms.are_exact();
         if ack.multiple && held.is_some_and(cannot_split) {
@@ -135,7 +137,7 @@ impl Connection {
             stream.release(frame);
             set_last_confirm(&mut stream.to_send, frame.len(), last);
         }
-        if state.close_awaits_confirms && !state.has_unconfirmed() {
+        if state.confirm_wait.is_waiting() && !state.has_unconfirmed() {
             self.release_close(channel);
         }
         self.weigh(channel)?;
@@ -150,7 +152,7 @@ impl Connection {
     /// undoes it.
     pub(super) fn settle(&mut self, channel: Channel, settles: &[u8]) {
         self.send(Side::Broker, channel, settles);
-        let state = self.channels.get_mut(&channel);
+        let state = self.channels.get_mut(channel);
         if let Some(ChannelMode::Tx(transaction)) = state.map(|state| &mut state.mode) {
             transaction.keep(settles);
         }
@@ -159,14 +161,14 @@ impl Connection {
     /// Repeats a basic.get after its answer was dropped, unless this closed the channel. If the new
     /// answer would arrive out of order, the client is sent get-empty instead.
     pub(super) fn repeat_get(&mut self, channel: Channel, dropped_get: &DroppedGet) {
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return;
         };
         let mut frame = Vec::new();
         if !state.consumers.can_repeat_get(dropped_get) {
             encode::basic_get_empty(&mut frame, channel);
             self.send(Side::Client, channel, &frame);
-        } else if state.close_state == CloseState::Open {
+        } else if state.close_state.is_open() {
             state.consumers.get(&dropped_get.get());
             encode::basic_get(&mut frame, channel, &dropped_get.get());
             self.send(Side::Broker, channel, &frame);
@@ -187,16 +189,16 @@ impl Connection {
 
     /// Records which deliveries are acknowledged.
     fn consumes(&mut self, from: Side, channel: Channel, method: &Method<'_>) -> Result<(), Halt> {
-        if self.watches_jobs && self.kept >= Self::MOST_KEPT / 2 {
+        if self.watches_jobs && self.channels.weight() >= Channels::MAX_WEIGHT / 2 {
             self.watches_jobs = false;
         }
         if !self.follows_consumers() {
             return Ok(());
         }
         // Queue names and prefetches are kept only below half the ceiling, so that they never end a connection.
-        let has_room = self.kept < Self::MOST_KEPT / 2;
+        let has_room = self.channels.weight() < Channels::MAX_WEIGHT / 2;
         let keeps_queue = self.needs_queues() && has_room;
-        let Some(state) = self.channels.get_mut(&channel) else {
+        let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
         let consumers = &mut state.consumers;

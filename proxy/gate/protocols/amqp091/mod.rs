@@ -3,29 +3,28 @@
 //! The content header contains the size of the body, so only the method before it waits for a verdict.
 //! This module keeps track of connections, channels, contents, confirms and consumers. The broker
 //! handles exchanges, queues, bindings and properties, and the policy holds the limits.
+//!
+//! `frames` reads each frame and passes it to `handshake`, `methods` or `content`. `content` judges a message, and
+//! `oversize` refuses it. The state that they change is in `channel`, which knows nothing of the connection.
 
 mod channel;
+mod channels;
 mod closing;
-mod confirms;
 mod connection;
-mod consumers;
 mod content;
 mod ending;
 mod frames;
 mod handshake;
-mod held_nack;
 mod incoming;
 mod leftovers;
 mod methods;
 mod oversize;
 mod paced;
-mod prefetch;
-mod refuse;
 mod returned;
 mod streak;
 #[cfg(test)]
 mod tests;
-mod transaction;
+mod texts;
 mod waits;
 
 pub use crate::settings::repeats::Repeats;
@@ -36,7 +35,7 @@ use parsers::Parsed;
 use parsers::amqp091::{Malformed, protocol_header};
 
 use super::{Opening, Recognition};
-use crate::contract::Gate;
+use crate::contract::{Front, Gate};
 use crate::walk;
 
 /// Whether a client's first bytes are a protocol header of AMQP 0-9-1, 0-9, 0-8 or an unknown version.
@@ -60,5 +59,5 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Front::boxed(walk::Walker(connection::Connection::new(opening)))
 }

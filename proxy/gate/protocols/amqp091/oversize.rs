@@ -1,31 +1,20 @@
 //! Refuses messages over their limit.
 
-use parsers::amqp091::{Channel, MethodId, Reject, encode, headers};
+use parsers::amqp091::{Channel, MethodId, Reject, encode};
 
 use super::Halt;
-use super::channel::{ChannelMode, ChannelState, CloseState, Fate, Refused, Replies};
+use super::channel::{ChannelMode, ChannelState, Fate, Nack, Refused, RefusedDelivery, Replies};
 use super::connection::Connection;
-use super::held_nack::Nack;
 use super::incoming::{ContentMethod, IncomingContent};
-use super::refuse::{CloseReason, NOT_ALLOWED, single, text};
 use super::returned::{Returned, marked_size};
-use super::transaction::RefusedDelivery;
-use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::notice::Remedy;
-use crate::contract::{Meter, Recorder, Refusal, Side};
-use crate::guard::{Circumstances, Excess, NackHandling};
+use super::texts::{CloseReason, NOT_ALLOWED, single, text};
+use crate::contract::{Hints, MissedAnswer, Recorder, Remedy, Side};
+use crate::guard::{Circumstances, Excess};
 use crate::policy::{Action, OnOversize};
+use crate::quirks::libraries::NackHandling;
+use crate::quirks::rabbitmq;
 use crate::settings::repeats::{Attempt, PublisherKey};
 use crate::walk::MAX_TO_SEND;
-
-/// What the log adds to a refusal.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Remarks {
-    /// The position of the refusal in the current meter.
-    pub(super) position: usize,
-    pub(super) missed: Option<MissedAnswer>,
-    pub(super) remedy: Option<Remedy>,
-}
 
 impl Connection {
     /// The excess of the message that an empty publish stands for, if sizegate has returned it.
@@ -39,7 +28,7 @@ impl Connection {
         let (true, Some(limits), Some(state)) = (
             is_read,
             self.guard.limits(),
-            self.channels.get(&incoming.channel),
+            self.channels.get(incoming.channel),
         ) else {
             return Ok(None);
         };
@@ -73,8 +62,7 @@ impl Connection {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
-        let refusal = self.report(incoming, excess, remedy, recorder);
-        recorder.over_limit(self.guard.limits(), incoming.size, refusal);
+        self.report(incoming, excess, remedy, recorder);
         let text = text(excess.size, &excess.limit);
         let close_text = || format!("PRECONDITION_FAILED - {text}");
         let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
@@ -121,15 +109,14 @@ impl Connection {
             (Action::Reject, ContentMethod::Deliver(deliver)) => {
                 // Headers that are too long to be read may be those of a stream.
                 let is_unread = incoming.header.size as usize > self.guard.ceiling();
-                let headers = headers(properties);
-                let is_of_stream = is_unread || headers.is_some_and(|it| it.has(STREAM_OFFSET));
+                let is_of_stream = is_unread || rabbitmq::is_from_stream(properties);
                 // RabbitMQ 3 closes the connection after a reject from a stream, which keeps its messages anyway.
                 if is_of_stream {
                     encode::basic_ack(&mut replies.settles, channel, &single(deliver.delivery_tag));
                 } else {
                     reject(&mut replies.settles, channel, deliver.delivery_tag);
                 }
-                let mode = self.channels.get(&channel).map(|state| &state.mode);
+                let mode = self.channels.get(channel).map(|state| &state.mode);
                 if matches!(mode, Some(ChannelMode::Tx(_))) {
                     replies.in_transaction = Some(RefusedDelivery {
                         consumer: deliver.consumer_tag.into(),
@@ -144,7 +131,7 @@ impl Connection {
             (Action::Reject, ContentMethod::Return) | (Action::Drop, _) => {}
         }
         if let (ContentMethod::GetOk(_), Some(state)) =
-            (incoming.method, self.channels.get_mut(&channel))
+            (incoming.method, self.channels.get_mut(channel))
         {
             replies.dropped_get = state.consumers.drop_get_ok();
         }
@@ -152,48 +139,35 @@ impl Connection {
         Ok(Fate::Dropped(Box::new(replies)))
     }
 
-    /// The next report for the meter. Also notes whether the client may miss this refusal.
+    /// Records a message over its limit, with its hints for the log.
     #[cold]
     pub(super) fn report(
-        &mut self,
+        &self,
         incoming: &IncomingContent<'_>,
         excess: &Excess,
         remedy: Option<Remedy>,
-        meter: &Meter,
-    ) -> Refusal {
-        let (action, position) = (self.action(incoming, remedy), meter.reports.len());
-        let is_rejected_publish = incoming.from == Side::Client && action == Action::Reject;
-        let state = self
-            .channels
-            .get(&incoming.channel)
-            .filter(|_| is_rejected_publish);
-        let missed = state.and_then(|state| self.how_sender_may_miss(state));
-        // Later positions are from an earlier meter.
-        let earlier = self.remarks.partition_point(|it| it.position < position);
-        self.remarks.truncate(earlier);
-        if missed.is_some() || remedy.is_some() {
-            self.remarks.push(Remarks {
-                position,
-                missed,
-                remedy,
-            });
+        recorder: &mut Recorder<'_>,
+    ) {
+        let action = self.action(incoming, remedy);
+        let mut hints = Hints {
+            remedy,
+            ..Hints::default()
+        };
+        if let (Side::Client, Action::Reject, Some(state)) =
+            (incoming.from, action, self.channels.get(incoming.channel))
+        {
+            if matches!(state.mode, ChannelMode::Plain) {
+                hints.missed_answer = Some(MissedAnswer::Returned);
+            } else {
+                let ignores_nacks =
+                    self.guard.library_quirks().nack_handling == NackHandling::Ignores;
+                hints.missed_answer = ignores_nacks.then_some(MissedAnswer::Nacked);
+                hints.is_job_at_risk = !state.jobs.is_empty() && state.only_job().is_none();
+            }
         }
-        excess.report(incoming.from, action, Some(&self.address))
-    }
-
-    /// Why the client may miss the answer to a rejected publish on this channel.
-    fn how_sender_may_miss(&self, state: &ChannelState) -> Option<MissedAnswer> {
-        if matches!(state.mode, ChannelMode::Plain) {
-            return Some(MissedAnswer::Returned);
-        }
-        let ignores_nacks = self.guard.nack_handling() == NackHandling::Ignores;
-        let may_lose_job = !state.jobs.is_empty() && state.only_job().is_none();
-        match (ignores_nacks, may_lose_job) {
-            (true, true) => Some(MissedAnswer::IgnoredBesideJob),
-            (true, false) => Some(MissedAnswer::Nacked),
-            (false, true) => Some(MissedAnswer::NackedBesideJob),
-            (false, false) => None,
-        }
+        let refusal = excess.report(incoming.from, action, Some(&self.address));
+        self.guard
+            .over_limit(incoming.size, refusal, hints, recorder);
     }
 
     /// Counts a refused publish, and returns the number for its nack. `None` if its channel has no confirms.
@@ -202,37 +176,36 @@ impl Connection {
             self.guard.settings().amqp091.note(attempt);
             self.streak = self.streak.with(attempt);
         }
-        let state = self.channels.get_mut(&incoming.channel)?;
+        let state = self.channels.get_mut(incoming.channel)?;
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
             return None;
         };
-        state.last_nacked = confirms.refuse();
-        Some(state.last_nacked)
+        Some(confirms.refuse())
     }
 
     /// The details of a refused publish on a channel with confirms. Its publisher may send it again in
     /// an endless loop.
     fn attempt(&self, incoming: &IncomingContent<'_>) -> Option<Attempt<'_>> {
-        let state = self.channels.get(&incoming.channel)?;
+        let state = self.channels.get(incoming.channel)?;
         let ChannelMode::Confirm(confirms) = &state.mode else {
             return None;
         };
         let knows = self.sides.client.stream.to_send.is_empty()
-            && state.parked.client.is_empty()
-            && state.held_nack.is_none();
+            && state.outbox.len(Side::Client) == 0
+            && state.nack_wait.held().is_none();
         Some(Attempt {
             client: PublisherKey::of(&self.guard.identity()),
             address: &self.address,
             size: incoming.size,
             now: self.streak.now(),
-            follows_nack: knows && confirms.published() == state.last_nacked,
+            follows_nack: knows && confirms.is_right_after_refusal(),
         })
     }
 
     /// The property flags and properties, if they are needed: a returned publish contains them, and a
     /// delivery from a stream has a special header.
     fn properties<'a>(&self, incoming: &IncomingContent<'a>) -> Result<&'a [u8], Halt> {
-        let state = self.channels.get(&incoming.channel);
+        let state = self.channels.get(incoming.channel);
         let is_confirmed = state.is_some_and(|state| matches!(state.mode, ChannelMode::Confirm(_)));
         let is_needed = match incoming.method {
             ContentMethod::Publish(_) => !is_confirmed,
@@ -270,7 +243,7 @@ impl Connection {
 
     /// The action on a message over its limit.
     fn action(&self, incoming: &IncomingContent<'_>, remedy: Option<Remedy>) -> Action {
-        let Some(state) = self.channels.get(&incoming.channel) else {
+        let Some(state) = self.channels.get(incoming.channel) else {
             return Action::Drop;
         };
         match self.guard.on_oversize() {
@@ -278,7 +251,7 @@ impl Connection {
             _ if self.sides.client.is_closed || self.sides.broker.is_closed => Action::Drop,
             OnOversize::Close => Action::Close,
             // The channel is closed, so no answer is possible.
-            _ if state.close_state != CloseState::Open => Action::Drop,
+            _ if !state.close_state.is_open() => Action::Drop,
             OnOversize::Detach => Action::Detach,
             _ if incoming.from == Side::Client && self.needs_close(incoming, state) => {
                 Action::Detach
@@ -309,5 +282,3 @@ fn reject(out: &mut Vec<u8>, channel: Channel, delivery_tag: u64) {
 
 /// The property flags of a content without properties.
 const NONE: &[u8] = &[0, 0];
-/// The header that RabbitMQ adds to each message of a stream.
-const STREAM_OFFSET: &[u8] = b"x-stream-offset";

@@ -4,9 +4,9 @@ use parsers::Parsed;
 use parsers::amqp091::{FrameType, frame_header};
 
 use super::connection::{Connection, Layer};
-use super::refuse::{CONNECTION_FORCED, CloseReason};
+use super::texts::{CONNECTION_FORCED, CloseReason};
 use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason};
-use crate::guard::cut;
+use crate::text::cut;
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {

@@ -7,7 +7,7 @@
 use parsers::amqp091::{Channel, ContentHeader, FrameHeader, Publish, Return, encode, headers};
 use parsers::internal::with_header;
 
-use super::refuse::CONTENT_TOO_LARGE;
+use super::texts::CONTENT_TOO_LARGE;
 
 /// A refused publish.
 #[derive(Clone, Copy, Debug)]

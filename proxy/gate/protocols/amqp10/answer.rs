@@ -1,13 +1,14 @@
 //! Chooses the outcome for a refused delivery, so that its sender does not send it again without end.
 
 use parsers::Parsed;
-use parsers::amqp10::{Performative, annotations};
+use parsers::amqp10::annotations;
 use parsers::internal::annotation_text;
 
 use super::Halt;
 use super::incoming::IncomingTransfer;
 use crate::contract::Side;
 use crate::guard::Guard;
+use crate::quirks::amqp10_brokers::{ARTEMIS_ORIGINS, BrokerKind};
 
 /// The outcome for a refused delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,56 +23,28 @@ pub(super) enum RefusalOutcome {
     Accepted,
 }
 
-/// The brokers that treat `rejected` in their own way.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum BrokerKind {
-    /// It has no mirrors, whatever a client calls its address. This is assumed until the broker's open.
-    #[default]
-    RabbitMq,
-    /// By default, its queue for dead letters is its own dead-letter address, so a message rejected there returns.
-    Artemis,
-    /// Qpid Broker-J redelivers a rejected message at once.
-    BrokerJ,
-    Other,
-}
-
-impl BrokerKind {
-    /// The broker that has sent this open.
-    pub(super) fn of(open: &Performative<'_>) -> Self {
-        match open.product().unwrap_or_default() {
-            "RabbitMQ" => Self::RabbitMq,
-            product if product.ends_with("artemis") => Self::Artemis,
-            "qpid" => Self::BrokerJ,
-            // An embedded Broker-J calls its product `unknown`.
-            _ if open.text_property("qpid.instance_name").is_some() => Self::BrokerJ,
-            _ => Self::Other,
-        }
-    }
-
+impl RefusalOutcome {
     /// The outcome for a delivery with this first frame, on a link with this address.
     #[cold]
-    pub(super) fn answer(
-        self,
+    pub(super) fn of(
         incoming: &IncomingTransfer<'_>,
         address: &str,
         guard: &Guard,
-    ) -> Result<RefusalOutcome, Halt> {
-        Ok(match (incoming.from, self) {
-            (Side::Client, _) if self.is_mirror(address) => RefusalOutcome::Accepted,
+    ) -> Result<Self, Halt> {
+        let broker = guard.broker();
+        Ok(match (incoming.from, broker) {
+            (Side::Client, _) if broker.is_mirror(address) => Self::Accepted,
             // The operator may have given the queue a way to get rid of rejected messages.
-            (Side::Broker, _) if guard.insists_on_reject() => RefusalOutcome::Rejected,
-            (Side::Broker, Self::BrokerJ) => RefusalOutcome::Undeliverable,
+            (Side::Broker, _) if guard.insists_on_reject() => Self::Rejected,
+            (Side::Broker, BrokerKind::BrokerJ) => Self::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
-            (Side::Broker, Self::Artemis) if has_returned(incoming, address, guard.ceiling())? => {
-                RefusalOutcome::Undeliverable
+            (Side::Broker, BrokerKind::Artemis)
+                if has_returned(incoming, address, guard.ceiling())? =>
+            {
+                Self::Undeliverable
             }
-            _ => RefusalOutcome::Rejected,
+            _ => Self::Rejected,
         })
-    }
-
-    /// Whether a client that sends to this address is a mirror. The name changes only its outcome, never its limit.
-    pub(super) fn is_mirror(self, address: &str) -> bool {
-        self != Self::RabbitMq && address.starts_with("$ACTIVEMQ_ARTEMIS_MIRROR")
     }
 }
 
@@ -88,8 +61,7 @@ fn has_returned(
     let payload = incoming.payload();
     match annotations(payload.get(..max_len).unwrap_or(payload)) {
         Ok(Parsed::Value(found)) => {
-            let origins =
-                ["x-opt-ORIG-ADDRESS", "x-opt-ORIG-QUEUE"].map(|key| annotation_text(&found, key));
+            let origins = ARTEMIS_ORIGINS.map(|key| annotation_text(&found, key));
             Ok(address
                 .split("::")
                 .any(|name| origins.contains(&Some(name))))

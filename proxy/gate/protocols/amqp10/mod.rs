@@ -34,7 +34,7 @@ use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 pub(super) use self::presettled::METRICS;
 use self::store::{LinkId, SessionKey};
 use super::{OnUnknown, Opening, Recognition};
-use crate::contract::Gate;
+use crate::contract::{Front, Gate};
 pub use crate::settings::amqp10::{Presettled, Settings};
 use crate::walk;
 
@@ -84,5 +84,5 @@ fn unexpected(header: &FrameHeader) -> Halt {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Front::boxed(walk::Walker(connection::Connection::new(opening)))
 }

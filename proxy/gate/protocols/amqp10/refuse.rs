@@ -12,8 +12,9 @@ use parsers::internal::undeliverable_state;
 
 use super::reports::Precision;
 use super::translate::IdRun;
-use crate::guard::{cut, size_exceeded};
+use crate::guard::size_exceeded;
 use crate::policy::Limit;
+use crate::text::cut;
 
 /// A frame that sizegate sends on a session.
 #[derive(Clone, Debug)]

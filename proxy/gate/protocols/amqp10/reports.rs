@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::store::LinkId;
-use crate::contract::{Recorder, Refusal};
+use crate::contract::{Direction, Hints, MissedAnswer, Recorder, Refusal, Remedy};
 use crate::guard::Guard;
+use crate::policy::Action;
 use crate::timer::Timer;
 
 /// The reports of one connection.
@@ -20,8 +21,6 @@ pub(super) struct Reports {
     timer: Timer,
     /// Whether they have waited long enough.
     is_due: bool,
-    /// The positions in the current meter of the reports with a lower bound, in ascending order.
-    lower_bounds: Vec<usize>,
 }
 
 /// How much is known about the size of a message.
@@ -62,14 +61,8 @@ impl Reports {
         let Some(refusal) = self.waiting.remove(&link) else {
             return;
         };
-        let position = recorder.reports.len();
-        // Later positions are from an earlier recorder.
-        self.lower_bounds
-            .truncate(self.lower_bounds.partition_point(|&at| at < position));
-        if precision == Precision::LowerBound {
-            self.lower_bounds.push(position);
-        }
-        recorder.over_limit(guard.limits(), refusal.size, refusal);
+        let hints = hints(&refusal, precision, guard);
+        guard.over_limit(refusal.size, refusal, hints, recorder);
         if self.waiting.is_empty() {
             self.timer = Timer::default();
         }
@@ -82,11 +75,6 @@ impl Reports {
         while let Some(&link) = self.waiting.keys().next() {
             self.finish(link, Precision::LowerBound, guard, recorder);
         }
-    }
-
-    /// Whether the refusal at this position in the meter has only a lower bound.
-    pub(super) fn is_lower_bound(&self, position: usize) -> bool {
-        self.lower_bounds.binary_search(&position).is_ok()
     }
 
     /// Whether [`Reports::finish_all`] is due.
@@ -102,6 +90,22 @@ impl Reports {
     pub(super) fn tick(&mut self, now: Instant) {
         self.is_due |= self.timer.is_over(now);
     }
+}
+
+fn hints(refusal: &Refusal, precision: Precision, guard: &Guard) -> Hints {
+    let mut hints = Hints {
+        is_lower_bound: precision == Precision::LowerBound,
+        ..Hints::default()
+    };
+    if refusal.direction == Direction::ToBroker {
+        let address = refusal.address.as_deref().unwrap_or_default();
+        if guard.broker().is_mirror(address) {
+            hints.remedy = Some(Remedy::ExemptMirror);
+        } else if refusal.action == Action::Drop {
+            hints.missed_answer = Some(MissedAnswer::Settled);
+        }
+    }
+    hints
 }
 
 /// How long a report waits for the end of its message.

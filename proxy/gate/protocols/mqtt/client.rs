@@ -8,6 +8,7 @@ use super::ending::NOT_AUTHORIZED;
 use crate::contract::{Limits, Side, VerdictKind};
 use crate::guard::{Breach, Guard, Login};
 use crate::policy::{ByteSize, Limit, OnOversize, Verdict};
+use crate::quirks::mosquitto;
 
 /// The contents of a CONNECT that matter for the rest of the connection.
 #[derive(Debug)]
@@ -33,10 +34,7 @@ impl Client {
             own_limit: connect
                 .maximum_packet_size
                 .map(|size| Box::new(Limit::new(ByteSize(size.into()), OWN_MAXIMUM))),
-            is_bridge: connect.will.is_some_and(|will| {
-                will.topic.starts_with(b"$SYS/broker/connection/")
-                    && will.topic.ends_with(b"/state")
-            }),
+            is_bridge: mosquitto::is_bridge(connect),
             takes_reasons: version == Version::V5 && connect.request_problem_information,
         }
     }

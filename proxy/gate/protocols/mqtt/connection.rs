@@ -4,23 +4,22 @@
 
 use std::time::Instant;
 
-use super::advertised::LongDelivery;
 use super::aliases::ReceiverAlias;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
-use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{PACKET_TOO_LARGE, PendingClose};
 use super::packets::Fault;
-use super::paho_java::PahoJava;
 use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
-use super::refuse::{Answer, Answers};
+use super::refuse::{Answer, Answers, QUOTA_EXCEEDED, SUCCESS};
 use super::{Halt, VhostSource};
-use crate::contract::notice::Notice;
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
+use crate::quirks::emqx::DeliveryRefusal;
+use crate::quirks::paho_java_3::PahoJava;
+use crate::quirks::paho_java_5::LongDelivery;
 use crate::timer::earliest;
 use crate::walk::{self, Decision, FrameHandler, Leftover};
 
@@ -290,7 +289,10 @@ impl FrameHandler for Connection {
         if to == Side::Client {
             self.write_to_client();
         } else if let (Some(acks), Some(client)) = (&mut self.broker_acks, &self.client) {
-            let code = self.delivery_refusal.reason_code();
+            let code = match self.delivery_refusal.is_error() {
+                true => QUOTA_EXCEEDED,
+                false => SUCCESS,
+            };
             acks.write(client, self.stage, code, &mut self.sides.broker);
         }
     }
@@ -313,7 +315,7 @@ impl FrameHandler for Connection {
         None
     }
 
-    fn hang_up(&mut self) {
+    fn drain(&mut self) {
         self.end(Ending::ours(Reason::Drain), None);
     }
 
@@ -348,11 +350,7 @@ impl FrameHandler for Connection {
             && matches!(ending.reason, Reason::Closed | Reason::Reset);
         if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
             let is_remembered = self.guard.stop_advertising();
-            self.guard.notify(Notice::LeftAtDelivery {
-                size: delivery.size(),
-                advertised: delivery.advertised(),
-                is_remembered,
-            });
+            self.guard.notify(delivery.notice(is_remembered));
         }
     }
 

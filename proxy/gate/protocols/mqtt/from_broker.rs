@@ -10,12 +10,12 @@ use parsers::mqtt::{
 };
 
 use super::connection::{Connection, Stage};
-use super::delivery_refusal::DeliveryRefusal;
 use super::ending::{disconnect_reason, refusal_reason};
 use super::packets::{reason_code, two_octets};
 use super::{Halt, MessageSize};
 use crate::contract::notice::Notice;
 use crate::contract::{Direction, Meter, Side};
+use crate::quirks::emqx::DeliveryRefusal;
 
 impl Connection {
     /// A packet from the broker other than PUBLISH.

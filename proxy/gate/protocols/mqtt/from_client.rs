@@ -9,10 +9,10 @@ use super::client::{Client, log_in};
 use super::connection::{Connection, Stage};
 use super::ending::disconnect_reason;
 use super::packets::{Fault, packet_id, reason_code};
-use super::paho_java::PahoJava;
-use crate::contract::{Direction, Meter, Recorder, Side};
+use crate::contract::{Direction, Hints, Meter, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
+use crate::quirks::paho_java_3::PahoJava;
 use crate::walk::arrived;
 
 impl Connection {
@@ -35,8 +35,10 @@ impl Connection {
             P::Subscribe
                 if self.answers_broker && self.client.as_ref().is_some_and(Client::is_v5) =>
             {
-                self.delivery_refusal
-                    .subscribe(header, packet, self.guard.ceiling())?;
+                arrived(
+                    self.delivery_refusal
+                        .subscribe(header, packet, self.guard.ceiling()),
+                )?;
             }
             P::Disconnect => reason = reason_code(header, packet)?,
             _ => {}
@@ -119,7 +121,8 @@ impl Connection {
             let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
                 let refusal = excess.report(Side::Client, Action::Close, Some(topic));
-                recorder.over_limit(Some(limits), size, refusal);
+                self.guard
+                    .over_limit(size, refusal, Hints::default(), recorder);
             } else {
                 let find = || (topic, limits.limit(Direction::ToBroker, topic));
                 recorder.allowed(limits, Direction::ToBroker, size, find);

@@ -4,12 +4,10 @@
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
 //! The receiver checks whether a packet is valid, and the policy holds the limits.
 
-mod advertised;
 mod aliases;
 mod broker_acks;
 mod client;
 mod connection;
-mod delivery_refusal;
 mod ending;
 mod fast_path;
 mod from_broker;
@@ -19,7 +17,6 @@ mod outstanding;
 mod paced;
 mod packet_ids;
 mod packets;
-mod paho_java;
 mod peer;
 mod pings;
 mod publish;
@@ -33,7 +30,7 @@ use parsers::mqtt::connect_start;
 use self::packets::Fault;
 use self::refuse::Answer;
 use super::{Opening, Recognition};
-use crate::contract::Gate;
+use crate::contract::{Front, Gate};
 pub use crate::settings::mqtt::{MessageSize, Settings, VhostSource};
 use crate::walk;
 
@@ -51,7 +48,7 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Front::boxed(walk::Walker(connection::Connection::new(opening)))
 }
 
 /// Why a run of packets ends before the next one.

@@ -8,15 +8,15 @@ use std::num::NonZeroU16;
 use parsers::mqtt::{FixedHeader, Publish, QoS, publish_head};
 
 use super::Halt;
-use super::advertised::LongDelivery;
 use super::aliases::ReceiverAlias;
 use super::connection::Connection;
 use super::from_broker::LONGEST_PACKET;
 use super::peer::LongProperties;
 use super::refuse::Answer;
-use crate::contract::{Ceiling, Meter, Recorder, Side, VerdictKind};
+use crate::contract::{Ceiling, Hints, Meter, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
+use crate::quirks::paho_java_5::LongDelivery;
 use crate::walk::LastFrame;
 
 /// A PUBLISH with a known topic.
@@ -99,7 +99,9 @@ impl Connection {
             let client = self.client.as_ref();
             let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
             let action = action(*on_oversize, publish.qos, takes_error);
-            recorder.over_limit(Some(limits), size, excess.report(from, action, Some(topic)));
+            let refusal = excess.report(from, action, Some(topic));
+            self.guard
+                .over_limit(size, refusal, Hints::default(), recorder);
         } else {
             let find = || (topic, limits.limit(direction, topic));
             recorder.allowed(limits, direction, size, find);

@@ -9,7 +9,7 @@ use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, LoginOutcome, Reason};
 use crate::policy::Mode;
 use crate::protocols::mqtt::VhostSource;
-use crate::protocols::testing::{Terms, TestGate};
+use crate::protocols::tests::support::{Terms, TestGate};
 
 const LOCAL: Terms = Terms::DEFAULT.local_users(&["admin", "guest"]);
 const MODES: [Terms; 3] = [LOCAL, LOCAL.limits([0, 0]), LOCAL.mode(Mode::DryRun)];

@@ -11,18 +11,20 @@
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
+mod front;
 mod logins;
 mod losses;
 mod observed;
 mod refused_ahead;
+pub(super) mod support;
 mod verified_names;
 mod words;
 
 use self::words::*;
 use super::Advertise;
-use super::testing::Terms;
 use crate::contract::{Ending, Phase, Reason, Report, Side};
 use crate::policy::{Mode, OnOversize};
+use crate::protocols::tests::support::Terms;
 
 const OBSERVING: [Terms; 2] = [
     Terms::DEFAULT.limits([0, 0]),

@@ -1,7 +1,7 @@
 //! The observer is shown a judged message once, with the rule that the gate has applied.
 
 use super::*;
-use crate::contract::{Meter, Step, VerdictKind};
+use crate::contract::{Hints, Meter, Refusal, Step, VerdictKind};
 use crate::internal::{JudgedMessage, Observer, Recorder, RuleId, SetBy};
 use crate::protocols::mqtt::MessageSize;
 
@@ -15,6 +15,8 @@ impl Observer for Shown {
             .push((message.set_by, message.verdict, message.limit.size.0));
         self.1
     }
+
+    fn over_limit(&mut self, _: Refusal, _: Hints) {}
 }
 
 /// What is shown of messages with these payloads, if the observer at first asks for all and later for `then`.
@@ -33,9 +35,7 @@ fn shown(
     for (number, &payload) in (0..).zip(payloads) {
         let input = message(protocol, from, number, payload);
         let recorder = &mut Recorder::new(&mut meter, &mut observer);
-        let step = gate
-            .gate
-            .step_observed(from, &input, recorder, &mut Vec::new());
+        let step = gate.gate.step(from, &input, recorder, &mut Vec::new());
         assert_eq!(step, Step::Forward(input.len() as u64), "{protocol}");
     }
     let is_copy = |report: &Report| matches!(report, Report::Large(_));

@@ -11,7 +11,7 @@ use crate::guard::{Breach, Grammar, Guard, Login};
 use crate::policy::{
     AddressSyntax, ByteSize, Direction, Limit, Limits, Policy, PolicySpec, limit_spec,
 };
-use crate::protocols::testing::Terms;
+use crate::protocols::tests::support::Terms;
 use crate::protocols::{Opening, Settings};
 
 fn policy() -> Policy {

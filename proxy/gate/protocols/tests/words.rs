@@ -4,7 +4,7 @@ use parsers::amqp10::{self, Channel, Open};
 use parsers::amqp091::{self, ConnectionOpen, StartOk, Table, Tune};
 
 use crate::contract::Side::{self, Broker, Client};
-use crate::protocols::testing::{Terms, TestGate};
+use crate::protocols::tests::support::{Terms, TestGate};
 
 pub(super) const ALL: [&str; 3] = ["mqtt", "amqp091", "amqp10"];
 pub(super) const AMQP: [&str; 2] = ["amqp091", "amqp10"];

@@ -20,7 +20,7 @@ mod workers;
 use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, Reason, Report, Side};
 use crate::policy::{Action, Mode, OnOversize};
-use crate::protocols::testing::{Terms, TestGate};
+use crate::protocols::tests::support::{Terms, TestGate};
 use peers::amqp091::words::*;
 
 /// A gate without any input.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::internal::Remedy;
-use crate::protocols::testing::remedies;
+use crate::protocols::tests::support::remedies;
 
 /// A content type, these headers, and a correlation id.
 fn properties(headers: &[&[u8]]) -> Vec<u8> {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::internal::{AmqpSize, Remedy};
-use crate::protocols::testing::remedies;
+use crate::protocols::tests::support::remedies;
 
 #[test]
 fn a_frame_of_the_client_over_the_control_size_closes_the_connection() {

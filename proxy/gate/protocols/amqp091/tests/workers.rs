@@ -130,11 +130,12 @@ fn one_at_a_time() -> Vec<Vec<u8>> {
     vec![qos(1, 1), worker("c")]
 }
 
-fn missed_answer(gate: &TestGate) -> Option<MissedAnswer> {
-    let [Report::Refused(refusal)] = &gate.meter.reports[..] else {
+/// The warnings of the only refusal: a missed answer, and a job at risk.
+fn warnings(gate: &TestGate) -> (Option<MissedAnswer>, bool) {
+    let [hints] = gate.hints()[..] else {
         panic!("no single refusal");
     };
-    gate.gate.missed_answer(0, refusal)
+    (hints.missed_answer, hints.is_job_at_risk)
 }
 
 #[test]
@@ -155,7 +156,7 @@ fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nac
         for acknowledgement in [ack(1, 1, false), ack(1, 0, true)] {
             let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &requests, 1);
             gate.sends_nothing();
-            assert_eq!(missed_answer(&gate), None);
+            assert_eq!(warnings(&gate), (None, false));
             gate.converts(Client, acknowledgement, refused_for_broker(101));
             gate.sends(Client, nack(1, 1, false));
             gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
@@ -186,7 +187,7 @@ fn a_channel_that_may_have_several_jobs_is_nacked_at_once_and_stays_open() {
         for product in ["RabbitMQ", "Pika Python Client Library", "any"] {
             let mut gate = after_a_refused_result(Terms::DEFAULT, product, &requests, jobs);
             gate.sends(Client, nack(1, 1, false));
-            assert_eq!(missed_answer(&gate), Some(MissedAnswer::NackedBesideJob));
+            assert_eq!(warnings(&gate), (None, true));
             gate.forwards(Client, ack(1, jobs, true));
         }
     }
@@ -197,10 +198,10 @@ fn the_hint_names_the_job_only_if_one_is_open() {
     for (product, jobs, missed) in [
         ("any", 0, None),
         ("AMQPLib", 0, Some(MissedAnswer::Nacked)),
-        ("AMQPLib", 2, Some(MissedAnswer::IgnoredBesideJob)),
+        ("AMQPLib", 2, Some(MissedAnswer::Nacked)),
     ] {
         let gate = after_a_refused_result(Terms::DEFAULT, product, &[worker("c")], jobs);
-        assert_eq!(missed_answer(&gate), missed);
+        assert_eq!(warnings(&gate), (missed, jobs > 0));
     }
 }
 

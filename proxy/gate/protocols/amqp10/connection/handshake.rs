@@ -6,13 +6,13 @@ use parsers::amqp10::{
 };
 
 use super::super::Halt;
-use super::super::answer::BrokerKind;
 use super::super::refuse::close;
 use super::super::unexpected;
 use super::{Connection, Layer};
 use crate::contract::{Ending, LoginRefusal, Meter, Reason, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
+use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::walk::{FrameHandler, arrived};
 
 /// The choices of a handshake that its later frames depend on.
@@ -166,15 +166,11 @@ impl Connection {
                 .set_library(property("product"), property("version"));
             self.guard.identify();
         } else {
-            self.shared.broker = BrokerKind::of(body);
-            if self.shared.broker == BrokerKind::RabbitMq {
-                self.guard.broker_is_rabbitmq();
-                if !self.negotiation.names_vhost {
-                    self.guard.names_mut().set_vhost(RABBITMQ_VHOST);
-                    self.guard.identify();
-                }
-            } else {
-                self.guard.broker_has_management_nodes();
+            let broker = BrokerKind::of(body);
+            self.guard.set_broker(broker);
+            if broker == BrokerKind::RabbitMq && !self.negotiation.names_vhost {
+                self.guard.names_mut().set_vhost(RABBITMQ_VHOST);
+                self.guard.identify();
             }
             self.guard.accept();
         }

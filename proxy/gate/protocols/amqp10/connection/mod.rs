@@ -16,7 +16,6 @@ use parsers::amqp10::{Channel, Malformed, encode};
 
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
-use super::answer::BrokerKind;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::refuse::normal_close;
@@ -25,11 +24,8 @@ use super::session::Session;
 use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
-use crate::contract::missed_answer::MissedAnswer;
-use crate::contract::notice::Remedy;
-use crate::contract::{Direction, Ending, Meter, PerSide, Reason, Recorder, Refusal, Side, Step};
+use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
-use crate::policy::Action;
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::timer::earliest;
@@ -57,7 +53,6 @@ pub(super) struct Connection {
 pub(super) struct Shared {
     /// A refusal that closes the connection after the end of the message.
     pending_close: Option<PendingClose>,
-    pub(super) broker: BrokerKind,
     /// The max-message-size that was last sent to the client.
     pub(super) advertised: Option<u64>,
     /// Whether the client's pre-settled deliveries are sent to the broker unsettled, and restored later.
@@ -223,16 +218,6 @@ impl FrameHandler for Connection {
         }
     }
 
-    fn remedy(&self, _: usize, refusal: &Refusal) -> Option<Remedy> {
-        let is_mirror = self.shared.broker.is_mirror(refusal.address.as_deref()?);
-        (is_mirror && refusal.direction == Direction::ToBroker).then_some(Remedy::ExemptMirror)
-    }
-
-    fn missed_answer(&self, position: usize, refusal: &Refusal) -> Option<MissedAnswer> {
-        let is_silent = (refusal.direction, refusal.action) == (Direction::ToBroker, Action::Drop);
-        (is_silent && self.remedy(position, refusal).is_none()).then_some(MissedAnswer::Settled)
-    }
-
     fn stop_writing(&mut self) {
         self.sides.client.layer = Layer::Opaque;
         self.sides.broker.layer = Layer::Opaque;
@@ -353,16 +338,12 @@ impl FrameHandler for Connection {
         self.shared.reports.finish_all(&self.guard, recorder);
     }
 
-    fn is_lower_bound(&self, position: usize) -> bool {
-        self.shared.reports.is_lower_bound(position)
-    }
-
     fn refused_ahead(&self, from: Side) -> u64 {
         let only = self.sessions.only().filter(|_| self.ending.is_none());
         only.map_or(0, |session| session.refused_ahead(from))
     }
 
-    fn hang_up(&mut self) {
+    fn drain(&mut self) {
         self.end(Ending::ours(Reason::Drain), &[]);
     }
 

@@ -12,6 +12,7 @@ use super::super::incoming::IncomingTransfer;
 use crate::contract::{Direction, Limits, Phase, Side};
 use crate::guard::Guard;
 use crate::policy::{ByteSize, Limit};
+use crate::quirks::amqp10_brokers::BrokerKind;
 
 /// The limit of the messages of a link.
 #[derive(Clone, Debug)]
@@ -59,7 +60,9 @@ impl LinkLimit {
             || arrived(message_to(&head.payload, head.len, ceiling)).map(Option::unwrap_or_default);
         let limit = match self {
             Self::One(limit) => limit,
-            Self::BySubject(link) if link.starts_with(EXCHANGE) || guard.may_face_rabbitmq() => {
+            Self::BySubject(link)
+                if link.starts_with(EXCHANGE) || guard.broker() == BrokerKind::RabbitMq =>
+            {
                 let key = arrived(routing_key(&head.payload, head.len, ceiling))?;
                 let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
                 let parts = [start.unwrap_or(QUEUE), "/", key.unwrap_or_default()];

@@ -12,7 +12,7 @@ use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
 use crate::contract::{Limits, PerSide, Side};
-use crate::guard::cut;
+use crate::text::cut;
 
 /// A link that at least one side has attached.
 #[derive(Debug)]

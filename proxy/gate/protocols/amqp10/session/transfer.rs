@@ -4,6 +4,7 @@
 
 use parsers::amqp10::{Fault, Malformed, WholeDelivery};
 
+use super::super::answer::RefusalOutcome;
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
@@ -149,7 +150,7 @@ impl Session {
             Request::Forward => {}
             Request::Detach(cause) => return Ok(Some(self.refuse_link(key, incoming, &cause, cx))),
             Request::RollBack(edit, cause) => {
-                let cause = if cx.guard.doubts_rollbacks() {
+                let cause = if cx.guard.library_quirks().doubts_rollbacks {
                     cause
                 } else {
                     cause.rollback()
@@ -182,7 +183,7 @@ impl Session {
             let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
             if refuses && delivery.may_exceed(incoming) {
                 let address = link.address().unwrap_or_default();
-                delivery.set_answer(cx.shared.broker.answer(incoming, address, guard)?);
+                delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
             }
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
                 delivery.set_change(change(incoming, link, &delivery, guard.ceiling())?);

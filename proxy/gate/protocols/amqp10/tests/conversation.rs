@@ -2,7 +2,7 @@
 
 use super::SIDES;
 use crate::contract::Side;
-use crate::contract::harness::Harness;
+use crate::protocols::tests::support::Harness;
 use peers::amqp10::frames::{spelt_out, units};
 use peers::amqp10::{Peer, PeerTerms};
 

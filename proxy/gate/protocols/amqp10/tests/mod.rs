@@ -11,9 +11,9 @@ use std::sync::Arc;
 use super::presettled::{DROPPED, PresettledOutcome, RESTORED, UNSETTLED};
 use super::{METRICS, Presettled};
 use crate::contract::Side;
-use crate::contract::harness::Harness;
 use crate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
-use crate::protocols::testing::with_chosen_actions;
+use crate::protocols::tests::support::Harness;
+use crate::protocols::tests::support::with_chosen_actions;
 use crate::protocols::{Advertise, OnUnknown, Opening, Settings};
 
 /// Pre-settled deliveries that were sent to the broker unsettled and have no outcome.

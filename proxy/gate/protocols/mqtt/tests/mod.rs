@@ -18,7 +18,7 @@ use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, Reason, Report, Side};
 use crate::policy::{Action, Mode, OnOversize};
 use crate::protocols::Advertise;
-use crate::protocols::testing::{Terms, TestGate};
+use crate::protocols::tests::support::{Terms, TestGate};
 
 /// The protocol levels of MQTT 5.0, 3.1.1 and 3.1.
 const V5: u8 = 5;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::internal::{Notice, Remedy};
 use crate::policy::Action;
-use crate::protocols::testing::remedies;
+use crate::protocols::tests::support::remedies;
 
 const ARTEMIS: (&str, &str) = ("product", "apache-activemq-artemis");
 const RABBITMQ: (&str, &str) = ("product", "RabbitMQ");

@@ -163,7 +163,7 @@ fn a_drain_closes_the_connection_with_the_broker_between_two_frames() {
     let message = message(0, 100);
     let (front, rest) = message.split_at(50);
     raw.passes(Side::Client, front);
-    raw.gate.gate.hang_up();
+    raw.gate.gate.drain();
     raw.gate.run_steps();
     assert_eq!(raw.received(Side::Broker), NOTHING);
     raw.becomes(Side::Client, rest, &[rest, &close()].concat());

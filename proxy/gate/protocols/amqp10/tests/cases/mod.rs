@@ -20,10 +20,10 @@ use parsers::amqp10::{
 
 use super::schedule::{assert_refusal, assert_texts};
 use super::{LIMIT, SIDES, Terms, outcomes, restored_count, unsettled_count};
-use crate::contract::harness::Harness;
 use crate::contract::{Report, Side};
 use crate::policy::OnOversize;
 use crate::protocols::amqp10::Presettled;
+use crate::protocols::tests::support::Harness;
 use peers::amqp10::frames::{Fate, frame, line, units};
 use words::*;
 

@@ -96,12 +96,12 @@ fn an_unfinished_message_is_reported_once_with_a_lower_bound() {
             if waits {
                 raw.gate.tick();
             } else {
-                raw.gate.gate.finish(&mut raw.gate.meter);
+                raw.gate.finish();
             }
             raw.sends(Side::Client, &transfer(next(), 10));
             assert_eq!(raw.refused(), [101]);
             assert_eq!(raw.gate.meter.messages[0], [0, 1, 0]);
-            assert!(raw.gate.gate.is_lower_bound(0));
+            assert!(raw.gate.hints()[0].is_lower_bound);
         }
     }
 }
@@ -115,7 +115,7 @@ fn a_refusal_has_the_size_of_all_data_sections() {
         raw.sends(Side::Client, &carries(more(next()), &section[50..]));
         raw.sends(Side::Client, &carries(next(), &data(50)));
         assert_eq!(raw.refused(), [160]);
-        assert!(!raw.gate.gate.is_lower_bound(0));
+        assert!(!raw.gate.hints()[0].is_lower_bound);
     }
 }
 

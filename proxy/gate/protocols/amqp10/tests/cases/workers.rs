@@ -129,8 +129,8 @@ fn closing_one_receiver_leaves_the_jobs_of_another() {
 
 #[test]
 fn a_rule_that_chooses_reject_keeps_a_workers_session() {
-    let terms =
-        crate::protocols::testing::Terms::DEFAULT.actions(&[("client:*", OnOversize::Reject)]);
+    let terms = crate::protocols::tests::support::Terms::DEFAULT
+        .actions(&[("client:*", OnOversize::Reject)]);
     let gate = Harness::new(crate::protocols::amqp10::open(&crate::protocols::Opening {
         settings: &terms.settings(),
         peer: [127, 0, 0, 1].into(),

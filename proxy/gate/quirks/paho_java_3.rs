@@ -14,7 +14,7 @@ use parsers::mqtt::{Connect, Version};
 
 /// The pings of one such client.
 #[derive(Debug, Default)]
-pub(super) struct PahoJava {
+pub(crate) struct PahoJava {
     /// When it was last sent anything.
     silent_since: Option<Instant>,
     /// Whether it may have sent a PINGREQ that has no answer.
@@ -25,7 +25,7 @@ pub(super) struct PahoJava {
 
 impl PahoJava {
     /// Whether a client seems to be this library. Paho Java 5 ignores a needless PINGRESP.
-    pub(super) fn has_sent(version: Version, connect: &Connect<'_>, has_paused: bool) -> bool {
+    pub(crate) fn has_sent(version: Version, connect: &Connect<'_>, has_paused: bool) -> bool {
         let id = connect.client_id;
         let is_generated = id
             .strip_prefix(b"paho")
@@ -35,30 +35,30 @@ impl PahoJava {
     }
 
     /// Records that its PINGREQ may be among bytes that are not read.
-    pub(super) fn may_be_unread(&mut self) {
+    pub(crate) fn may_be_unread(&mut self) {
         self.is_owed = true;
     }
 
     /// Records its PINGREQ. Returns whether it has had the answer already.
-    pub(super) fn requested(&mut self) -> bool {
+    pub(crate) fn requested(&mut self) -> bool {
         // If that answer was for another ping after all, the silence that follows leads to a further one.
         self.is_owed = std::mem::take(&mut self.is_answered_ahead);
         self.is_owed
     }
 
     /// Records that it was sent bytes.
-    pub(super) fn sent(&mut self, now: Instant) {
+    pub(crate) fn sent(&mut self, now: Instant) {
         self.silent_since = Some(now);
     }
 
     /// When it is to be sent a PINGRESP.
-    pub(super) fn next_tick(&self, keep_alive: Duration) -> Option<Instant> {
+    pub(crate) fn next_tick(&self, keep_alive: Duration) -> Option<Instant> {
         let since = self.silent_since.filter(|_| self.is_owed)?;
         Some(since + keep_alive * 39 / 20)
     }
 
     /// Whether a PINGRESP is due. If so, it counts as sent.
-    pub(super) fn take_due(&mut self, keep_alive: Duration, now: Instant) -> bool {
+    pub(crate) fn take_due(&mut self, keep_alive: Duration, now: Instant) -> bool {
         let is_due = self.next_tick(keep_alive).is_some_and(|due| due <= now);
         if is_due {
             (self.is_owed, self.is_answered_ahead) = (false, true);

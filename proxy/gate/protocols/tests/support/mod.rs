@@ -1,51 +1,53 @@
 //! A gate for tests that write down the input and the expected output.
 
+mod harness;
+
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use super::mqtt::{self, MessageSize, VhostSource};
-use super::{Advertise, Opening, PROTOCOLS, Settings};
-use crate::contract::harness::Harness;
-use crate::contract::{Ending, Report, Side};
+pub(crate) use self::harness::Harness;
+use crate::contract::{Ending, Gate, Hints, Meter, Recorder, RelayGate, Report, Side, Step};
 use crate::internal::{AmqpSize, ClientRule, Remedy, with_actions, with_amqp_size};
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
 };
+use crate::protocols::mqtt::{self, MessageSize, VhostSource};
+use crate::protocols::{Advertise, Opening, PROTOCOLS, Settings};
 
 /// The settings of a gate, and the names of its client from TLS.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terms {
+pub(crate) struct Terms {
     /// `--max-message-size` and `--max-receive-size`.
-    pub(super) limits: [u64; 2],
+    pub(crate) limits: [u64; 2],
     /// The values of `--limit`, `--receive-limit` and `--group`.
-    pub(super) rules: &'static [&'static str],
-    pub(super) receive_rules: &'static [&'static str],
-    pub(super) groups: &'static [&'static str],
-    pub(super) on_oversize: OnOversize,
+    pub(crate) rules: &'static [&'static str],
+    pub(crate) receive_rules: &'static [&'static str],
+    pub(crate) groups: &'static [&'static str],
+    pub(crate) on_oversize: OnOversize,
     /// The values of `--on-oversize-for`.
-    pub(super) actions: &'static [(&'static str, OnOversize)],
-    pub(super) mode: Mode,
-    pub(super) max_control_size: u64,
+    pub(crate) actions: &'static [(&'static str, OnOversize)],
+    pub(crate) mode: Mode,
+    pub(crate) max_control_size: u64,
     /// Whether that size is the one of `--max-control-size auto`.
-    pub(super) is_control_auto: bool,
-    pub(super) advertise: Advertise,
-    pub(super) unadvertised: &'static [&'static str],
-    pub(super) message_size: MessageSize,
-    pub(super) amqp_size: AmqpSize,
-    pub(super) vhost: VhostSource,
-    pub(super) server_name: Option<&'static str>,
-    pub(super) subject: Option<&'static str>,
-    pub(super) peer: &'static str,
-    pub(super) local_users: &'static [&'static str],
+    pub(crate) is_control_auto: bool,
+    pub(crate) advertise: Advertise,
+    pub(crate) unadvertised: &'static [&'static str],
+    pub(crate) message_size: MessageSize,
+    pub(crate) amqp_size: AmqpSize,
+    pub(crate) vhost: VhostSource,
+    pub(crate) server_name: Option<&'static str>,
+    pub(crate) subject: Option<&'static str>,
+    pub(crate) peer: &'static str,
+    pub(crate) local_users: &'static [&'static str],
     /// Whether [`TestGate::replace_settings`] will be called.
-    pub(super) may_change: bool,
+    pub(crate) may_change: bool,
 }
 
 /// Writes a method for each field that returns the terms with another value.
 macro_rules! setters {
     ($($field:ident: $type:ty,)*) => {
-        $(pub(super) const fn $field(mut self, $field: $type) -> Self {
+        $(pub(crate) const fn $field(mut self, $field: $type) -> Self {
             self.$field = $field;
             self
         })*
@@ -74,7 +76,7 @@ impl Terms {
     }
 
     /// A limit of 100 bytes in both directions.
-    pub(super) const DEFAULT: Self = Self {
+    pub(crate) const DEFAULT: Self = Self {
         limits: [100, 100],
         rules: &[],
         receive_rules: &[],
@@ -96,7 +98,7 @@ impl Terms {
         may_change: false,
     };
 
-    pub(super) fn settings(&self) -> Arc<Settings> {
+    pub(crate) fn settings(&self) -> Arc<Settings> {
         let [send, receive] = self.limits.map(ByteSize);
         let rules = |flag, texts: &[&str]| {
             let rules = texts
@@ -143,30 +145,37 @@ impl Terms {
     }
 
     /// A gate for the protocol with this name. Nothing has been sent yet.
-    pub(super) fn open(&self, protocol: &str) -> TestGate {
+    pub(crate) fn open(&self, protocol: &str) -> TestGate {
         self.open_with(protocol, &self.settings())
     }
 
     /// The same with settings that other gates use too.
-    pub(super) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
+    pub(crate) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
+        TestGate(
+            Harness::new(self.front(protocol, settings)),
+            Arc::clone(settings),
+        )
+    }
+
+    /// The gate as other programs get it.
+    pub(crate) fn front(&self, protocol: &str, settings: &Arc<Settings>) -> Box<dyn Gate> {
         let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
-        let gate = (protocol.expect("a protocol").open)(&Opening {
+        (protocol.expect("a protocol").open)(&Opening {
             settings,
             peer: self.peer.parse().expect("an address"),
             server_name: self.server_name,
             subject: self.subject,
-        });
-        TestGate(Harness::new(gate), Arc::clone(settings))
+        })
     }
 }
 
 /// Compares the output of a gate with the expected output.
-pub(super) struct TestGate(Harness, Arc<Settings>);
+pub(crate) struct TestGate(Harness, Arc<Settings>);
 
 impl TestGate {
     /// Checks the output to a side since the last check.
     #[track_caller]
-    pub(super) fn sends(&mut self, to: Side, expected: impl AsRef<[u8]>) {
+    pub(crate) fn sends(&mut self, to: Side, expected: impl AsRef<[u8]>) {
         let (sent, expected) = (self.sent_to(to), expected.as_ref());
         assert!(
             sent == expected,
@@ -179,45 +188,45 @@ impl TestGate {
 
     /// Checks that there is no output to either side.
     #[track_caller]
-    pub(super) fn sends_nothing(&mut self) {
+    pub(crate) fn sends_nothing(&mut self) {
         self.sends(Side::Client, b"");
         self.sends(Side::Broker, b"");
     }
 
     /// Checks the output to the other side for this input.
     #[track_caller]
-    pub(super) fn converts(&mut self, from: Side, input: impl AsRef<[u8]>, into: impl AsRef<[u8]>) {
+    pub(crate) fn converts(&mut self, from: Side, input: impl AsRef<[u8]>, into: impl AsRef<[u8]>) {
         self.feed(from, input.as_ref());
         self.sends(from.other(), into);
     }
 
     /// Checks that this input is forwarded, and that sizegate adds these bytes.
     #[track_caller]
-    pub(super) fn adds(&mut self, from: Side, input: impl AsRef<[u8]>, added: impl AsRef<[u8]>) {
+    pub(crate) fn adds(&mut self, from: Side, input: impl AsRef<[u8]>, added: impl AsRef<[u8]>) {
         let expected = [input.as_ref(), added.as_ref()].concat();
         self.converts(from, input, expected);
     }
 
     /// Checks that this input is forwarded unchanged.
     #[track_caller]
-    pub(super) fn forwards(&mut self, from: Side, input: impl AsRef<[u8]>) {
+    pub(crate) fn forwards(&mut self, from: Side, input: impl AsRef<[u8]>) {
         self.converts(from, &input, &input);
     }
 
     /// Checks that nothing is sent to the other side for this input.
     #[track_caller]
-    pub(super) fn drops(&mut self, from: Side, input: impl AsRef<[u8]>) {
+    pub(crate) fn drops(&mut self, from: Side, input: impl AsRef<[u8]>) {
         self.converts(from, input, b"");
     }
 
     /// Replaces the settings for all connections.
-    pub(super) fn replace_settings(&self, terms: Terms) {
+    pub(crate) fn replace_settings(&self, terms: Terms) {
         let settings = Arc::into_inner(terms.settings());
         self.1.replace(settings.expect("new settings"));
     }
 
     /// Size and action of each refusal so far.
-    pub(super) fn refused(&self) -> Vec<(u64, Action)> {
+    pub(crate) fn refused(&self) -> Vec<(u64, Action)> {
         let reports = self.meter.reports.iter();
         let refused = reports.filter_map(|report| match report {
             Report::Refused(refusal) => Some((refusal.size, refusal.action)),
@@ -228,34 +237,29 @@ impl TestGate {
 
     /// Checks that the streams of both sides have ended.
     #[track_caller]
-    pub(super) fn has_ended(&mut self, ending: Ending) {
+    pub(crate) fn has_ended(&mut self, ending: Ending) {
         assert_eq!(self.endings(), [Some(ending); 2]);
     }
 
     /// How the streams of the client and the broker ended.
-    pub(super) fn endings(&mut self) -> [Option<Ending>; 2] {
+    pub(crate) fn endings(&mut self) -> [Option<Ending>; 2] {
         [Side::Client, Side::Broker].map(|side| self.ending(side))
     }
 
     /// Ends the connection because sizegate shuts down.
-    pub(super) fn shut_down(&mut self) {
-        self.gate.hang_up();
+    pub(crate) fn shut_down(&mut self) {
+        self.gate.drain();
         self.run_steps();
     }
 }
 
 /// The remedy for each refusal so far.
-pub(super) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
-    let reports = harness.meter.reports.iter().enumerate();
-    let remedies = reports.filter_map(|(position, report)| match report {
-        Report::Refused(refusal) => Some(harness.gate.remedy(position, refusal)),
-        _ => None,
-    });
-    remedies.collect()
+pub(crate) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
+    Vec::from_iter(harness.hints().iter().map(|hints| hints.remedy))
 }
 
 /// A policy with these values of `--on-oversize-for`.
-pub(super) fn with_chosen_actions(policy: Policy, actions: &[(&str, OnOversize)]) -> Policy {
+pub(crate) fn with_chosen_actions(policy: Policy, actions: &[(&str, OnOversize)]) -> Policy {
     let rules = actions.iter().map(|(text, action)| {
         ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
     });

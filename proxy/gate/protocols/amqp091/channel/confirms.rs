@@ -18,12 +18,12 @@ use std::collections::VecDeque;
 
 use parsers::amqp091::Ack;
 
-use super::refuse::single;
 use crate::guard::OpenNumbers;
+use crate::protocols::amqp091::texts::single;
 
 /// The publishes of a channel in confirm mode.
 #[derive(Debug, Default)]
-pub(super) struct Confirms {
+pub(crate) struct Confirms {
     /// The publishes since the last refusal.
     latest: Forwarded,
     /// Earlier stretches that may have unconfirmed publishes, in order.
@@ -49,13 +49,13 @@ struct Forwarded {
 impl Confirms {
     /// Counts a publish that is forwarded.
     #[inline]
-    pub(super) fn forward(&mut self) {
+    pub(crate) fn forward(&mut self) {
         self.latest.last += 1;
         self.unconfirmed.add(self.latest.last, ());
     }
 
     /// Counts a publish that is refused. Returns its number.
-    pub(super) fn refuse(&mut self) -> u64 {
+    pub(crate) fn refuse(&mut self) -> u64 {
         debug_assert!(
             self.earlier
                 .back()
@@ -70,26 +70,31 @@ impl Confirms {
         self.published()
     }
 
+    /// Whether no publish was forwarded since the last refusal, or at all.
+    pub(crate) fn is_right_after_refusal(&self) -> bool {
+        self.latest.last == self.latest.after
+    }
+
     /// The client's number of the last publish.
-    pub(super) fn published(&self) -> u64 {
+    pub(crate) fn published(&self) -> u64 {
         self.latest.last + self.latest.offset
     }
 
     /// Whether the broker has confirmed all forwarded publishes.
-    pub(super) fn are_complete(&self) -> bool {
+    pub(crate) fn are_complete(&self) -> bool {
         self.unconfirmed.is_empty()
     }
 
     /// Frees the memory for confirms that came out of order. No split names one of the publishes so far, so a confirm
     /// with `multiple` may cover a nacked one among them. That does less harm than a wrong number or a close.
-    pub(super) fn forget_gaps(&mut self) {
+    pub(crate) fn forget_gaps(&mut self) {
         if let Some(newest) = self.unconfirmed.merge_runs() {
             self.uncertain_up_to = newest;
         }
     }
 
     /// Whether the unconfirmed publishes are known exactly.
-    pub(super) fn are_exact(&self) -> bool {
+    pub(crate) fn are_exact(&self) -> bool {
         self.unconfirmed
             .oldest()
             .is_none_or(|oldest| oldest > self.uncertain_up_to)
@@ -100,7 +105,7 @@ impl Confirms {
     ///
     /// `unanswered` is the number of a refused publish whose nack is held back. Later ones are confirmed one by one.
     #[inline]
-    pub(super) fn confirm(&mut self, ack: Ack, unanswered: Option<u64>) -> (Vec<Ack>, Ack) {
+    pub(crate) fn confirm(&mut self, ack: Ack, unanswered: Option<u64>) -> (Vec<Ack>, Ack) {
         let tag = ack.delivery_tag;
         let at = match tag > self.latest.after {
             true => Some(self.earlier.len()),
@@ -165,7 +170,7 @@ impl Confirms {
     }
 
     /// The memory in bytes that grows with unconfirmed publishes.
-    pub(super) fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         self.earlier.len() * size_of::<Forwarded>() + self.unconfirmed.weight()
     }
 }

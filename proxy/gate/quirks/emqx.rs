@@ -4,14 +4,12 @@
 //! error as a request to send the message again, every 100 ms and without end. A PUBLISH does not show that it comes
 //! from such a queue, so the code depends on what the client may have subscribed to.
 
+use parsers::Parsed;
 use parsers::mqtt::FixedHeader;
-
-use super::Halt;
-use super::refuse::{QUOTA_EXCEEDED, SUCCESS};
 
 /// How the refused deliveries of a connection are acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum DeliveryRefusal {
+pub(crate) enum DeliveryRefusal {
     /// The broker has no shared subscriptions, as RabbitMQ announces, and thus none of EMQX's queues.
     AlwaysError,
     /// The client has not subscribed to a queue so far.
@@ -23,41 +21,41 @@ pub(super) enum DeliveryRefusal {
 
 impl DeliveryRefusal {
     /// Learns from a SUBSCRIBE of the client. `ceiling` is the longest packet that sizegate may wait for.
-    pub(super) fn subscribe(
+    pub(crate) fn subscribe(
         &mut self,
         header: &FixedHeader,
         packet: &[u8],
         ceiling: usize,
-    ) -> Result<(), Halt> {
+    ) -> Parsed<()> {
         if *self != Self::Error {
-            return Ok(());
+            return Parsed::Value(());
         }
         let len = header.packet_len();
         if len > ceiling.min(MAX_SEARCHED) {
             self.lose_track();
-            return Ok(());
+            return Parsed::Value(());
         }
-        let packet = packet.get(..len).ok_or(Halt::NeedMore(len))?;
+        let Some(packet) = packet.get(..len) else {
+            return Parsed::NeedMore(len);
+        };
         // A prefix elsewhere in the packet changes only the code, so the filters need not be parsed.
         let contains = |prefix: &&[u8]| packet.windows(prefix.len()).any(|it| it == *prefix);
         if QUEUE_PREFIXES.iter().any(contains) {
             *self = Self::Success;
         }
-        Ok(())
+        Parsed::Value(())
     }
 
     /// Records that the client has unknown subscriptions, such as those of a resumed session.
-    pub(super) fn lose_track(&mut self) {
+    pub(crate) fn lose_track(&mut self) {
         if *self == Self::Error {
             *self = Self::Success;
         }
     }
 
-    pub(super) fn reason_code(self) -> u8 {
-        match self {
-            Self::AlwaysError | Self::Error => QUOTA_EXCEEDED,
-            Self::Success => SUCCESS,
-        }
+    /// Whether a refused delivery may be acknowledged with an error.
+    pub(crate) fn is_error(self) -> bool {
+        self != Self::Success
     }
 }
 

@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use parsers::mqtt::QoS;
 
+use crate::contract::Notice;
 use crate::timer::Timer;
 
 /// The first delivery over the advertised limit, until the client shows that it has read it.
 #[derive(Debug)]
-pub(super) struct LongDelivery {
+pub(crate) struct LongDelivery {
     size: u64,
     advertised: u64,
     /// The acknowledgement with this identifier shows that. At QoS 0 there is none.
@@ -22,7 +23,7 @@ pub(super) struct LongDelivery {
 }
 
 impl LongDelivery {
-    pub(super) fn new(size: usize, advertised: usize, qos: QoS) -> Self {
+    pub(crate) fn new(size: usize, advertised: usize, qos: QoS) -> Self {
         let id = match qos {
             QoS::AtMostOnce => None,
             QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) => Some(id),
@@ -35,26 +36,27 @@ impl LongDelivery {
         }
     }
 
-    pub(super) fn is_acknowledged_by(&self, id: u16) -> bool {
+    pub(crate) fn is_acknowledged_by(&self, id: u16) -> bool {
         self.id == Some(id)
     }
 
-    pub(super) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
+    pub(crate) fn next_tick(&mut self, now: Instant) -> Option<Instant> {
         self.timer
             .set(self.id.is_none().then_some(MAX_REACTION), now)
     }
 
     /// Whether the client has stayed for so long that it must have read a delivery at QoS 0.
-    pub(super) fn is_survived(&mut self, now: Instant) -> bool {
+    pub(crate) fn is_survived(&mut self, now: Instant) -> bool {
         self.timer.is_over(now)
     }
 
-    pub(super) fn size(&self) -> u64 {
-        self.size
-    }
-
-    pub(super) fn advertised(&self) -> u64 {
-        self.advertised
+    /// The notice about a client that has left at this delivery.
+    pub(crate) fn notice(&self, is_remembered: bool) -> Notice {
+        Notice::LeftAtDelivery {
+            size: self.size,
+            advertised: self.advertised,
+            is_remembered,
+        }
     }
 }
 

@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, VecDeque};
 use parsers::amqp091::{Consume, ConsumerTag, Get};
 use parsers::internal::QosScope;
 
-use super::incoming::ContentMethod;
 use super::prefetch::{Delivered, Fill, Prefetch};
+use crate::protocols::amqp091::incoming::ContentMethod;
 
 /// The consumers and requests of a channel.
 #[derive(Debug, Default)]
-pub(super) struct Consumers {
+pub(crate) struct Consumers {
     /// The consumers with no-ack, and the others while the connection has memory for them.
     known: BTreeMap<Box<[u8]>, Consumer>,
     /// Those that were cancelled with no-wait, because deliveries for them may still arrive. At most
@@ -62,14 +62,14 @@ struct PendingGet {
 
 /// A basic.get with a dropped answer.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct DroppedGet {
+pub(crate) struct DroppedGet {
     get: PendingGet,
     queue: Vec<u8>,
 }
 
 impl DroppedGet {
     /// The basic.get as the client sent it.
-    pub(super) fn get(&self) -> Get<'_> {
+    pub(crate) fn get(&self) -> Get<'_> {
         let (queue, no_ack) = (&self.queue, self.get.no_ack);
         Get { queue, no_ack }
     }
@@ -77,7 +77,7 @@ impl DroppedGet {
 
 impl Consumers {
     /// Records a basic.qos.
-    pub(super) fn set_prefetch(&mut self, count: u16, scope: QosScope) {
+    pub(crate) fn set_prefetch(&mut self, count: u16, scope: QosScope) {
         match scope {
             QosScope::Consumer => self.prefetch_count = count,
             QosScope::Channel => self.shared_prefetch = Prefetch::new(count),
@@ -85,17 +85,17 @@ impl Consumers {
     }
 
     /// The prefetch of a consumer that starts now.
-    pub(super) fn next_prefetch(&self) -> Prefetch {
+    pub(crate) fn next_prefetch(&self) -> Prefetch {
         Prefetch::new(self.prefetch_count)
     }
 
     /// Whether another consumer can receive while one is blocked.
-    pub(super) fn are_several(&self) -> bool {
+    pub(crate) fn are_several(&self) -> bool {
         self.known.len() > 1 && !self.shared_prefetch.is_full()
     }
 
     /// Whether a prefetch of 1 allows the whole channel just one open job.
-    pub(super) fn allow_only_one_job(&self) -> bool {
+    pub(crate) fn allow_only_one_job(&self) -> bool {
         if self.has_polled || self.known.len() + self.consumes.len() > MAX_COMPARED {
             return false;
         }
@@ -115,7 +115,7 @@ impl Consumers {
     }
 
     /// Counts a delivery to a consumer in the transaction with this number.
-    pub(super) fn fill(
+    pub(crate) fn fill(
         &mut self,
         tag: ConsumerTag<'_>,
         transaction: u64,
@@ -129,7 +129,7 @@ impl Consumers {
     }
 
     /// Records a basic.consume.
-    pub(super) fn consume(&mut self, consume: &Consume<'_>, prefetch: Option<Prefetch>) {
+    pub(crate) fn consume(&mut self, consume: &Consume<'_>, prefetch: Option<Prefetch>) {
         let (no_ack, queue) = (consume.no_ack, consume.queue.into());
         let consumer = Consumer {
             no_ack,
@@ -147,7 +147,7 @@ impl Consumers {
     }
 
     /// Records a basic.consume-ok.
-    pub(super) fn consume_ok(&mut self, tag: ConsumerTag<'_>) {
+    pub(crate) fn consume_ok(&mut self, tag: ConsumerTag<'_>) {
         if let Some(consumer) = self.consumes.pop_front() {
             self.weight -= size_of::<Consumer>() + consumer.queue.len();
             self.begin(tag, consumer);
@@ -155,7 +155,7 @@ impl Consumers {
     }
 
     /// Records a basic.cancel with no-wait.
-    pub(super) fn cancel(&mut self, tag: ConsumerTag<'_>) {
+    pub(crate) fn cancel(&mut self, tag: ConsumerTag<'_>) {
         let no_ack = |tag: &[u8]| self.known.get(tag).map(|it| it.no_ack);
         if no_ack(tag).is_none() || self.cancelled.iter().any(|it| **it == *tag) {
             return;
@@ -169,7 +169,7 @@ impl Consumers {
     }
 
     /// Records a basic.cancel-ok, or a basic.cancel from the broker.
-    pub(super) fn end(&mut self, tag: ConsumerTag<'_>) {
+    pub(crate) fn end(&mut self, tag: ConsumerTag<'_>) {
         if let Some(consumer) = self.known.remove(tag) {
             self.weight -= consumer.weight(tag);
             if let Some(at) = self.cancelled.iter().position(|it| **it == *tag) {
@@ -188,7 +188,7 @@ impl Consumers {
     }
 
     /// Appends the name of the queue that a message comes from, if it is known.
-    pub(super) fn write_queue(&self, method: &ContentMethod<'_>, name: &mut Vec<u8>) {
+    pub(crate) fn write_queue(&self, method: &ContentMethod<'_>, name: &mut Vec<u8>) {
         match (method, self.gets.front()) {
             (ContentMethod::Deliver(deliver), _) => {
                 let consumer = self.known.get(deliver.consumer_tag);
@@ -202,7 +202,7 @@ impl Consumers {
     }
 
     /// Whether the sender of a message expects an answer.
-    pub(super) fn is_answered(&self, method: &ContentMethod<'_>) -> bool {
+    pub(crate) fn is_answered(&self, method: &ContentMethod<'_>) -> bool {
         match method {
             ContentMethod::Publish(_) => true,
             ContentMethod::Deliver(deliver) => {
@@ -216,7 +216,7 @@ impl Consumers {
     }
 
     /// Records a basic.get that is sent to the broker.
-    pub(super) fn get(&mut self, get: &Get<'_>) {
+    pub(crate) fn get(&mut self, get: &Get<'_>) {
         self.gets.push_back(PendingGet {
             no_ack: get.no_ack,
             queue_len: get.queue.len(),
@@ -227,12 +227,12 @@ impl Consumers {
     }
 
     /// Records another method from the client that the broker answers.
-    pub(super) fn request(&mut self) {
+    pub(crate) fn request(&mut self) {
         self.requests += 1;
     }
 
     /// Records an answer to basic.get.
-    pub(super) fn get_answered(&mut self) {
+    pub(crate) fn get_answered(&mut self) {
         if let Some(get) = self.gets.pop_front() {
             self.get_queues.drain(..get.queue_len);
         }
@@ -240,7 +240,7 @@ impl Consumers {
     }
 
     /// Records that the answer to a basic.get is dropped. Returns that basic.get.
-    pub(super) fn drop_get_ok(&mut self) -> Option<DroppedGet> {
+    pub(crate) fn drop_get_ok(&mut self) -> Option<DroppedGet> {
         let get = self.gets.pop_front()?;
         let queue = self.get_queues.drain(..get.queue_len).collect();
         Some(DroppedGet { get, queue })
@@ -248,7 +248,7 @@ impl Consumers {
 
     /// Whether a repeated basic.get is answered in the right order. The client matches answers by their
     /// order, so all its later requests have to be the same.
-    pub(super) fn can_repeat_get(&self, dropped_get: &DroppedGet) -> bool {
+    pub(crate) fn can_repeat_get(&self, dropped_get: &DroppedGet) -> bool {
         let mut queues = self.get_queues.iter();
         dropped_get.get.requests == self.requests
             && self.gets.iter().all(|get| {
@@ -258,7 +258,7 @@ impl Consumers {
     }
 
     /// The memory in bytes that grows with the client's requests.
-    pub(super) fn weight(&self) -> usize {
+    pub(crate) fn weight(&self) -> usize {
         self.weight + self.gets.len() * size_of::<PendingGet>() + self.get_queues.len()
     }
 

@@ -1,14 +1,15 @@
 //! A relay without sockets, for the tests of gates. It carries out steps at once, keeps the output, and
-//! checks that the gate follows its contract.
+//! checks that the gate follows its contract. The fuzzers include this file too.
 
 use std::time::{Duration, Instant};
 
-use super::{Ending, Gate, Meter, Side, Step};
+use super::{Ending, Gate, Hints, Meter, Recorder, RelayGate, Side, Step};
 
 /// A gate between two streams in memory.
 pub(crate) struct Harness {
-    pub(crate) gate: Box<dyn Gate>,
+    pub(crate) gate: Box<dyn RelayGate>,
     pub(crate) meter: Meter,
+    hints: Vec<(usize, Hints)>,
     /// The time, which only [`Harness::tick`] moves.
     now: Instant,
     client: Pipe,
@@ -33,8 +34,9 @@ struct Pipe {
 impl Harness {
     pub(crate) fn new(gate: Box<dyn Gate>) -> Self {
         Self {
-            gate,
+            gate: gate.into_relay_gate().expect("the gate of a protocol"),
             meter: Meter::default(),
+            hints: Vec::new(),
             now: Instant::now(),
             client: Pipe::default(),
             broker: Pipe::default(),
@@ -50,6 +52,17 @@ impl Harness {
     /// Returns the output to a side since the last call.
     pub(crate) fn sent_to(&mut self, side: Side) -> Vec<u8> {
         std::mem::take(&mut self.stream(side.other()).output)
+    }
+
+    /// The hints of each refusal so far.
+    pub(crate) fn hints(&self) -> Vec<Hints> {
+        Vec::from_iter(self.hints.iter().map(|(_, hints)| *hints))
+    }
+
+    /// Records the reports that still wait, as at the end of a connection.
+    pub(crate) fn finish(&mut self) {
+        self.gate
+            .finish(&mut Recorder::unobserved(&mut self.meter, &mut self.hints));
     }
 
     /// How the stream from a side ended, if it has ended.
@@ -134,6 +147,7 @@ impl Harness {
         let Self {
             gate,
             meter,
+            hints,
             client,
             broker,
             ..
@@ -147,7 +161,8 @@ impl Harness {
             return false;
         }
         let mut inject = Vec::new();
-        let step = gate.step(from, &stream.undecided, meter, &mut inject);
+        let recorder = &mut Recorder::unobserved(meter, hints);
+        let step = gate.step(from, &stream.undecided, recorder, &mut inject);
         assert_eq!(
             step == Step::Inject,
             !inject.is_empty(),
@@ -184,7 +199,7 @@ impl Harness {
 }
 
 impl Pipe {
-    fn carry_out(&mut self, from: Side, gate: &mut dyn Gate) {
+    fn carry_out(&mut self, from: Side, gate: &mut dyn RelayGate) {
         if self.ending.is_some() {
             let unfinished = match (self.forward, self.withhold) {
                 (0, 0) => None,

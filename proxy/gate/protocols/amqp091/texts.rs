@@ -3,8 +3,8 @@
 use parsers::amqp091::{Ack, Close, Version, encode};
 
 use crate::contract::Side;
-use crate::guard::cut;
 use crate::policy::Limit;
+use crate::text::cut;
 
 /// The reason for a refusal in RabbitMQ's wording, with the rule that set the limit.
 pub(super) fn text(size: u64, limit: &Limit) -> String {

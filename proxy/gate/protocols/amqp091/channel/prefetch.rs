@@ -5,7 +5,7 @@
 
 /// The prefetch of one consumer, or of all consumers of a channel together.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Prefetch {
+pub(crate) struct Prefetch {
     /// The prefetch count of basic.qos; 0 is no maximum.
     max: u16,
     /// The transaction to which the other fields belong.
@@ -16,14 +16,14 @@ pub(super) struct Prefetch {
 
 /// What became of a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Delivered {
+pub(crate) enum Delivered {
     Forwarded,
     Refused,
 }
 
 /// The state of a prefetch after a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fill {
+pub(crate) enum Fill {
     /// It has room, or holds only deliveries that the client knows.
     Unblocked,
     /// It is full, and holds a refused delivery.
@@ -33,23 +33,23 @@ pub(super) enum Fill {
 }
 
 impl Prefetch {
-    pub(super) fn new(max: u16) -> Self {
+    pub(crate) fn new(max: u16) -> Self {
         Self {
             max,
             ..Self::default()
         }
     }
 
-    pub(super) fn is_one(&self) -> bool {
+    pub(crate) fn is_one(&self) -> bool {
         self.max == 1
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.max > 0 && self.deliveries >= u32::from(self.max)
     }
 
     /// Counts a delivery in the transaction with this number.
-    pub(super) fn add(&mut self, transaction: u64, delivered: Delivered) -> Fill {
+    pub(crate) fn add(&mut self, transaction: u64, delivered: Delivered) -> Fill {
         debug_assert!(transaction >= self.transaction, "transactions ascend");
         if transaction != self.transaction {
             *self = Self {
@@ -70,7 +70,7 @@ impl Prefetch {
 
 impl Fill {
     /// The state of a consumer that is under two prefetches.
-    pub(super) fn and(self, other: Self) -> Self {
+    pub(crate) fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::Blocked, _) | (_, Self::Blocked) => Self::Blocked,
             (Self::Exceeded, _) | (_, Self::Exceeded) => Self::Exceeded,

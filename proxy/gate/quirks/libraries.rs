@@ -1,27 +1,35 @@
-//! The library that a client announces, and what sizegate knows about it.
-//!
-//! A client can announce anything. So this never decides whether a message passes, only how it is refused.
+//! The AMQP libraries that need special treatment, by the product and the version that they announce.
 
-use super::cut;
+use crate::text::cut;
 
 /// The product and the version in a client's properties.
 #[derive(Debug)]
 pub(crate) struct Library {
     /// Both for the log, such as `py-amqp 5.3.1`.
     name: Box<str>,
-    nack_handling: NackHandling,
+    quirks: LibraryQuirks,
+}
+
+/// How a library differs from most others.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LibraryQuirks {
+    pub(crate) nack_handling: NackHandling,
     /// Whether each publish waits for its confirm, as in aiormq, below aio-pika and FastStream.
-    awaits_confirms: bool,
+    pub(crate) awaits_confirms: bool,
+    /// Whether it reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with
+    /// any other condition as rolled back.
+    pub(crate) doubts_rollbacks: bool,
 }
 
 /// What an AMQP 0-9-1 library does with basic.nack, if that is not to report it to the application.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum NackHandling {
     /// As far as sizegate knows, it reports the nack.
+    #[default]
     Reports,
     /// py-amqp. kombu, Celery and oslo.messaging above it take a nack for a broken connection and try again.
     Retries,
-    /// The same, before py-amqp 5.4.2. After a close, these versions reopen the channel without confirm.select, and
+    /// Before 5.4.2, py-amqp retries too. After a close, these versions reopen the channel without confirm.select, and
     /// would wait for a confirm for ever. So sizegate selects the confirms for them.
     RetriesAndForgetsConfirms,
     /// php-amqplib ignores a nack unless the application has set a handler.
@@ -32,17 +40,10 @@ impl Library {
     pub(crate) fn new(product: &[u8], version: Option<&[u8]>) -> Self {
         let product = String::from_utf8_lossy(product);
         let version = String::from_utf8_lossy(version.unwrap_or_default());
-        let nack_handling = match &*product {
-            "py-amqp" if numbers(&version) >= PY_AMQP_KEEPS_CONFIRMS => NackHandling::Retries,
-            "py-amqp" => NackHandling::RetriesAndForgetsConfirms,
-            "AMQPLib" | "php-amqplib" => NackHandling::Ignores,
-            _ => NackHandling::Reports,
-        };
         let name = format!("{} {}", cut(&product, MAX_PART), cut(&version, MAX_PART));
         Self {
             name: name.trim_end().into(),
-            nack_handling,
-            awaits_confirms: product == "aiormq",
+            quirks: LibraryQuirks::of(&product, &version),
         }
     }
 
@@ -50,18 +51,24 @@ impl Library {
         &self.name
     }
 
-    pub(crate) fn nack_handling(&self) -> NackHandling {
-        self.nack_handling
+    pub(crate) fn quirks(&self) -> LibraryQuirks {
+        self.quirks
     }
+}
 
-    pub(crate) fn awaits_confirms(&self) -> bool {
-        self.awaits_confirms
-    }
-
-    /// Qpid JMS reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with any
-    /// other condition as rolled back.
-    pub(crate) fn doubts_rollbacks(&self) -> bool {
-        self.name.split(' ').next() == Some("QpidJMS")
+impl LibraryQuirks {
+    fn of(product: &str, version: &str) -> Self {
+        let nack_handling = match product {
+            "py-amqp" if numbers(version) >= PY_AMQP_KEEPS_CONFIRMS => NackHandling::Retries,
+            "py-amqp" => NackHandling::RetriesAndForgetsConfirms,
+            "AMQPLib" | "php-amqplib" => NackHandling::Ignores,
+            _ => NackHandling::Reports,
+        };
+        Self {
+            nack_handling,
+            awaits_confirms: product == "aiormq",
+            doubts_rollbacks: product.split(' ').next() == Some("QpidJMS"),
+        }
     }
 }
 

@@ -1,0 +1,78 @@
+//! What the log adds to a refusal.
+//!
+//! A protocol fills in [`Hints`] when it reports a refusal. A new hint is a variant of [`Remedy`] or of
+//! [`MissedAnswer`], with its text. The relay and the log need no change for it.
+
+/// The hints of one refusal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Hints {
+    /// Whether the message may be larger than reported, because its last frame has not arrived.
+    pub is_lower_bound: bool,
+    /// The cause of the refusal, where the operator can remove it.
+    pub remedy: Option<Remedy>,
+    /// Why the sender may not notice the refusal.
+    pub missed_answer: Option<MissedAnswer>,
+    /// Whether the sender's channel has an open job that sizegate cannot keep.
+    pub is_job_at_risk: bool,
+}
+
+/// The cause of a refusal, where the operator can remove it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remedy {
+    /// Only the properties lift an AMQP 0-9-1 message over its limit.
+    CountBody,
+    /// The message is sizegate's own basic.return, which has no body.
+    StopResending,
+    /// The sender is a mirror of Artemis, and was sent `accepted`.
+    ExemptMirror,
+}
+
+/// Why the sender of a refused message may believe that it has arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MissedAnswer {
+    /// The answer is a basic.return, which most libraries pass only to a handler.
+    Returned,
+    /// The answer is a basic.nack, and the library passes that only to a handler.
+    Nacked,
+    /// The message was sent settled, so there is no answer.
+    Settled,
+}
+
+impl Hints {
+    /// The warning about a refusal that may go unnoticed, for the log and for `sizegate top`. `selector` matches the
+    /// sender.
+    pub fn warning(self, selector: impl FnOnce() -> String) -> Option<String> {
+        let missed = self.missed_answer.map(|answer| answer.hint(&selector()));
+        let job = self.is_job_at_risk.then(|| JOB_AT_RISK.to_owned());
+        let parts = Vec::from_iter(missed.into_iter().chain(job));
+        (!parts.is_empty()).then(|| parts.join("; "))
+    }
+}
+
+impl Remedy {
+    /// The advice for the log. `selector` matches the sender.
+    pub fn hint(self, selector: &str) -> String {
+        match self {
+            Self::CountBody => "the body alone fits; --amqp-size body would forward this message".into(),
+            Self::StopResending => {
+                "the client has sent a returned message again, without its body; do not resend after the code 311".into()
+            }
+            Self::ExemptMirror => format!("the mirror now lacks this message; --limit {selector}=0 would exempt it"),
+        }
+    }
+}
+
+impl MissedAnswer {
+    /// The advice for the log. `selector` matches the sender.
+    pub fn hint(self, selector: &str) -> String {
+        let why = match self {
+            Self::Returned => "without confirms, most applications miss the returned message",
+            Self::Nacked => "its library ignores a nack unless the application sets a handler",
+            Self::Settled => "a settled message gets no outcome",
+        };
+        format!("--on-oversize-for {selector}=detach would give this sender an error; {why}")
+    }
+}
+
+const JOB_AT_RISK: &str = "this channel has an open job; a worker that does not wait for confirms loses that job, \
+    and a prefetch of 1 keeps it (with several consumers or basic.get, only the mode detach does)";

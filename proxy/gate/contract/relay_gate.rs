@@ -1,0 +1,195 @@
+//! The relay's interface to a gate, in five groups. [`RelayGate`] has their calling order.
+
+use std::time::{Duration, Instant};
+
+use super::{
+    Ceiling, Ending, Identity, Limits, LoginOutcome, Meter, Notice, Paced, PeerClose, Phase,
+    Recorder, Side, Step,
+};
+
+/// Decides on each byte between the two sides of one connection.
+///
+/// The bytes of one side form a stream, and each step applies to the next bytes of this stream. The relay completes a
+/// step before it asks for the next one for the same side. So the gate always knows what the other side has been sent.
+///
+/// | when | the relay calls | group |
+/// | --- | --- | --- |
+/// | in each turn, while a side has input or `pending` is true | `step`, and carries it out | [`Steps`] |
+/// | while it drops bytes | `lost_of`, `drop_unseen` | [`Drops`] |
+/// | at the end of each turn | `next_tick`, and at that time `tick` | [`Timing`] |
+/// | after each turn, for the log and the metrics | `take_notice`, `identity` and others | [`Facts`] |
+/// | at a shutdown, or when the client has gone | `drain`, `client_left`; further steps follow | [`Termination`] |
+/// | once at the end, in this order | `discard`, `ended`, `finish` | |
+pub trait RelayGate: Steps + Drops + Timing + Termination + Send {}
+
+impl<G: Steps + Drops + Timing + Termination + Send> RelayGate for G {}
+
+/// What happens to the next bytes.
+pub trait Steps {
+    /// Returns the next step of the stream from `from`.
+    ///
+    /// `input` holds the bytes that were received and not decided on, possibly none. The bytes for
+    /// [`Step::Inject`] are appended to `inject`, which is empty before the call.
+    fn step(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+        inject: &mut Vec<u8>,
+    ) -> Step;
+
+    /// Whether the stream from `from` has a step that needs no new input, such as sizegate's own frames.
+    fn pending(&self, from: Side) -> bool;
+
+    /// The part of the gate for rates and connection limits; none if it reads no frames.
+    fn paced(&mut self) -> Option<&mut dyn Paced> {
+        None
+    }
+
+    /// Applies the settings in force. A step does that too.
+    fn refresh(&mut self, _meter: &mut Meter) {}
+
+    /// Records the reports that still wait after the last step.
+    fn finish(&mut self, _recorder: &mut Recorder<'_>) {}
+}
+
+/// The bytes that the relay drops, and which of them are a loss.
+///
+/// A loss is a part of a message that is dropped only because the connection ends. Control frames and refused
+/// messages are no loss, nor is a last frame that ends within its head.
+pub trait Drops {
+    /// Accounts for `bytes` of a side that the relay has discarded without a step. Returns how many more it may
+    /// discard in this way.
+    fn drop_unseen(&mut self, _from: Side, _bytes: u64) -> u64 {
+        0
+    }
+
+    /// The bytes of a refused message that a side still has to send after the current frame, as far as it needs
+    /// no answer for them. 0 if another message could come between them.
+    fn refused_ahead(&self, _from: Side) -> u64 {
+        0
+    }
+
+    /// Returns the loss among `len` bytes that are dropped for a [`Step::Withhold`] or [`Drops::drop_unseen`]. `seen`
+    /// holds them, unless they were dropped unseen.
+    fn lost_of(&mut self, _from: Side, _seen: &[u8], _len: u64) -> u64 {
+        0
+    }
+
+    /// Returns the loss among the next bytes of a side after its last step. In the first call, `unfinished` is the
+    /// rest of that step, if the relay has not completed it.
+    fn discard(&mut self, _from: Side, _unfinished: Option<Step>, bytes: &[u8]) -> u64 {
+        bytes.len() as u64
+    }
+}
+
+/// Time, which only the relay measures.
+pub trait Timing {
+    /// When [`Timing::tick`] is to be called next, even without input. What began in this turn is measured from `now`.
+    fn next_tick(&mut self, _now: Instant) -> Option<Instant> {
+        None
+    }
+
+    /// Does what is due.
+    fn tick(&mut self, _now: Instant) {}
+
+    /// The longest pause that a side may make by its protocol; none if the peers have agreed on none.
+    fn heartbeat(&self, _from: Side) -> Option<Duration> {
+        None
+    }
+
+    /// The silence of the client after which every broker has given it up; none if the broker waits for ever.
+    fn broker_patience(&self) -> Option<Duration> {
+        None
+    }
+
+    /// The client has paused between connecting and its first bytes. Called before the first step.
+    fn client_paused(&mut self) {}
+
+    /// The client has stopped reading. The gate may omit optional answers until the relay takes its frames again.
+    fn client_stalled(&mut self) {}
+}
+
+/// The end of the connection.
+pub trait Termination: Facts {
+    /// Begins sizegate's shutdown: the gate ends the connection between two frames. The client is sent no close,
+    /// because many clients do not reconnect after one. An AMQP broker is sent a close, because it would otherwise
+    /// drop messages.
+    fn drain(&mut self);
+
+    /// The client's stream has ended, or the client cannot be reached any more. All its complete frames
+    /// have been decided on.
+    ///
+    /// Returns whether the gate first closes the connection with the broker. If so, the relay keeps
+    /// asking for steps in both directions and drops the output to the client, until [`Step::End`] ends
+    /// the stream to the broker. If not, the connection ends now.
+    fn client_left(&mut self) -> bool {
+        false
+    }
+
+    /// Whether the client is sent nothing more, and is not within a frame. Its stream then ends, although the
+    /// gate still waits for the last answer of the broker.
+    fn is_done_with_client(&self) -> bool {
+        false
+    }
+
+    /// The connection has ended in this way.
+    fn ended(&mut self, _ending: Ending) {}
+}
+
+/// What the gate knows about the connection. The defaults are those of a gate that reads no frames.
+pub trait Facts {
+    /// The phase of the connection.
+    fn phase(&self) -> Phase;
+
+    /// Whether the broker has accepted the client, and neither side has closed the connection since.
+    fn is_accepted(&self) -> bool {
+        self.phase() == Phase::Accepted && self.ending().is_none() && self.closed_by().is_none()
+    }
+
+    /// The outcome of the client's login, once the broker has accepted it or sizegate has refused it.
+    fn login_outcome(&self) -> Option<LoginOutcome> {
+        None
+    }
+
+    /// The names of the client.
+    fn identity(&self) -> Identity<'_> {
+        Identity::default()
+    }
+
+    /// The product and the version that the client has announced.
+    fn library(&self) -> Option<&str> {
+        None
+    }
+
+    /// The limits of the client, once its names are known.
+    fn limits(&self) -> Option<&Limits> {
+        None
+    }
+
+    /// The largest message that the client may send by the limit it was sent, in bytes.
+    fn advertised(&self) -> Option<u64> {
+        None
+    }
+
+    /// How the connection ends, once the gate has decided to end it. From then on the gate only waits
+    /// for the last answers, for a time that the relay limits.
+    fn ending(&self) -> Option<Ending> {
+        None
+    }
+
+    /// Which side closed the connection, by the protocol's own means, and the reason it gave.
+    fn closed_by(&self) -> Option<&PeerClose> {
+        None
+    }
+
+    /// The ceiling that ended the connection, or after which it was forwarded unread.
+    fn exceeded(&self) -> Option<Ceiling> {
+        None
+    }
+
+    /// Removes and returns the latest notice.
+    fn take_notice(&mut self) -> Option<Box<Notice>> {
+        None
+    }
+}

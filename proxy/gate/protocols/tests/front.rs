@@ -1,0 +1,59 @@
+//! The released `Gate` still reports a refusal in the meter, and answers for its hints by index.
+
+use parsers::amqp091::{self, ConnectionOpen, Tune, encode};
+
+use super::*;
+use crate::contract::{Gate, Meter, MissedAnswer, Step};
+
+/// Carries out all steps for these bytes.
+fn feed(gate: &mut dyn Gate, from: Side, mut input: &[u8], meter: &mut Meter) {
+    while !input.is_empty() {
+        match gate.step(from, input, meter, &mut Vec::new()) {
+            Step::Forward(len) | Step::Withhold(len) => input = &input[len as usize..],
+            step => assert_eq!(step, Step::Inject),
+        }
+    }
+}
+
+#[test]
+fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
+    let mut gate = Terms::DEFAULT.front("amqp091", &Terms::DEFAULT.settings());
+    let (tune, open) = (Tune::default(), ConnectionOpen { virtual_host: b"/" });
+    for (from, bytes) in [
+        (Side::Client, b"AMQP\0\0\x09\x01".to_vec()),
+        (
+            Side::Broker,
+            written(|out| encode::connection_start(out, "PLAIN", "en")),
+        ),
+        (Side::Client, login("amqp091", "alice")),
+        (
+            Side::Broker,
+            written(|out| encode::connection_tune(out, &tune)),
+        ),
+        (
+            Side::Client,
+            written(|out| encode::connection_tune_ok(out, &tune)),
+        ),
+        (
+            Side::Client,
+            written(|out| encode::connection_open(out, &open)),
+        ),
+        (Side::Broker, written(encode::connection_open_ok)),
+        (
+            Side::Client,
+            written(|out| encode::channel_open(out, amqp091::Channel(1))),
+        ),
+    ] {
+        feed(&mut *gate, from, &bytes, &mut Meter::default());
+    }
+    assert!(gate.is_accepted());
+    for count in [2, 1] {
+        let (mut meter, large) = (Meter::default(), message("amqp091", Side::Client, 0, 200));
+        feed(&mut *gate, Side::Client, &large.repeat(count), &mut meter);
+        let Some(Report::Refused(refusal)) = meter.reports.last() else {
+            panic!("no refusal");
+        };
+        let missed = [count - 1, count].map(|index| gate.missed_answer(index, refusal));
+        assert_eq!(missed, [Some(MissedAnswer::Returned), None]);
+    }
+}
