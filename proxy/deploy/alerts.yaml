@@ -119,7 +119,7 @@ groups:
           description: >-
             New clients are turned away, or stalled connections are closed.
             {{ with printf "sizegate_memory_fitting_clients{instance=%q}" $labels.instance | query }}{{ . | first | value }}
-            clients fit.{{ end }} Raise the memory limit of sizegate's container, as docs/memory.md shows.
+            clients fit.{{ end }} Raise the memory limit of sizegate's container, as docs/guide/size-memory.md shows.
 
       - alert: SizegatePanicked
         expr: >-

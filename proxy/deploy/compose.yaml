@@ -1,4 +1,4 @@
-# sizegate in front of mosquitto, with Docker Compose; see docs/compose.md.
+# sizegate in front of mosquitto, with Docker Compose; see docs/integrations/compose.md.
 name: sizegate
 
 services:
@@ -20,7 +20,7 @@ services:
       - ./compose/sizegate:/limits:ro
     depends_on: [mosquitto]
     restart: always
-    # docs/memory.md shows how many clients fit.
+    # docs/guide/size-memory.md shows how many clients fit.
     mem_limit: 1g
     read_only: true
     cap_drop: [ALL]

@@ -31,7 +31,7 @@ data:
     -A OUTPUT -o lo -p tcp --dport 1883 -m owner ! --uid-owner 65532 -j REDIRECT --to-ports 11883
     COMMIT
 ---
-# The limits. A change needs no restart; see docs/kubernetes.md.
+# The limits. A change needs no restart; see docs/integrations/kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -156,7 +156,7 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              # docs/memory.md shows how many clients fit.
+              # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

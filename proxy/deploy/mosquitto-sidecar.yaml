@@ -131,7 +131,7 @@ spec:
               memory: 32Mi
             limits:
               # No CPU limit, because it would delay the messages of all clients.
-              # docs/memory.md shows how many clients fit.
+              # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

@@ -27,7 +27,7 @@ data:
     persistence_location /mosquitto/data/
     log_dest stdout
 ---
-# The limits. A change needs no restart; see docs/kubernetes.md.
+# The limits. A change needs no restart; see docs/integrations/kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -127,7 +127,7 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              # docs/memory.md shows how many clients fit.
+              # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

@@ -31,7 +31,7 @@ data:
     # The memory limit of the container, 1Gi, which RabbitMQ may not see.
     total_memory_available_override_value = 1073741824
 ---
-# The limits. A change needs no restart; see docs/kubernetes.md.
+# The limits. A change needs no restart; see docs/integrations/kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -141,7 +141,7 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
-              # docs/memory.md shows how many clients fit.
+              # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

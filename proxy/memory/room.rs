@@ -26,7 +26,7 @@ impl ClientCost {
         IDLE_CLIENT / 2 + TLS_HANDSHAKE * usize::from(self.has_broker_tls)
     }
 
-    /// The clients that can all send at once under a limit. This is the sizing rule of docs/memory.md.
+    /// The clients that can all send at once under a limit. This is the sizing rule of docs/guide/size-memory.md.
     pub(crate) fn simultaneous_senders(self, limit: usize) -> usize {
         let each = SENDING_CLIENT
             + SENDING_TLS * usize::from(self.has_client_tls)

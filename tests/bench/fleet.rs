@@ -155,7 +155,7 @@ impl Site {
     }
 
     /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
-    /// sizing rule of docs/memory.md allows. More than that may be reset.
+    /// sizing rule of docs/guide/size-memory.md allows. More than that may be reset.
     fn burst(&mut self, count: Option<usize>) -> String {
         let each = if self.tls.is_some() { 150 } else { 100 } << 10;
         let allowed = (self.number("memory.max") - (4 << 20)) / each;

@@ -7,8 +7,8 @@ use std::time::SystemTime;
 
 use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
 
-const COMMAND_LINE: &str = include_str!("../../docs/flags.md");
-const METRICS: &str = include_str!("../../docs/metrics.md");
+const COMMAND_LINE: &str = include_str!("../../docs/reference/flags.md");
+const METRICS: &str = include_str!("../../docs/reference/metrics.md");
 
 /// The cells of all tables with this head.
 fn table(page: &str, head: &str) -> Vec<Vec<String>> {

@@ -46,7 +46,7 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
 
 /// Checks the first file below this heading, and the limit that it sets for each message.
 fn check(heading: &str, protocol: &str, limits: &[(&str, u64)]) {
-    let page = include_str!("../../docs/recipes.md");
+    let page = include_str!("../../docs/integrations/celery.md");
     let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
     let (_, recipe) = section.split_once("```text\n").unwrap();
     let (recipe, _) = recipe.split_once("```").unwrap();

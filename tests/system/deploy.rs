@@ -36,7 +36,7 @@ fn the_component_adds_a_sidecar_to_a_stateful_set_and_to_a_deployment() {
         .args(["-r", &component, "sizegate"])
         .current_dir(&site));
     fs::write(site.path().join("broker.yaml"), deployment).unwrap();
-    let page = include_str!("../../docs/kubernetes.md");
+    let page = include_str!("../../docs/integrations/kubernetes.md");
     let (_, kustomization) = page.split_once("```yaml").unwrap();
     let (kustomization, _) = kustomization.split_once("```").unwrap();
     fs::write(site.path().join("kustomization.yaml"), kustomization).unwrap();

@@ -12,7 +12,7 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 #[test]
 fn mosquitto() {
     follow(
-        include_str!("../../docs/quick-start-mosquitto.md"),
+        include_str!("../../docs/guide/get-started.md"),
         [1883, 11883],
     );
 }
@@ -20,21 +20,21 @@ fn mosquitto() {
 #[test]
 fn rabbitmq() {
     follow(
-        include_str!("../../docs/quick-start-rabbitmq.md"),
+        include_str!("../../docs/guide/get-started.md"),
         [5672, 5680],
     );
 }
 
 #[test]
 fn spring() {
-    let page = include_str!("../../docs/quick-start-spring.md");
+    let page = include_str!("../../docs/integrations/spring.md");
     check_libraries_and_flags(page);
     follow(page, [5672, 5680]);
 }
 
 #[test]
 fn artemis() {
-    let page = include_str!("../../docs/quick-start-artemis.md");
+    let page = include_str!("../../docs/integrations/artemis.md");
     check_libraries_and_flags(page);
 
     // The tests have the broker without its scripts. This one starts it with the page's acceptors.

@@ -1,4 +1,4 @@
-# A broker of the ArkMQ operator for Artemis with sizegate; see docs/charts.md.
+# A broker of the ArkMQ operator for Artemis with sizegate; see docs/integrations/kubernetes.md.
 apiVersion: broker.amq.io/v1beta1
 kind: ActiveMQArtemis
 metadata: {name: artemis}

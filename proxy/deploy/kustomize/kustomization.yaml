@@ -1,4 +1,4 @@
-# Adds sizegate to the pods of an existing broker; see docs/kubernetes.md. Needs Kubernetes 1.29.
+# Adds sizegate to the pods of an existing broker; see docs/integrations/kubernetes.md. Needs Kubernetes 1.29.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 

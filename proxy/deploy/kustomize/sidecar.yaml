@@ -46,7 +46,7 @@ spec:
           resources:
             requests: {cpu: 50m, memory: 32Mi}
             limits:
-              # docs/memory.md shows how many clients fit.
+              # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

@@ -1,7 +1,7 @@
 //! Every case in which `reject` does more than refuse one message.
 //!
 //! A protocol states the facts about a refused message, and carries the result out in its own words. The manual has the
-//! same cases in one table: "When `reject` does more" in docs/refusals.md.
+//! same cases in one table: "When `reject` does more" in docs/reference/refusals.md.
 //!
 //! MQTT has no such case. A Will is part of its CONNECT, so refusing the Will is refusing that packet.
 

@@ -376,7 +376,7 @@ async fn the_readme_lists_every_field() {
         .filter_map(|word| word.split_once('='));
     let logged: BTreeSet<&str> = fields.map(|(field, _)| field).collect();
 
-    let (_, table) = include_str!("../../../docs/log.md")
+    let (_, table) = include_str!("../../../docs/reference/log.md")
         .split_once("\n| field | on lines | meaning |\n| --- | --- | --- |\n")
         .expect("the table of fields");
     let rows = table.split("\n\n").next().unwrap_or_default().lines();
