@@ -121,7 +121,7 @@ pub(crate) fn listen(value: &str) -> Result<ListenAddress, String> {
         .find_map(|(scheme, tls, websocket)| Some((value.strip_prefix(scheme)?, tls, websocket)))
         .unwrap_or((value, false, false));
     let address = own_address(value).ok_or_else(|| {
-        "expected an IP address and a port, such as 127.0.0.1:1884, 0.0.0.0:1884 or [::]:1884, \
+        "expected an IP address and a port, such as 127.0.0.1:1883, 0.0.0.0:1883 or [::]:1883, \
          possibly after tcp://, tls://, ws:// or wss://"
             .to_owned()
     })?;

@@ -189,7 +189,7 @@ fn no_flag(word: &str, scope: Scope) -> String {
             "--limit user:alice=1Mi",
             meant.filter(|it| it.scope == scope),
         ),
-        (_, meant) => ("--listen 127.0.0.1:1884", meant),
+        (_, meant) => ("--listen 127.0.0.1:1883", meant),
     };
     let advice = match meant {
         Some(meant) => format!("did you mean {}?", meant.flag.name),

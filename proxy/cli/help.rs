@@ -7,6 +7,10 @@ use super::private_argh::ArgsInfo;
 /// The help text, without the last line feed.
 pub(super) fn help() -> String {
     let mut text = vec![USAGE.to_owned(), String::new(), about().to_owned()];
+    for (heading, lines) in INTRODUCTION {
+        text.extend([String::new(), format!("{heading}:")]);
+        text.extend(lines.lines().map(|line| format!("  {line}")));
+    }
     let mut topic = "";
     for flag in flags() {
         if flag.topic != topic {
@@ -52,14 +56,21 @@ const WIDTH: usize = 80;
 pub(super) const USAGE: &str =
     "Usage: sizegate --listen ADDR:PORT --upstream HOST:PORT [FLAG [VALUE]]...";
 
-pub(super) const NOTES: &str = "\
-sizegate top shows who sends what through a running sizegate; see
-sizegate top --help.
-sizegate suggest prints a limits file for the traffic seen so far, or merges
-several; see sizegate suggest --help.
-sizegate explain shows which rule applies to a message; see
-sizegate explain --help.
+/// The sections before the flags, each with its heading.
+pub(super) const INTRODUCTION: [(&str, &str); 2] = [("Example", EXAMPLE), ("Commands", COMMANDS)];
 
+const EXAMPLE: &str = "\
+# Allow 1 MiB, but 8 MiB under backup/. The broker listens on port 1884.
+sizegate --listen 127.0.0.1:1883 --upstream 127.0.0.1:1884 \\
+    --max-message-size 1Mi --limit 'address:backup/#=8Mi'";
+
+const COMMANDS: &str = "\
+sizegate top       show who sends what through a running sizegate
+sizegate suggest   print a limits file that fits the traffic, or merge files
+sizegate explain   show which rule applies to a message
+Each command has its own --help.";
+
+pub(super) const NOTES: &str = "\
 A flag and its value may also be joined: --flag=value.
 A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
 for powers of 1000: 512B, 1.5MiB, 2MB.

@@ -1,7 +1,7 @@
 //! The man page, created from the same list of flags as the help text.
 
 use super::flags::flags;
-use super::help::{NOTES, USAGE, about};
+use super::help::{INTRODUCTION, NOTES, USAGE, about};
 
 /// The man page, for `man -l` or a folder `man1`.
 pub(super) fn man() -> String {
@@ -16,6 +16,12 @@ pub(super) fn man() -> String {
         ".SH SYNOPSIS".to_owned(),
         roff(usage),
     ];
+    for (heading, lines) in INTRODUCTION {
+        // Between .nf and .fi, roff keeps the lines as they are.
+        page.push(format!(".SH {}\n.nf", heading.to_uppercase()));
+        page.extend(lines.lines().map(roff));
+        page.push(".fi".to_owned());
+    }
     let mut topic = "";
     for flag in flags() {
         if flag.topic != topic {

@@ -139,9 +139,9 @@ pub(crate) fn conclude(line: CommandLine, faults: Vec<String>) -> Result<Command
 /// Checks that the required flags are present. Limits can be checked without them.
 fn require(CommandLine { args, typed }: &CommandLine) -> Result<(), EarlyExit> {
     let listen = "--listen is missing: add the address for clients, such as \
-                  --listen 127.0.0.1:1884";
+                  --listen 127.0.0.1:1883";
     let upstream = "--upstream is missing: add the address of the broker, such as \
-                    --upstream 127.0.0.1:1883, or --original-destination";
+                    --upstream 127.0.0.1:1884, or --original-destination";
     let leads_nowhere = args.upstream.is_empty() && !args.original_destination;
     match (args.listen.is_empty(), leads_nowhere) {
         (false, false) => Ok(()),

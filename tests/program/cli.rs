@@ -52,6 +52,22 @@ fn results_are_on_standard_output_and_errors_on_standard_error() {
 }
 
 #[test]
+fn the_help_and_a_bare_sizegate_propose_the_command_of_the_readme() {
+    let readme = include_str!("../../README.md");
+    let help = String::from_utf8(run(&["--help"]).stdout).unwrap();
+    let first_screen = help.lines().take(24).collect::<Vec<_>>().join("\n");
+    let proposal = String::from_utf8(run(&[]).stderr).unwrap();
+    for flag in ["--listen 127.0.0.1:1883", "--upstream 127.0.0.1:1884"] {
+        for text in [readme, &first_screen, &proposal] {
+            assert!(text.contains(flag), "{flag}: {text}");
+        }
+    }
+    for command in ["sizegate top", "sizegate suggest", "sizegate explain"] {
+        assert!(first_screen.contains(command), "{first_screen}");
+    }
+}
+
+#[test]
 fn help_into_a_closed_pipe_succeeds() {
     let mut program = program();
     program
