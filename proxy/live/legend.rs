@@ -1,4 +1,4 @@
-//! What the columns and marks of `sizegate top` and of the page mean.
+//! What the columns and marks of `sizegate top` mean. The page has other columns, and its own legend in `page.html`.
 
 use super::text::TitledTable;
 
@@ -10,12 +10,7 @@ pub(super) fn table() -> TitledTable {
     TitledTable::new("LEGEND", "TERM,MEANING", rows)
 }
 
-/// The same for the page.
-pub(super) fn html() -> String {
-    String::from_iter(LEGEND.map(|(term, meaning)| format!("<dt>{term}<dd>{meaning}\n")))
-}
-
-/// Each row fits a line of 80 characters, and has no character that HTML would interpret.
+/// Each row fits a line of 80 characters.
 const LEGEND: [(&str, &str); 18] = [
     (
         "LARGEST",
@@ -29,10 +24,7 @@ const LEGEND: [(&str, &str); 18] = [
         "OVER",
         "messages over their limit, also in a dry run; for a rate, waits",
     ),
-    (
-        "MESSAGES",
-        "all messages; in a terminal, sent and received together",
-    ),
+    ("MESSAGES", "all messages, sent and received together"),
     (
         "MSG/S",
         "the most messages in one second; choose a rate above it",

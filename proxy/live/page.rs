@@ -18,7 +18,6 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use super::collect::Suggestion;
-use super::legend;
 use super::report::LiveFacts;
 use crate::admin::http::{self, found, method_not_allowed, text};
 
@@ -52,10 +51,7 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         return method_not_allowed("GET");
     }
     match request.uri().path() {
-        "/" => found(
-            "text/html; charset=utf-8",
-            PAGE.replace("<!-- legend -->", &legend::html()),
-        ),
+        "/" => found("text/html; charset=utf-8", PAGE.to_owned()),
         "/live.json" => {
             let suggestion = match request.uri().query() {
                 Some("suggestion=no") => Suggestion::Omitted,

@@ -1,4 +1,4 @@
-//! The README's way from watching to enforcing, and the live page in a browser.
+//! The guide's way from watching to enforcing, and the live page in a browser.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -110,7 +110,7 @@ fn a_browser_shows_the_state_the_histogram_the_suggestion_and_names_as_text() {
         r#"data-heading="Msg/s""#,
         "1 in dry run",
         "&lt;img src=x&gt;",
-        "<dt>MSG/S</dt>",
+        "<dt>Msg/s</dt>",
     ] {
         (_, rest) = rest
             .split_once(part)
