@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
@@ -115,19 +115,34 @@ fn anchors(page: &Path) -> Vec<String> {
         .collect()
 }
 
+/// The pages in a folder and in its subfolders.
+fn pages_in(folder: &Path) -> Vec<PathBuf> {
+    let mut pages = Vec::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            pages.extend(pages_in(&path));
+        } else if path.extension().is_some_and(|it| it == "md") {
+            pages.push(path);
+        }
+    }
+    pages
+}
+
 #[test]
-fn all_links_resolve_and_each_page_is_linked() {
+fn all_links_resolve_and_the_index_lists_each_page() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"))
         .canonicalize()
         .unwrap();
-    let mut pages = vec![root.join("README.md"), root.join("CHANGELOG.md")];
-    pages.extend(
-        fs::read_dir(root.join("docs"))
-            .unwrap()
-            .map(|it| it.unwrap().path()),
-    );
-    pages.retain(|page| page.extension().is_some_and(|it| it == "md"));
-    let mut unlinked = pages.clone();
+    let index = root.join("docs/README.md");
+    let mut pages = pages_in(&root.join("docs"));
+    pages.push(root.join("CHANGELOG.md"));
+    // Released alerts name this page, which only leads to the guide.
+    let signpost = root.join("docs/memory.md");
+    assert!(pages.contains(&signpost));
+    let mut unlisted = pages.clone();
+    unlisted.retain(|page| *page != index && *page != signpost);
+    pages.push(root.join("README.md"));
     for page in &pages {
         let text = fs::read_to_string(page).unwrap();
         let links = text
@@ -145,8 +160,10 @@ fn all_links_resolve_and_each_page_is_linked() {
                 anchor.is_empty() || anchors(&target).contains(&anchor.to_owned()),
                 "{page:?}: {link}: no such heading"
             );
-            unlinked.retain(|it| *it != target || it == page);
+            if *page == index {
+                unlisted.retain(|it| *it != target);
+            }
         }
     }
-    assert!(unlinked.is_empty(), "no link to {unlinked:?}");
+    assert!(unlisted.is_empty(), "the index lacks {unlisted:?}");
 }

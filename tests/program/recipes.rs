@@ -15,7 +15,8 @@ fn the_celery_recipe_covers_tasks_and_results() {
         (result, 2 * MI),
         ("user:shop,address:/celery", 128 * KI),
     ];
-    check("Celery", "amqp091", &limits);
+    let page = include_str!("../../docs/integrations/celery.md");
+    check(page, "amqp091", &limits);
 }
 
 #[test]
@@ -28,7 +29,8 @@ fn the_home_assistant_recipe_covers_the_bridge_and_cameras() {
         ("address:zigbee2mqtt/kitchen/lamp", 128 * KI),
         ("address:homeassistant/light/lamp/config", 128 * KI),
     ];
-    check("Home Assistant with Zigbee2MQTT", "mqtt", &limits);
+    let page = include_str!("../../docs/integrations/home-assistant.md");
+    check(page, "mqtt", &limits);
 }
 
 #[test]
@@ -41,14 +43,13 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
         ("address:spBv1.0/Plant/NCMD/Line1", 128 * KI),
         ("address:spBv1.0/STATE/scada", 128 * KI),
     ];
-    check("Sparkplug B", "mqtt", &limits);
+    let page = include_str!("../../docs/integrations/sparkplug.md");
+    check(page, "mqtt", &limits);
 }
 
-/// Checks the first file below this heading, and the limit that it sets for each message.
-fn check(heading: &str, protocol: &str, limits: &[(&str, u64)]) {
-    let page = include_str!("../../docs/integrations/celery.md");
-    let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
-    let (_, recipe) = section.split_once("```text\n").unwrap();
+/// Checks the first file on a page, and the limit that it sets for each message.
+fn check(page: &str, protocol: &str, limits: &[(&str, u64)]) {
+    let (_, recipe) = page.split_once("```text\n").unwrap();
     let (recipe, _) = recipe.split_once("```").unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, recipe).unwrap();

@@ -110,7 +110,7 @@ fn a_refused_delivery_stays_in_a_queue_to_which_it_would_return() {
 
 #[test]
 fn a_queue_with_a_dead_letter_address_of_its_own_gets_rid_of_refused_deliveries() {
-    // docs/reference/receive-limits.md recommends this setting.
+    // docs/integrations/artemis.md recommends this setting.
     for (library, queues) in [
         ("artemis_core", &[("q", 1), ("DLQ", 1), ("parked", 0)][..]),
         ("qpid_jms", &[("DLQ.x", 1), ("parked", 0)]),

@@ -112,9 +112,10 @@ fn compose_publishes_only_sizegate_and_leads_it_to_the_broker() {
 }
 
 #[test]
-fn the_snippet_of_the_readme_starts_in_a_restricted_namespace() {
-    let page = include_str!("../../README.md");
-    let (_, snippet) = page.split_once("```yaml").unwrap();
+fn the_minimal_sidecar_starts_in_a_restricted_namespace() {
+    let page = include_str!("../../docs/integrations/kubernetes.md");
+    let (_, section) = page.split_once("## A minimal sidecar").unwrap();
+    let (_, snippet) = section.split_once("```yaml").unwrap();
     let (snippet, _) = snippet.split_once("```").unwrap();
     for setting in [
         "runAsNonRoot: true",

@@ -11,18 +11,12 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 #[test]
 fn mosquitto() {
-    follow(
-        include_str!("../../docs/guide/get-started.md"),
-        [1883, 11883],
-    );
+    follow(trial("Try it with mosquitto"), [1883, 11883]);
 }
 
 #[test]
 fn rabbitmq() {
-    follow(
-        include_str!("../../docs/guide/get-started.md"),
-        [5672, 5680],
-    );
+    follow(trial("Try it with RabbitMQ"), [5672, 5680]);
 }
 
 #[test]
@@ -48,6 +42,13 @@ fn artemis() {
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
     follow_in(folder.path(), page, [5673, 5672]);
+}
+
+/// The section with this heading on the guide's first page.
+fn trial(heading: &str) -> &'static str {
+    let page = include_str!("../../docs/guide/get-started.md");
+    let mut sections = page.split("\n## ");
+    sections.find(|it| it.starts_with(heading)).unwrap()
 }
 
 /// The page's library must be the installed one, and `--check` must accept the command lines that are not run.

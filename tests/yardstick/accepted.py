@@ -7,7 +7,7 @@ import scenarios
 from libraries import AMQP_091
 from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
-MANUAL = ["docs/reference/refusals.md", "docs/reference/receive-limits.md"]
+MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md"]
 DIRECT, RELEASE, BUILD = "direct", "release", "this build"
 
 

@@ -1,4 +1,4 @@
-# A broker of the ArkMQ operator for Artemis with sizegate; see docs/integrations/kubernetes.md.
+# A broker of the ArkMQ operator for Artemis with sizegate; see docs/integrations/artemis.md.
 apiVersion: broker.amq.io/v1beta1
 kind: ActiveMQArtemis
 metadata: {name: artemis}

@@ -1,4 +1,4 @@
-# Values for the EMQX chart; see docs/integrations/kubernetes.md.
+# Values for the EMQX chart; see docs/integrations/emqx.md.
 emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__BIND: 127.0.0.1:1883
   EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"

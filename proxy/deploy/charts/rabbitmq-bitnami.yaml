@@ -1,4 +1,4 @@
-# Values for Bitnami's RabbitMQ chart; see docs/integrations/kubernetes.md.
+# Values for Bitnami's RabbitMQ chart; see docs/integrations/rabbitmq.md.
 extraConfiguration: |
   listeners.tcp.default = 127.0.0.1:5673
   proxy_protocol = true

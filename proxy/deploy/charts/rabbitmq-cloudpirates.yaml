@@ -1,4 +1,4 @@
-# Values for CloudPirates' RabbitMQ chart; see docs/integrations/kubernetes.md.
+# Values for CloudPirates' RabbitMQ chart; see docs/integrations/rabbitmq.md.
 config:
   extraConfiguration: |
     listeners.tcp.default = 127.0.0.1:5673

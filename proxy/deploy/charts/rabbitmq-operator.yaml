@@ -1,4 +1,4 @@
-# A cluster of the RabbitMQ operator with sizegate; see docs/integrations/kubernetes.md.
+# A cluster of the RabbitMQ operator with sizegate; see docs/integrations/rabbitmq.md.
 apiVersion: rabbitmq.com/v1beta1
 kind: RabbitmqCluster
 metadata: {name: rabbitmq}
