@@ -31,8 +31,8 @@ fn artemis() {
     let page = include_str!("../../docs/integrations/artemis.md");
     check_libraries_and_flags(page);
 
-    // The tests have the broker without its scripts. This one starts it with the page's acceptors.
-    let acceptors = blocks(page, "```xml\n").flat_map(str::lines);
+    // The tests have the broker without its scripts. This one starts it with the acceptors of the first XML block.
+    let acceptors = blocks(page, "```xml\n").next().unwrap().lines();
     let urls = acceptors.map(|line| format!("'{}'", line.split(['>', '<']).nth(2).unwrap()));
     let urls = urls.collect::<Vec<_>>().join(" ");
     let folder = tempfile::tempdir().unwrap();
