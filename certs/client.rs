@@ -61,7 +61,7 @@ impl BrokerTls {
         Self::load_with(files, None)
     }
 
-    /// The same with a CA that issues certificates in the names of clients.
+    /// Loads the files, with a CA that issues certificates in the names of clients.
     #[doc(hidden)]
     pub fn load_with(
         files: BrokerTlsFiles,

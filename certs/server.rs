@@ -84,7 +84,7 @@ impl ListenerTls {
         Self::load_with(files, ListenerTlsOptions::default())
     }
 
-    /// The same with further settings.
+    /// Loads the files for the first time, with further settings.
     #[doc(hidden)]
     pub fn load_with(
         files: ListenerTlsFiles,

@@ -7,10 +7,10 @@ use argh::{FromArgs, SubCommands};
 
 use crate::cli::subcommands::{Command, SuggestArgs};
 use crate::cli::{self, EarlyExit};
-use crate::config::{self, Config, IDLE};
-use crate::live;
+use crate::config::{self, Config};
 use crate::memory::Container;
 use crate::telemetry::MemoryLimit;
+use crate::tools::{self, IDLE, live};
 
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
 pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
@@ -19,8 +19,8 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
     let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
     let (name, words) = match words[..] {
         // `explain` takes the flags of the proxy, which argh does not know.
-        ["explain", ..] => return Err(EarlyExit::done(config::explain(argv.split_at(2).1)?)),
-        ["help", "explain"] => return Err(EarlyExit::done(config::EXPLAIN_HELP)),
+        ["explain", ..] => return Err(EarlyExit::done(tools::explain(argv.split_at(2).1)?)),
+        ["help", "explain"] => return Err(EarlyExit::done(tools::EXPLAIN_HELP)),
         ["help", name] if is_command(name) => (name, &["--help"][..]),
         [name, ref rest @ ..] if is_command(name) => (name, rest),
         _ => return configure(argv).map(Some),
@@ -41,8 +41,8 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
 /// Prints the suggestion of a running sizegate, or the merge of several files.
 fn suggest(args: &SuggestArgs) -> Result<(), EarlyExit> {
     let (file, remarks) = match (args.listen.as_deref(), &args.merge[..]) {
-        (listen, []) => live::suggest::fetch(listen)?,
-        (None, files) => match config::merge(files)? {
+        (listen, []) => live::ask_for_suggestion(listen)?,
+        (None, files) => match tools::merge(files)? {
             Some(merged) => (merged.file, merged.remarks),
             None => (IDLE.to_owned(), vec![IDLE.to_owned()]),
         },

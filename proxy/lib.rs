@@ -51,14 +51,16 @@ mod deprecated;
 pub mod lifecycle;
 #[doc(hidden)]
 pub mod listen;
-#[doc(hidden)]
-pub mod live;
+mod lock;
 mod memory;
+mod names;
 #[doc(hidden)]
 pub mod relay;
 pub mod run;
 #[doc(hidden)]
 pub mod telemetry;
+mod tools;
+mod traffic;
 #[doc(hidden)]
 pub mod transport;
 #[doc(hidden)]
@@ -68,3 +70,5 @@ pub mod upstream;
 pub use deprecated::gate::{self, policy, protocols};
 #[doc(inline)]
 pub use lifecycle::DrainOutcome;
+#[doc(hidden)]
+pub use tools::live;

@@ -21,11 +21,11 @@ use crate::lifecycle::{
     DrainOutcome, DrainTimes, FileReloader, Lifecycle, LiveLimits, Signals, drain,
 };
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
-use crate::live;
-use crate::live::report::LiveFacts;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
 use crate::relay::{ClientCounts, ClientReception, RelayContext};
 use crate::telemetry::{self, MemoryLimit, Metrics};
+use crate::tools::live;
+use crate::tools::live::report::LiveFacts;
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, OwnConnections, Route};
 

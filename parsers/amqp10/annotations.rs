@@ -190,7 +190,7 @@ pub(super) fn text_in<'a>(value: &'a [u8], key: &str) -> Option<&'a str> {
     Some(text)
 }
 
-/// The same for an encoded value of any type.
+/// Returns the encoded value with this key, of any type, if `value` is an encoded map that contains one.
 pub(super) fn value_in<'a>(value: &'a [u8], key: &str) -> Option<&'a [u8]> {
     let entries = Annotations {
         message: value,

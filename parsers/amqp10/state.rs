@@ -61,7 +61,7 @@ pub fn state(out: &mut Vec<u8>, outcome: &Outcome<'_>, txn_id: Option<&[u8]>) {
     within(out, txn_id, |out| encode_outcome(out, outcome));
 }
 
-/// The same for `modified` with delivery-failed and undeliverable-here (AMQP 1.0 §3.4.5).
+/// Appends the delivery state `modified` with delivery-failed and undeliverable-here (AMQP 1.0 §3.4.5).
 pub fn undeliverable_state(out: &mut Vec<u8>, txn_id: Option<&[u8]>) {
     within(out, txn_id, |out| {
         ListWriter::described(out, 0x27, |list| {

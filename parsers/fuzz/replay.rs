@@ -1,6 +1,6 @@
 //! The laws of the fuzz targets, on their corpora, on inputs that once failed, and on random bytes.
 //!
-//! This is the test `fuzz` of the package `sizegate`, so it needs no libFuzzer. `tests/fuzzing` runs the fuzzers.
+//! This is the test `fuzz` of the package `sizegate`, so it needs no libFuzzer. `tests/steps/fuzzing` runs the fuzzers.
 //! Keep a failing input as a file in `crashes`: a seed of proptest yields other bytes once a corpus changes.
 
 #![allow(

@@ -15,6 +15,7 @@ mod aliases;
 mod args;
 mod argv;
 mod completions;
+mod deprecated;
 mod derived;
 mod extra_args;
 mod flags;
@@ -46,7 +47,7 @@ pub use values::{Shell, server_name};
 use self::flags::Holder;
 use self::passwords::{without_password, without_url_password};
 
-pub use crate::deprecated::cli::*;
+pub use deprecated::*;
 
 /// A command line with valid flags.
 #[derive(Clone, Debug, PartialEq, Eq)]

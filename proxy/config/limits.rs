@@ -19,14 +19,14 @@ use crate::cli::{CommandLine, typed_flags};
 
 /// The valid rules of a command line. Each is parsed once, and all later steps use these values.
 #[derive(Debug)]
-pub(super) struct Rules {
+pub(crate) struct Rules {
     /// The limits for sizes, and the groups.
-    pub(super) spec: PolicySpec,
-    pub(super) quotas: Vec<Quota>,
-    pub(super) actions: Vec<ClientRule<OnOversize>>,
-    pub(super) unadvertised: Vec<ClientRule<()>>,
+    pub(crate) spec: PolicySpec,
+    pub(crate) quotas: Vec<Quota>,
+    pub(crate) actions: Vec<ClientRule<OnOversize>>,
+    pub(crate) unadvertised: Vec<ClientRule<()>>,
     /// The values that may not mean what they look like.
-    pub(super) ambiguous: Vec<Warning>,
+    pub(crate) ambiguous: Vec<Warning>,
 }
 
 /// Reads all rules and groups, and adds any problems to `problems`.

@@ -100,7 +100,7 @@ impl LimitsFile {
         self.replace(contents(self.path()), in_force)
     }
 
-    /// The same, but only once the file has stopped changing. A half-written file is often valid.
+    /// Replaces the limits, but only once the file has stopped changing. A half-written file is often valid.
     pub(crate) fn reload_when_stable(
         &mut self,
         in_force: &Arc<Settings>,
@@ -165,7 +165,7 @@ impl LimitsFile {
 }
 
 /// The command line with the valid flags of the file, and the problems with all others.
-pub(super) fn merge(
+pub(crate) fn merge(
     line: &CommandLine,
     seen: &Result<Arc<str>, String>,
 ) -> (CommandLine, Vec<Problem>) {
@@ -212,7 +212,7 @@ fn contents(path: &Path) -> Result<Arc<str>, String> {
 }
 
 /// Reads the file, but no more than its maximum size.
-pub(super) fn read_text(path: &Path) -> Result<Arc<str>, String> {
+pub(crate) fn read_text(path: &Path) -> Result<Arc<str>, String> {
     let read = || -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         File::open(path)?

@@ -5,15 +5,13 @@
 //! answers becomes known only at run time.
 
 mod actions;
-mod draft;
-mod explain;
-mod limits;
-mod limits_file;
-mod merge;
+mod deprecated;
+pub(crate) mod limits;
+pub(crate) mod limits_file;
 mod optional_certificates;
 mod problem;
 mod quotas;
-mod report;
+pub(crate) mod report;
 mod rules;
 mod setting;
 mod tls;
@@ -29,13 +27,8 @@ use gate::protocols::{Advertise, Settings, amqp10, mqtt};
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
 use parsers::proxy_protocol::Version;
 
-pub(crate) use draft::{
-    Draft, IDLE, Line, REMARK, SendLimit, SendRules, limit_text, selectors_text, size_text,
-};
-pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use limits_file::differs_on_disk;
 pub use limits_file::{LimitsFile, LimitsReload};
-pub(crate) use merge::merge;
 pub use problem::{Problem, Problems};
 pub use setting::{Destination, Listener};
 pub use tls::UpstreamTls;
@@ -69,11 +62,11 @@ pub struct Config {
     /// The time between two checks of all files; none checks only after SIGHUP.
     pub reload_interval: Option<Duration>,
     /// The limits and groups from which the policy was compiled.
-    limits: PolicySpec,
+    pub(crate) limits: PolicySpec,
     /// The warnings about these settings.
-    warnings: Vec<Warning>,
+    pub(crate) warnings: Vec<Warning>,
     /// The flags as they were typed.
-    typed: Vec<TypedFlag>,
+    pub(crate) typed: Vec<TypedFlag>,
     /// The time from accepting a client until it identifies itself; above 0.
     pub handshake_timeout: Duration,
     /// The time for connecting to the broker; above 0.
@@ -160,7 +153,7 @@ pub(crate) fn value_problems(line: &CommandLine) -> Vec<Problem> {
 }
 
 /// Checks each value, and returns the rules.
-fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> limits::Rules {
+pub(crate) fn check_values(line: &CommandLine, problems: &mut Vec<Problem>) -> limits::Rules {
     problems.extend(rules::out_of_range(line));
     limits::read(line, problems)
 }
@@ -207,12 +200,4 @@ fn settings(args: &Args, policy: Policy) -> Settings {
 }
 
 #[cfg(test)]
-mod input_tests;
-#[cfg(test)]
-mod redirect_tests;
-#[cfg(test)]
-mod rule_kinds_tests;
-#[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod warnings_tests;

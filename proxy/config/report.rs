@@ -78,7 +78,7 @@ impl Config {
 }
 
 /// The flags that set limits.
-pub(super) const LIMITS: [&str; 7] = [
+pub(crate) const LIMITS: [&str; 7] = [
     "--max-message-size",
     "--max-receive-size",
     "--limit",

@@ -45,11 +45,11 @@ impl Warning {
         }
     }
 
-    pub(super) fn flag(&self) -> &str {
+    pub(crate) fn flag(&self) -> &str {
         &self.flag
     }
 
-    pub(super) fn is_about_rule(&self) -> bool {
+    pub(crate) fn is_about_rule(&self) -> bool {
         self.message == NO_EFFECT
     }
 

@@ -4,6 +4,7 @@
 //! moves it from stage to stage when [`Signals`] receives a signal. The relay decides how each
 //! connection ends.
 
+mod deprecated;
 mod drain;
 mod expiry;
 mod notices;
@@ -12,14 +13,16 @@ mod signals;
 
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use crate::deprecated::lifecycle::*;
+use crate::lock::lock;
+
+pub use deprecated::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub(crate) use notices::Notices;
 pub use reload::{FileReloader, LiveLimits};
@@ -130,10 +133,7 @@ impl Lifecycle {
 
     /// Wakes all connections, also idle ones, to look at the limits and the stage.
     pub(crate) fn notify_connections(&self) {
-        let mut next = self
-            .next_notice
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut next = lock(&self.next_notice);
         self.notices.fetch_add(1, Release);
         std::mem::take(&mut *next).cancel();
     }
@@ -144,12 +144,9 @@ impl Lifecycle {
         self.notices.load(Acquire)
     }
 
-    /// The same, and a token that is cancelled at the next one.
+    /// The number of notices so far, and a token that is cancelled at the next one.
     fn next_notice(&self) -> (u32, CancellationToken) {
-        let next = self
-            .next_notice
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let next = lock(&self.next_notice);
         (self.notices(), next.clone())
     }
 

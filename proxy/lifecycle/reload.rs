@@ -55,7 +55,7 @@ impl FileReloader {
         self.run_for(Arc::default(), reload_signal, metrics).await;
     }
 
-    /// The same, and notifies the connections of new limits.
+    /// Checks and reloads the files until the program ends, and notifies the connections of new limits.
     pub(crate) async fn run_for(
         mut self,
         lifecycle: Arc<Lifecycle>,

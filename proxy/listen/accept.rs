@@ -89,7 +89,7 @@ pub async fn accept(
     accept_for(listener, stop, Closures(expected, take)).await;
 }
 
-/// The same for a reception.
+/// Accepts clients for a reception until `stop` is cancelled.
 pub(crate) async fn accept_for(
     listener: TcpListener,
     stop: CancellationToken,

@@ -18,13 +18,13 @@ mod sizes;
 mod stalls;
 mod state;
 #[cfg(test)]
-pub(crate) mod testing;
+pub(crate) mod tests;
 
 pub(crate) use budget::{Budget, Loan, Priority};
 pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
 pub(crate) use heap::return_freed_memory;
-pub(crate) use permits::{Outlook, Permit, Permits, Precedence};
-pub(crate) use pressure::{Allowance, Pressure, Rest};
+pub(crate) use permits::{Permit, Permits, Precedence, WindowFit};
+pub(crate) use pressure::{Pressure, Rest, TurnMemory};
 pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;
 pub(crate) use sizes::BufferSizes;

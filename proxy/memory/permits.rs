@@ -11,10 +11,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
 use super::Reservation;
+use crate::lock::lock;
 
 /// All permits of a process. A clone has the same ones.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +44,7 @@ struct Queue {
 /// The requests that may block are sorted apart, because they may have to wait while the others are served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueKey {
-    outlook: Outlook,
+    fit: WindowFit,
     precedence: Precedence,
     serial: u64,
 }
@@ -59,7 +60,7 @@ pub(crate) enum Precedence {
 
 /// What the broker's window says about the records for which a client wants a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Outlook {
+pub(crate) enum WindowFit {
     Fits,
     MayBlock,
 }
@@ -110,12 +111,12 @@ impl Permits {
     }
 
     /// Queues a request behind the waiting clients of the same precedence.
-    pub(crate) fn request(&self, precedence: Precedence, outlook: Outlook) -> Permit {
+    pub(crate) fn request(&self, precedence: Precedence, fit: WindowFit) -> Permit {
         let mut queue = self.lock();
         queue.last_serial += 1;
         let serial = queue.last_serial;
         let key = QueueKey {
-            outlook,
+            fit,
             precedence,
             serial,
         };
@@ -135,9 +136,9 @@ impl Permits {
     /// Gives the free permits to the first clients in the queue.
     fn grant(&self, mut queue: MutexGuard<'_, Queue>) {
         loop {
-            let outlooks = [Outlook::Fits, Outlook::MayBlock].into_iter();
-            let served = outlooks.filter(|outlook| self.has_free(*outlook));
-            let firsts = served.filter_map(|outlook| queue.first(outlook));
+            let fits = [WindowFit::Fits, WindowFit::MayBlock].into_iter();
+            let served = fits.filter(|fit| self.has_free(*fit));
+            let firsts = served.filter_map(|fit| queue.first(fit));
             let next = firsts.min_by_key(|key| (key.precedence, key.serial));
             let Some(waker) = next.and_then(|key| queue.waiting.remove(&key)) else {
                 return;
@@ -147,30 +148,30 @@ impl Permits {
         }
     }
 
-    fn has_free(&self, outlook: Outlook) -> bool {
+    fn has_free(&self, fit: WindowFit) -> bool {
         let (size, blocked) = (self.0.size.load(Relaxed), self.0.blocked.load(Relaxed));
-        let ignored = match outlook {
-            Outlook::Fits => blocked,
+        let ignored = match fit {
+            WindowFit::Fits => blocked,
             // Otherwise one blocked permit would let the other clients overtake these for ever.
-            Outlook::MayBlock => blocked.min(size / 8),
+            WindowFit::MayBlock => blocked.min(size / 8),
         };
         self.0.taken.load(Relaxed) < size + ignored
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.0.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.queue)
     }
 }
 
 impl Queue {
-    fn first(&self, outlook: Outlook) -> Option<QueueKey> {
+    fn first(&self, fit: WindowFit) -> Option<QueueKey> {
         let lowest = QueueKey {
-            outlook,
+            fit,
             precedence: Precedence::First,
             serial: 0,
         };
         let (key, _) = self.waiting.range(lowest..).next()?;
-        (key.outlook == outlook).then_some(*key)
+        (key.fit == fit).then_some(*key)
     }
 }
 
@@ -186,9 +187,9 @@ impl Permit {
         Poll::Ready(())
     }
 
-    /// The precedence of a request with [`Outlook::MayBlock`], unless it is known to be granted.
+    /// The precedence of a request with [`WindowFit::MayBlock`], unless it is known to be granted.
     pub(crate) fn may_block(&self) -> Option<Precedence> {
-        let key = self.key.filter(|it| it.outlook == Outlook::MayBlock);
+        let key = self.key.filter(|it| it.fit == WindowFit::MayBlock);
         key.map(|it| it.precedence)
     }
 
@@ -240,8 +241,8 @@ const LIMIT_FOR_EACH: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::Outlook::{Fits, MayBlock};
     use super::Precedence::{Again, First};
+    use super::WindowFit::{Fits, MayBlock};
     use super::*;
 
     fn permits(count: usize) -> Permits {

@@ -66,13 +66,13 @@ pub(crate) struct Rest {
 impl Rest {
     /// What the connection may do now.
     #[inline]
-    pub(crate) fn allowance<'a>(&'a mut self, memory: &'a Memory) -> Allowance<'a> {
+    pub(crate) fn for_turn<'a>(&'a mut self, memory: &'a Memory) -> TurnMemory<'a> {
         let stops_at = match self.since.map(|since| since.elapsed()) {
             Some(rested) if rested >= LONG_REST => Pressure::Critical,
             Some(rested) if rested >= SHORT_REST => Pressure::Closing,
             _ => Pressure::Resting,
         };
-        Allowance {
+        TurnMemory {
             memory,
             stops_at,
             rest: self,
@@ -95,14 +95,14 @@ impl Rest {
 
 /// The memory as one turn of a connection sees it.
 #[derive(Debug)]
-pub(crate) struct Allowance<'a> {
+pub(crate) struct TurnMemory<'a> {
     memory: &'a Memory,
     /// The level from which the turn reads nothing.
     stops_at: Pressure,
     rest: &'a mut Rest,
 }
 
-impl<'a> Allowance<'a> {
+impl<'a> TurnMemory<'a> {
     /// Call this before each read. If it is false, the connection rests.
     ///
     /// Some reads free memory, and need no rest. For example, a peer that has left sends nothing more, and its
@@ -136,7 +136,7 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
-    use crate::memory::testing::{LIMIT, TestGauge, percent};
+    use crate::memory::tests::{LIMIT, TestGauge, percent};
 
     #[test]
     fn each_level_begins_at_its_share_of_the_limit() {
@@ -154,7 +154,7 @@ mod tests {
         let mut next_read = async || {
             let began = Instant::now();
             while began.elapsed().as_secs() < 60 {
-                let has_read = rest.allowance(&memory).may_read(|| has_left);
+                let has_read = rest.for_turn(&memory).may_read(|| has_left);
                 let end = rest.end_turn(Instant::now());
                 assert_eq!(end.is_none(), has_read);
                 match end {

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 
 use tokio::sync::oneshot;
+
+use crate::lock::lock;
 
 /// All stalled connections of a process.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +65,7 @@ impl Stalls {
     }
 
     fn lock(&self) -> MutexGuard<'_, StallTable> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

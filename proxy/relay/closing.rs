@@ -26,14 +26,14 @@ pub(super) struct Closing {
 /// The stage of a connection. It only moves to the right.
 ///
 /// ```text
-///         HangUp                Quiet                both peers have closed, or LingerExpired
-///   Open --------> HangingUp ---------> Lingering -------------------------------------------> Over
-///     |                                    ^                                                    ^
-///     +--the gate ends it, the broker------+                                                    |
-///        leaves, or the client is unreachable                                                   |
-///                                                                                               |
-///   any stage --Cut, HandshakeFailed, too many Discarded, or Drain before the client's names----+
-///   any stage --Evicted--> Evicted --EvictionReported-------------------------------------------+
+///       DrainReached                    NothingInFlight              both peers have closed, or LingerExpired
+/// Open --------------> FinishingFrames -----------------> Lingering ------------------------------------------> Over
+///   |                                                         ^                                                  ^
+///   +-- the gate ends it, the broker leaves, or the client ---+                                                  |
+///       is unreachable                                                                                           |
+///                                                                                                                |
+/// any stage -- DrainTimedOut, HandshakeFailed, too many Discarded, or DrainBegan before the client's names ------+
+/// any stage -- Evicted --> Evicted -- EvictionReported ----------------------------------------------------------+
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum ClosingStage {
@@ -41,7 +41,7 @@ enum ClosingStage {
     #[default]
     Open,
     /// The frames in flight are completed, because sizegate shuts down.
-    HangingUp,
+    FinishingFrames,
     /// The last output is sent, and the peers have `--linger` to close.
     Lingering,
     /// Both sockets have been reset. Logging allocates, so the log line waits until the emergency is over.
@@ -91,10 +91,10 @@ enum PeerState {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ClosingEvent {
     /// A peer has closed or broken its connection. Its last bytes are still to be read.
-    HungUp(Side, Reason),
+    PeerDisconnected(Side, Reason),
     /// The last byte of a side has been read, between two steps or in dropped bytes.
     Exhausted(Side, Reason),
-    /// The same, in a frame that was forwarded in part. Nothing can follow such a frame.
+    /// The last byte of a side has been read, in a frame that was forwarded in part. Nothing can follow such a frame.
     CutOff(Side, Reason),
     /// The gate has decided to end the connection, and only waits for the last answers.
     GateEnds(Ending),
@@ -111,13 +111,13 @@ pub(super) enum ClosingEvent {
     /// The client has not been accepted in time, or has to make room for another one.
     HandshakeFailed(Ending),
     /// The shutdown has begun. The connections end one after the other.
-    Drain,
+    DrainBegan,
     /// The shutdown has reached this connection.
-    HangUp,
+    DrainReached,
     /// No frame is in flight, not even in the broker's socket.
-    Quiet,
+    NothingInFlight,
     /// The shutdown has no more time.
-    Cut,
+    DrainTimedOut,
     /// `--linger` has passed without progress.
     LingerExpired,
     /// Both sockets have been reset for lack of memory.
@@ -129,7 +129,9 @@ pub(super) enum ClosingEvent {
 impl Closing {
     pub(super) fn handle(&mut self, event: ClosingEvent, gate: &mut dyn Termination) {
         match event {
-            ClosingEvent::HungUp(side, reason) => self.hung_up(side, reason, gate),
+            ClosingEvent::PeerDisconnected(side, reason) => {
+                self.peer_disconnected(side, reason, gate)
+            }
             ClosingEvent::Exhausted(side, reason) => {
                 self.exhausted(side, reason, gate);
                 // RabbitMQ drops unprocessed messages if a client's stream ends without a close.
@@ -161,19 +163,19 @@ impl Closing {
                 self.ending = Some(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
             }
             ClosingEvent::HandshakeFailed(ending) => self.end_now(ending, gate),
-            ClosingEvent::Drain => {
+            ClosingEvent::DrainBegan => {
                 self.is_draining = true;
                 // A client without names has nothing in flight that is worth waiting for.
                 if gate.phase() == Phase::Unidentified {
                     self.end_now(DRAINED, gate);
                 }
             }
-            ClosingEvent::HangUp => {
+            ClosingEvent::DrainReached => {
                 gate.drain();
-                self.advance_to(ClosingStage::HangingUp);
+                self.advance_to(ClosingStage::FinishingFrames);
             }
-            ClosingEvent::Quiet => self.linger(DRAINED, gate),
-            ClosingEvent::Cut => {
+            ClosingEvent::NothingInFlight => self.linger(DRAINED, gate),
+            ClosingEvent::DrainTimedOut => {
                 self.is_draining = true;
                 self.end_now(DRAINED, gate);
             }
@@ -243,8 +245,8 @@ impl Closing {
         self.sides.of(side).presence == PeerState::Unreachable
     }
 
-    pub(super) fn is_hanging_up(&self) -> bool {
-        self.stage == ClosingStage::HangingUp
+    pub(super) fn is_finishing_frames(&self) -> bool {
+        self.stage == ClosingStage::FinishingFrames
     }
 
     /// Whether at most `--linger` is left.
@@ -275,7 +277,7 @@ impl Closing {
         [Side::Client, Side::Broker].map(|side| self.stream(side)) == [StreamState::Sent; 2]
     }
 
-    fn hung_up(&mut self, side: Side, reason: Reason, gate: &dyn Termination) {
+    fn peer_disconnected(&mut self, side: Side, reason: Reason, gate: &dyn Termination) {
         let presence = match reason {
             Reason::Closed | Reason::WebSocket => PeerState::Finished,
             _ => PeerState::Unreachable,
@@ -290,7 +292,7 @@ impl Closing {
     }
 
     fn exhausted(&mut self, side: Side, reason: Reason, gate: &dyn Termination) {
-        self.hung_up(side, reason, gate);
+        self.peer_disconnected(side, reason, gate);
         let end = self.sides.of_mut(side);
         assert!(!end.is_exhausted, "a stream ends once");
         end.is_exhausted = true;
@@ -332,7 +334,7 @@ impl Closing {
     /// In a shutdown, frames in flight have more time than `--linger`.
     fn gate_ends(&mut self, ending: Ending, gate: &dyn Termination) {
         match self.stage {
-            ClosingStage::HangingUp => self.record(ending, gate),
+            ClosingStage::FinishingFrames => self.record(ending, gate),
             _ => self.linger(ending, gate),
         }
     }

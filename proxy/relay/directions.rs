@@ -193,7 +193,7 @@ impl<S: Socket> Directions<S> {
         }
     }
 
-    /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has hung up.
+    /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has disconnected.
     pub(super) fn look_after(&mut self, from: Side, budget: &Budget) -> Option<Reason> {
         let (forwarder, sockets) = self.split(from);
         let (sender, receiver) = (sockets.sender?, sockets.receiver?);
@@ -208,7 +208,7 @@ impl<S: Socket> Directions<S> {
         if forwarder.awaits() == Awaited::RateAndMemory {
             sender.set(SocketOption::Probe);
         }
-        let reason = sender.hang_up()?;
+        let reason = sender.disconnect_reason()?;
         // The kernel delivers the broker's last bytes even after the socket is closed, as the broker's kernel would.
         if from == Side::Broker {
             receiver.set(SocketOption::MaxUnsent(usize::MAX));

@@ -123,8 +123,8 @@ impl HandshakeMemory {
     /// The number of bytes that the client's buffer may hold while it holds `held` bytes. Pending while
     /// no large buffer is free.
     pub(super) fn poll_capacity(&mut self, cx: &mut Context<'_>, held: usize) -> Poll<usize> {
-        if held < SMALL {
-            return Poll::Ready(SMALL);
+        if held < SMALL_BUFFER {
+            return Poll::Ready(SMALL_BUFFER);
         }
         if self.large_buffer.is_none() {
             self.large_buffer = ready!(self.pool.poll_acquire(cx));
@@ -134,14 +134,14 @@ impl HandshakeMemory {
 
     /// Returns the large buffer to the pool if `held` bytes fit into a small one.
     pub(super) fn release_unneeded(&mut self, held: usize) {
-        if held < SMALL {
+        if held < SMALL_BUFFER {
             self.large_buffer = None;
         }
     }
 }
 
 /// The buffer that each client may have.
-pub(super) const SMALL: usize = 4096;
+pub(super) const SMALL_BUFFER: usize = 4096;
 /// Large buffers for clients that the broker has not accepted: 16 MiB with the default of
 /// `--max-control-size`.
 pub(super) const LARGE_BUFFERS: usize = 64;

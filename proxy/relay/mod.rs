@@ -7,6 +7,7 @@
 
 mod buffers;
 mod closing;
+mod deprecated;
 mod detect;
 mod directions;
 mod forwarder;
@@ -16,7 +17,7 @@ mod quota;
 mod reception;
 mod record;
 mod start;
-mod starting;
+mod start_eviction;
 mod task;
 mod timers;
 mod unidentified;
@@ -51,12 +52,12 @@ use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
 use self::task::run_relay;
 use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
-pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::memory::{FirstBuffers, Memory, Reservation, Room};
 use crate::telemetry::Metrics;
 use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, Socket, SocketStream};
 use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
+pub use deprecated::*;
 
 /// State and settings that all connections share.
 #[derive(Debug)]
@@ -185,7 +186,7 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
     serve_behind(shared, route, Arc::default(), client, peer);
 }
 
-/// The same behind proxies whose `X-Forwarded-For` is trusted.
+/// Serves one client behind proxies whose `X-Forwarded-For` is trusted.
 fn serve_behind(
     shared: &Arc<RelayContext>,
     route: &Arc<Route>,
@@ -231,7 +232,7 @@ fn serve_behind(
         pump.keep_slot(slot);
         Some(pump)
     };
-    let starting = starting::within_memory(shared, (connection, peer), starting);
+    let starting = start_eviction::within_memory(shared, (connection, peer), starting);
     shared.lifecycle.connections.spawn(run_relay(starting));
 }
 

@@ -269,13 +269,13 @@ impl<S: Socket> Pump<S> {
             // New limits no longer matter.
             ShutdownStage::Draining if self.closing.is_draining() => {}
             ShutdownStage::Draining => {
-                self.handle(ClosingEvent::Drain);
+                self.handle(ClosingEvent::DrainBegan);
                 if !self.closing.is_over() {
                     let end = self.shared.lifecycle.next_end();
-                    self.timers.set(Deadline::HangUp, Some(end));
+                    self.timers.set(Deadline::DrainReached, Some(end));
                 }
             }
-            ShutdownStage::Cut => self.handle(ClosingEvent::Cut),
+            ShutdownStage::Cut => self.handle(ClosingEvent::DrainTimedOut),
         }
     }
 
@@ -290,7 +290,7 @@ impl<S: Socket> Pump<S> {
                 meter,
                 observer: &mut self.record,
                 closing,
-                memory: &mut self.rest.allowance(self.shared.memory()),
+                memory: &mut self.rest.for_turn(self.shared.memory()),
             });
             if let Some(fault) = self.report_faults(meter) {
                 return Err(fault);
@@ -341,11 +341,11 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        if self.closing.is_hanging_up()
+        if self.closing.is_finishing_frames()
             && self.directions.both().iter().all(|it| it.is_quiet())
             && self.unsent_to_broker() == 0
         {
-            self.handle(ClosingEvent::Quiet);
+            self.handle(ClosingEvent::NothingInFlight);
         }
         // A client whose stream has ended before any of it was forwarded gets no broker connection.
         let needs_no_broker = self.closing.stream(Side::Client) == StreamState::Sent
@@ -391,7 +391,7 @@ impl<S: Socket> Pump<S> {
         let Some(failed) = self.directions.flush(cx) else {
             return false;
         };
-        self.handle(ClosingEvent::HungUp(failed, Reason::Reset));
+        self.handle(ClosingEvent::PeerDisconnected(failed, Reason::Reset));
         true
     }
 
@@ -429,7 +429,7 @@ impl<S: Socket> Pump<S> {
     fn check_timers(&mut self, cx: &mut Context<'_>, now: Instant) {
         let tick = self.gate.next_tick(now.into_std());
         self.timers.set(Deadline::Gate, tick.map(Instant::from_std));
-        if self.closing.is_hanging_up() || self.closing.is_lingering() {
+        if self.closing.is_finishing_frames() || self.closing.is_lingering() {
             self.follow_unsent(now);
         }
         if self.closing.is_lingering() {
@@ -452,7 +452,7 @@ impl<S: Socket> Pump<S> {
             return;
         };
         match deadline {
-            Deadline::Cut => self.handle(ClosingEvent::Cut),
+            Deadline::DrainTimedOut => self.handle(ClosingEvent::DrainTimedOut),
             Deadline::Linger => {
                 // The look starts the timer again if the last bytes of a peer are still moving.
                 self.look(now);
@@ -464,7 +464,7 @@ impl<S: Socket> Pump<S> {
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
             Deadline::Quota | Deadline::Rest | Deadline::Unsent => {}
-            Deadline::HangUp => self.hang_up(now),
+            Deadline::DrainReached => self.drain(now),
             Deadline::Batch => self.directions.end_batches(),
         }
         // The timer may have caused output, and the next timer is not being waited for yet.
@@ -498,16 +498,18 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Begins the shutdown of this connection, once the backlog of a delayed client has stopped arriving.
-    fn hang_up(&mut self, now: Instant) {
+    fn drain(&mut self, now: Instant) {
         let (last_end, linger) = (self.shared.lifecycle.last_end(), self.shared.linger);
         if self.directions.of(Side::Client).has_backlog()
             && now + BACKLOG_WAIT < last_end + linger / 2
         {
-            return self.timers.set(Deadline::HangUp, Some(now + BACKLOG_WAIT));
+            return self
+                .timers
+                .set(Deadline::DrainReached, Some(now + BACKLOG_WAIT));
         }
         self.timers
-            .set(Deadline::Cut, Some(last_end.max(now) + linger));
-        self.handle(ClosingEvent::HangUp);
+            .set(Deadline::DrainTimedOut, Some(last_end.max(now) + linger));
+        self.handle(ClosingEvent::DrainReached);
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.
@@ -529,7 +531,7 @@ impl<S: Socket> Pump<S> {
                 .directions
                 .look_after(side, self.shared.memory().budget())
             {
-                self.handle(ClosingEvent::HungUp(side, reason));
+                self.handle(ClosingEvent::PeerDisconnected(side, reason));
             }
             if *findings.has_moved.of(side) && self.closing.is_delivering(side) {
                 self.timers
@@ -545,7 +547,7 @@ impl<S: Socket> Pump<S> {
             // This frees the client's unsent bytes as soon as its socket is closed.
             self.directions.set(Side::Client, SocketOption::Abort);
             self.directions.of(Side::Client).source().abandon();
-            self.handle(ClosingEvent::HungUp(Side::Client, Reason::Reset));
+            self.handle(ClosingEvent::PeerDisconnected(Side::Client, Reason::Reset));
         }
     }
 

@@ -21,7 +21,7 @@ use super::detect::{
     policy_address,
 };
 use super::forwarder::Source;
-use super::handshake::{Handshake, HandshakeMemory, SMALL};
+use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{BrokerConnection, DialFuture, Needs, RelayContext, broker_lost, dial};
@@ -279,7 +279,7 @@ async fn await_greeting<S: Socket>(
 /// Reads once from a side before its protocol is known.
 async fn read<S: Socket>(source: &mut Source, side: &mut S) -> Result<(), Reason> {
     poll_fn(|cx| {
-        let read = source.poll_read(cx, side, SMALL);
+        let read = source.poll_read(cx, side, SMALL_BUFFER);
         if read.is_pending() {
             source.shrink();
         }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deadline {
     /// The shutdown has reached this connection.
-    HangUp,
+    DrainReached,
     /// The gate needs a call without new input.
     Gate,
     /// A delayed message may pass, or a held client asks for a place again.
@@ -24,12 +24,12 @@ pub(super) enum Deadline {
     Rest,
     /// The sockets are looked at, because they would not wake the task.
     Watch,
-    /// The same for the last bytes in the broker's socket, while the connection ends.
+    /// The last bytes in the broker's socket are looked at, while the connection ends.
     Unsent,
     /// `--linger` has passed, and the sockets are closed.
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
-    Cut,
+    DrainTimedOut,
 }
 
 /// The running timers.
@@ -95,7 +95,7 @@ impl Timers {
 }
 
 const ALL: [Deadline; 9] = [
-    Deadline::HangUp,
+    Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
     Deadline::Batch,
@@ -103,7 +103,7 @@ const ALL: [Deadline; 9] = [
     Deadline::Watch,
     Deadline::Unsent,
     Deadline::Linger,
-    Deadline::Cut,
+    Deadline::DrainTimedOut,
 ];
 
 #[cfg(test)]
@@ -120,9 +120,9 @@ mod tests {
         timers.set(Deadline::Gate, Some(at(3)));
         timers.set(Deadline::Watch, Some(at(1)));
         timers.set(Deadline::Watch, None);
-        timers.set_at_latest(Deadline::Cut, at(2));
-        timers.set_at_latest(Deadline::Cut, at(9));
-        for expected in [(Deadline::Cut, at(2)), (Deadline::Gate, at(3))] {
+        timers.set_at_latest(Deadline::DrainTimedOut, at(2));
+        timers.set_at_latest(Deadline::DrainTimedOut, at(9));
+        for expected in [(Deadline::DrainTimedOut, at(2)), (Deadline::Gate, at(3))] {
             let timer = poll_fn(|cx| timers.poll(cx)).await;
             assert_eq!((timer, Instant::now()), expected);
         }

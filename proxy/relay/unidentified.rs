@@ -5,13 +5,15 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use gate::contract::Ceiling;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+
+use crate::lock::lock;
 
 /// The clients that may be closed.
 #[derive(Debug, Default)]
@@ -61,7 +63,7 @@ impl UnidentifiedClients {
     }
 
     fn lock(&self) -> MutexGuard<'_, SilenceTables> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

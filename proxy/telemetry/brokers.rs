@@ -10,7 +10,7 @@ use std::time::Duration;
 use prometheus::IntGauge;
 use tokio::time::Instant;
 
-use super::traffic::lock;
+use crate::lock::lock;
 
 /// The state of all brokers, by their address as in the log.
 #[derive(Debug)]

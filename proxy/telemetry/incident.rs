@@ -8,7 +8,8 @@ use gate::{Side, VerdictKind};
 
 use super::Metrics;
 use super::log::in_json;
-use super::report::{ConnectionFields, bounded, connection_line};
+use super::report::connection_line;
+use crate::names::{ConnectionFields, bounded};
 
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]

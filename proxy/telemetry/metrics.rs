@@ -21,8 +21,8 @@ use super::brokers::BrokerStates;
 use super::notices::NamedAddresses;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::sizes::SizeHistograms;
-use super::traffic::{Sums, Traffic};
 use crate::memory::Budget;
+use crate::traffic::{Sums, Traffic};
 
 /// All metrics of one sizegate.
 #[derive(Debug)]
@@ -292,7 +292,7 @@ impl Metrics {
         self.draining.set(1);
     }
 
-    /// The same for a program that listens on these addresses.
+    /// Returns the metrics for a program that listens on these addresses.
     pub(crate) fn with_listeners(self, listeners: Vec<std::net::SocketAddr>) -> Self {
         let named_addresses = NamedAddresses::beside(listeners);
         Self {
@@ -301,7 +301,7 @@ impl Metrics {
         }
     }
 
-    /// The same metrics, which report on this budget.
+    /// Returns the metrics, which then report on this budget.
     pub(crate) fn with_budget(self, budget: Budget) -> Self {
         Self { budget, ..self }
     }

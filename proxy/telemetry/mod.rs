@@ -1,11 +1,11 @@
 //! Log lines on standard error, and metrics for Prometheus.
 //!
 //! `metrics.rs` defines all metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
-//! connections, and `traffic` counts who sends what.
+//! connections.
 
 mod brokers;
 mod ceiling;
-mod client;
+mod deprecated;
 mod incident;
 mod log;
 mod metrics;
@@ -19,17 +19,15 @@ mod report;
 mod selector;
 mod shortage;
 mod sizes;
-pub(crate) mod traffic;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
-pub use crate::deprecated::telemetry::*;
-pub use client::ClientKey;
+pub use crate::names::{ClientKey, ConnectionFields};
+pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
+pub use deprecated::*;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};
 pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub(crate) use notices::report_notice;
-#[cfg(all(target_os = "linux", not(portable)))]
-pub(crate) use panics::catch_expected_panic;
 pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
@@ -38,10 +36,9 @@ pub(crate) use quotas::{QuotaEvent, Restraint};
 pub(crate) use refusals::RefusalRemarks;
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
-pub use report::{ConnectionFields, ConnectionSummary, closed, panicked};
+pub use report::{ConnectionSummary, closed, panicked};
 pub(crate) use selector::{selector_for, verified_selector_for};
 pub(crate) use shortage::MemoryLimit;
-pub use traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 
 #[cfg(test)]
 mod tests;

@@ -6,9 +6,10 @@ use std::sync::Mutex;
 
 use gate::internal::Notice;
 
-use super::report::{ConnectionFields, bounded, connection_line};
-use super::traffic::lock;
+use super::report::connection_line;
 use super::{Metrics, selector_for};
+use crate::lock::lock;
+use crate::names::{ConnectionFields, bounded};
 
 /// Logs and lists a notice.
 #[cold]

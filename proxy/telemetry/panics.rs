@@ -17,7 +17,8 @@ use tracing::error;
 
 use super::STDERR;
 use super::log::in_json;
-use super::report::bounded;
+use crate::names::bounded;
+use crate::transport::expected_panic;
 
 /// The details of a panic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,20 +38,10 @@ pub async fn contain<F: Future>(mut future: Pin<&mut F>) -> F::Output {
     poll_fn(|cx| contain_turn(|| future.as_mut().poll(cx))).await
 }
 
-/// The same for one turn of a task.
+/// Runs one turn of a task so that a panic ends only this task.
 pub(crate) fn contain_turn<T>(turn: impl FnOnce() -> T) -> T {
     let _contained = Contained::begin();
     turn()
-}
-
-/// Makes a call of a library that panics where it should return an error. `None` stands for that panic, which is
-/// not logged.
-#[cfg(all(target_os = "linux", not(portable)))]
-pub(crate) fn catch_expected_panic<T>(call: impl FnOnce() -> T) -> Option<T> {
-    let was_contained = CONTAINED.replace(true);
-    let result = panic::catch_unwind(panic::AssertUnwindSafe(call));
-    CONTAINED.set(was_contained);
-    result.inspect_err(|_| drop(LAST_PANIC.take())).ok()
 }
 
 /// The panic that is ending the contained future. It is returned once.
@@ -65,6 +56,9 @@ pub(super) fn install_hook() {
 }
 
 fn record_panic(info: &PanicHookInfo<'_>) {
+    if expected_panic::is_expected() {
+        return;
+    }
     let backtrace = Backtrace::capture();
     let has_one = backtrace.status() == BacktraceStatus::Captured;
     let panic = Panic {

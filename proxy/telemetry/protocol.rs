@@ -7,8 +7,7 @@ use gate::{Ending, Meter, OwnChanges, OwnMetric, OwnMetricKind, Reason, Side, Ve
 use prometheus::{Error, IntCounter, IntCounterVec, IntGauge, Registry};
 
 use super::metrics::MetricVecs;
-use super::sizes::SizeHistogram;
-use super::traffic::Sums;
+use crate::traffic::{SizeHistogram, Sums};
 
 /// The metrics of one protocol.
 #[derive(Debug)]

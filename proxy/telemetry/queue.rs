@@ -11,6 +11,7 @@ use std::time::Duration;
 use std::{mem, thread};
 
 use super::metrics::DROPPED_LINES;
+use crate::lock::lock;
 
 /// Standard error that does not block once it is started. Each write is one line.
 pub(crate) static STDERR: LogQueue = LogQueue::new();
@@ -89,7 +90,7 @@ impl LogQueue {
     }
 
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.backlog)
     }
 }
 

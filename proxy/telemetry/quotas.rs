@@ -5,7 +5,8 @@ use std::sync::Arc;
 use gate::policy::{Identity, Mode};
 
 use super::Metrics;
-use super::report::{ConnectionFields, connection_line};
+use super::report::connection_line;
+use crate::names::ConnectionFields;
 
 /// What a rate or a connection limit has done to a client, or would have in a dry run.
 #[derive(Debug)]

@@ -19,9 +19,9 @@ use gate::{Direction, NotAccepted, Refusal, VerdictKind};
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::client::ClientKey;
-use super::report::{ConnectionFields, bounded, names};
-use super::traffic::lock;
+use crate::lock::lock;
+use crate::names::ClientKey;
+use crate::names::{ConnectionFields, bounded, names};
 
 /// The refusals of the last minute, by client and address.
 #[derive(Debug, Default)]
@@ -91,7 +91,7 @@ impl RefusalLog {
         self.refused_with(now, fields, refusal, RefusalRemarks::default());
     }
 
-    /// The same with further fields.
+    /// Logs a refused message with further fields, or counts it for a later line.
     pub(crate) fn refused_with(
         &self,
         now: Instant,

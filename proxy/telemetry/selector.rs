@@ -1,6 +1,6 @@
 //! Names a client in a hint that an operator may paste into a shell or a limits file.
 
-use super::report::ConnectionFields;
+use crate::names::ConnectionFields;
 
 /// A selector for the client's user, or else its id, or else its address.
 ///
@@ -21,7 +21,7 @@ pub(crate) fn selector_for(fields: &ConnectionFields<'_>) -> String {
     }
 }
 
-/// The same without the client's id, for a rule that raises a limit. Any other client could claim that id.
+/// A selector without the client's id, for a rule that raises a limit. Any other client could claim that id.
 pub(crate) fn verified_selector_for(fields: &ConnectionFields<'_>) -> String {
     let mut fields = *fields;
     fields.identity.client = None;
@@ -39,7 +39,7 @@ const MAX_NAME: usize = 100;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::telemetry::traffic::tests::fields_of;
+    use crate::traffic::tests::fields_of;
 
     #[test]
     fn a_selector_has_the_first_name_that_is_safe_to_paste() {

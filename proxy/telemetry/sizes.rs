@@ -1,64 +1,16 @@
-//! A histogram of message sizes that can add many messages at once.
-//!
-//! The histogram of the `prometheus` crate takes one value at a time, but one turn of a connection may
-//! process thousands of messages. So the gate counts them by bucket, and this histogram adds one number
-//! for each bucket.
+//! The histograms of message sizes in `/metrics`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::Histogram;
 use prometheus::Error;
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::{Bucket, LabelPair, Metric, MetricFamily, MetricType};
 
-/// The sizes for one set of label values.
-#[derive(Debug, Default)]
-pub(super) struct SizeHistogram {
-    /// See [`Histogram::counts`].
-    counts: [AtomicU64; Histogram::BUCKETS],
-    /// See [`Histogram::sum`].
-    sum: AtomicU64,
-}
+use crate::traffic::SizeHistogram;
 
 impl SizeHistogram {
-    /// Adds the sizes of this many messages.
-    #[inline]
-    pub(super) fn add(&self, seen: &Histogram, messages: u64) {
-        match messages {
-            0 => return,
-            1 => {
-                let count = self.counts.get(Histogram::bucket(seen.sum));
-                count.map(|count| count.fetch_add(1, Relaxed));
-            }
-            _ => {
-                for (total, &count) in self.counts.iter().zip(&seen.counts) {
-                    if count != 0 {
-                        total.fetch_add(u64::from(count), Relaxed);
-                    }
-                }
-            }
-        }
-        self.sum.fetch_add(plausible(seen.sum), Relaxed);
-    }
-
-    /// Begins at zero again.
-    pub(super) fn clear(&self) {
-        let numbers = self.counts.iter().chain([&self.sum]);
-        numbers.for_each(|number| number.store(0, Relaxed));
-    }
-
-    /// The bytes of all messages.
-    pub(super) fn sum(&self) -> u64 {
-        self.sum.load(Relaxed)
-    }
-
-    /// The number of messages in each bucket.
-    pub(super) fn counts(&self) -> [u64; Histogram::BUCKETS] {
-        self.counts.each_ref().map(|count| count.load(Relaxed))
-    }
-
     /// The histogram in the types of the `prometheus` crate, with cumulative buckets.
     fn histogram(&self) -> prometheus::proto::Histogram {
         let mut cumulative = 0;
@@ -81,12 +33,6 @@ impl SizeHistogram {
         histogram.set_sample_sum(self.sum() as f64);
         histogram
     }
-}
-
-/// The bytes of one turn, at most 4 GiB. AMQP 0-9-1 clients can announce messages of any size, and a few of
-/// them must not hide everything else.
-pub(super) fn plausible(bytes: u64) -> u64 {
-    bytes.min(1 << 32)
 }
 
 /// The histograms for all sets of label values.

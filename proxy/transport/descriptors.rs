@@ -6,7 +6,8 @@
 
 use std::os::fd::{AsFd, AsRawFd};
 
-pub use crate::deprecated::descriptors::*;
+// The names of earlier releases.
+pub use self::{DescriptorReserve as Reserve, DescriptorUse as Use};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{debug, warn};
 

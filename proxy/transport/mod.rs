@@ -5,7 +5,9 @@
 //! [`canonical`] form.
 
 mod decrypt;
+mod deprecated;
 pub mod descriptors;
+pub(crate) mod expected_panic;
 pub(crate) mod pipes;
 mod records;
 mod socket;
@@ -22,7 +24,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
-pub use crate::deprecated::transport::*;
+pub use deprecated::*;
 pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
 pub(crate) use tcp::{BrokerSizes, FirstWindow};

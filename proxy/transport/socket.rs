@@ -58,7 +58,7 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()>;
 
     /// Whether the peer's FIN or reset has arrived, even behind unread bytes.
-    fn hang_up(&self) -> Option<Reason>;
+    fn disconnect_reason(&self) -> Option<Reason>;
 
     /// Whether the peer sees a loopback address.
     fn is_from_loopback(&self) -> bool;

@@ -17,8 +17,8 @@ mod calls {
     use tokio::net::TcpStream;
 
     use self::names::{BufferLock, LongTcpInfo, ReceiveLowMark, TcpInfo, WindowClamp};
-    use crate::telemetry::catch_expected_panic;
     use crate::transport::TcpStatus;
+    use crate::transport::expected_panic::catch_expected_panic;
 
     pub(crate) const IS_LINUX: bool = true;
     pub(crate) const PEER_CLOSED: PollFlags = PollFlags::RDHUP;
@@ -101,66 +101,62 @@ mod calls {
         SockRef::from(socket).set_tcp_keepalive(&probes.with_retries(127))
     }
 
-    /// The fields are those of `struct tcp_info` in linux/tcp.h of Linux 4.6.
     pub(crate) fn status(socket: &TcpStream) -> TcpStatus {
-        let Some(
-            [
-                _,
-                _,
-                _,
-                _,
-                _,
-                _,
-                last_ack_and_data,
-                ..,
-                acknowledged,
-                received,
-                _,
-                unsent_and_round_trip,
-                data_segments,
-            ],
-        ) = tcp_info(socket)
-        else {
+        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
+        let Some(info) = unless_shorter(&IS_SHORTER, || getsockopt(socket, TcpInfo)) else {
             return TcpStatus::default();
         };
-        let [unsent, shortest_round_trip] = halves(unsent_and_round_trip);
-        let [data_segments, _sent] = halves(data_segments);
-        let [_, since_data] = halves(last_ack_and_data);
-        let round_trip = match shortest_round_trip {
+        let round_trip = match u32_at(&info, TCPI_MIN_RTT) {
             // The kernel has not measured one yet.
             u32::MAX => Duration::ZERO,
             microseconds => Duration::from_micros(microseconds.into()),
         };
         TcpStatus {
             round_trip,
-            acknowledged,
-            unsent: unsent.into(),
-            received,
-            data_segments,
-            since_data: Duration::from_millis(since_data.into()),
+            acknowledged: u64_at(&info, TCPI_BYTES_ACKED),
+            unsent: u32_at(&info, TCPI_NOTSENT_BYTES).into(),
+            received: u64_at(&info, TCPI_BYTES_RECEIVED),
+            data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
+            since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
         }
     }
 
-    /// The peer's window without the bytes that are on their way. `struct tcp_info` has it since Linux 5.4.
+    /// The peer's window without the bytes that are on their way.
     pub(crate) fn window(socket: &TcpStream) -> Option<usize> {
         static IS_SHORTER: AtomicBool = AtomicBool::new(false);
-        let words = unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))?;
-        let (acknowledged, sent, resent) = (words[15], words[25], words[26]);
-        let ([unsent, _], [_, window]) = (halves(words[18]), halves(words[28]));
-        let on_their_way = sent.saturating_sub(resent + acknowledged) + u64::from(unsent);
-        Some(u64::from(window).saturating_sub(on_their_way) as usize)
+        let info = unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))?;
+        let done = u64_at(&info, TCPI_BYTES_RETRANS) + u64_at(&info, TCPI_BYTES_ACKED);
+        let in_flight = u64_at(&info, TCPI_BYTES_SENT).saturating_sub(done);
+        let on_their_way = in_flight + u64::from(u32_at(&info, TCPI_NOTSENT_BYTES));
+        Some(u64::from(u32_at(&info, TCPI_SND_WND)).saturating_sub(on_their_way) as usize)
     }
 
-    /// Two fields of 32 bits, in the order of their structure.
-    fn halves(word: u64) -> [u32; 2] {
-        let [a, b, c, d, e, f, g, h] = word.to_ne_bytes();
-        [[a, b, c, d], [e, f, g, h]].map(u32::from_ne_bytes)
+    fn u32_at(info: &[u8], offset: usize) -> u32 {
+        u32::from_ne_bytes(bytes_at(info, offset))
     }
 
-    fn tcp_info(socket: &TcpStream) -> Option<[u64; 20]> {
-        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
-        unless_shorter(&IS_SHORTER, || getsockopt(socket, TcpInfo))
+    fn u64_at(info: &[u8], offset: usize) -> u64 {
+        u64::from_ne_bytes(bytes_at(info, offset))
     }
+
+    fn bytes_at<const N: usize>(info: &[u8], offset: usize) -> [u8; N] {
+        *info
+            .get(offset..)
+            .and_then(<[u8]>::first_chunk)
+            .expect("a field of tcp_info")
+    }
+
+    // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
+    const TCPI_LAST_DATA_RECV: usize = 52;
+    const TCPI_BYTES_ACKED: usize = 120;
+    const TCPI_BYTES_RECEIVED: usize = 128;
+    const TCPI_NOTSENT_BYTES: usize = 144;
+    const TCPI_MIN_RTT: usize = 148;
+    const TCPI_DATA_SEGS_IN: usize = 152;
+    // `LongTcpInfo` also has those of Linux 5.4.
+    const TCPI_BYTES_SENT: usize = 200;
+    const TCPI_BYTES_RETRANS: usize = 208;
+    const TCPI_SND_WND: usize = 228;
 
     /// Older kernels, qemu-user and some sandboxes answer with a shorter structure. nix panics at that, and the call
     /// cannot be made otherwise without `unsafe`. Such a system is asked only once.
@@ -204,8 +200,8 @@ mod calls {
 
         sockopt_impl!(BufferLock, Both, SOL_SOCKET, SO_BUF_LOCK, usize);
         sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
-        sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 20]);
-        sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u64; 29]);
+        sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 160]);
+        sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 232]);
         sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
     }
 }

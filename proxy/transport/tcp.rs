@@ -98,7 +98,7 @@ impl Socket for SocketStream {
         Poll::Ready(())
     }
 
-    fn hang_up(&self) -> Option<Reason> {
+    fn disconnect_reason(&self) -> Option<Reason> {
         match events(self.socket(), system::PEER_CLOSED) {
             events if events.contains(PollFlags::ERR) => Some(Reason::Reset),
             events => (!events.is_empty()).then_some(Reason::Closed),

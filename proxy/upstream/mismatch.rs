@@ -23,7 +23,7 @@ pub(crate) struct BrokerLeg {
 pub(crate) enum Mismatch {
     /// It closed the connection without a byte.
     Silence,
-    /// The same after a CONNECT of MQTT 5.0, to which RabbitMQ before 3.13 has no answer.
+    /// It closed without a byte after a CONNECT of MQTT 5.0, to which RabbitMQ before 3.13 has no answer.
     SilenceAfterMqtt5,
     /// It sent only an AMQP header, its answer to first bytes that it does not accept (AMQP 1.0 §2.2).
     HeaderOnly,

@@ -3,6 +3,7 @@
 //! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
 //! complete TLS. Probes take the same steps without a client.
 
+mod deprecated;
 mod mismatch;
 mod own;
 mod probe;
@@ -29,12 +30,12 @@ pub(crate) use probe::BrokerProbes;
 use self::socket::{DialPurpose, NoLocalPort, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
-pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
 use crate::memory::ClientCost;
 use crate::transport::{
     BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
 };
+pub use deprecated::*;
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]
@@ -82,7 +83,7 @@ pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, 
     connect_as(route, origin, &ClientTls::default(), BrokerSizes::default()).await
 }
 
-/// The same, and passes on what is known about the TLS and the socket of the client.
+/// Connects a client to its broker, and passes on what is known about the TLS and the socket of the client.
 pub(crate) async fn connect_as(
     route: &Route,
     origin: &ClientOrigin,

@@ -1,8 +1,9 @@
 //! The open connections of this process to brokers, to detect redirect loops.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
+use crate::lock::lock;
 use crate::transport::Hop;
 
 /// All open connections to brokers, on all threads.
@@ -30,7 +31,7 @@ impl OwnConnections {
 
     fn hops(&self) -> MutexGuard<'_, HashSet<Hop>> {
         // The set is consistent even after a panic elsewhere.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

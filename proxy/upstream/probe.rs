@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use certs::BrokerTls;
@@ -22,6 +22,7 @@ use tracing::{info, warn};
 use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
 use crate::config::Upstream;
+use crate::lock::lock;
 use crate::telemetry::Metrics;
 use crate::transport::{ClientOrigin, HandshakeError, Hop, fault};
 
@@ -75,10 +76,7 @@ impl BrokerProbes {
 
     fn start_due_probes(self: &Arc<Self>) -> Vec<Arc<tokio::sync::Mutex<ProbeHistory>>> {
         let states = self.metrics.brokers().required();
-        let mut histories = self
-            .histories
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut histories = lock(&self.histories);
         histories.retain(|broker, _| states.contains_key(broker));
         for (broker, state) in states {
             let history = Arc::clone(histories.entry(broker.clone()).or_default());
@@ -230,7 +228,7 @@ const MAX_WAIT: Duration = Duration::from_millis(750);
 const PROBE_PAUSE: Duration = Duration::from_millis(500);
 /// The shortest time between two TLS handshakes with a reachable broker.
 const HANDSHAKE_PAUSE: Duration = Duration::from_secs(60);
-/// The same for a broker whose port is open, but with which TLS has failed.
+/// The pause between two handshakes with a broker whose port is open, but with which TLS has failed.
 const FAILED_HANDSHAKE_PAUSE: Duration = Duration::from_secs(5);
 /// The time for a broker's alert after the handshake.
 const ALERT_WAIT: Duration = Duration::from_millis(500);

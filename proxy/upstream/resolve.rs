@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
 use crate::config::Upstream;
+use crate::lock::lock;
 
 /// Receives the result of a look-up. The channel is closed once the look-up has ended.
 type Lookup = watch::Receiver<Result<Vec<SocketAddr>, Arc<io::Error>>>;
@@ -32,7 +33,7 @@ fn join_or_start(
 ) -> Lookup {
     /// The latest look-up of each configured broker, for all threads.
     static LATEST: Mutex<BTreeMap<String, Lookup>> = Mutex::new(BTreeMap::new());
-    let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut latest = lock(&LATEST);
     let is_running = |lookup: &&Lookup| matches!(lookup.has_changed(), Ok(false));
     if let Some(running) = latest.get(&name).filter(is_running) {
         return running.clone();

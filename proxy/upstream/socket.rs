@@ -6,7 +6,7 @@
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
@@ -14,6 +14,7 @@ use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::ConnectError;
+use crate::lock::lock;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
 use crate::transport::{BrokerSizes, canonical, tune};
 
@@ -115,7 +116,7 @@ impl SpareSources {
             index: 0,
             port: 0,
         });
-        SOURCES.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&SOURCES)
     }
 
     fn are_needed_for(&self, destination: SocketAddr) -> bool {

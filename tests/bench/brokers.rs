@@ -123,9 +123,9 @@ fn link(address: &'static str) -> Link {
     Link { handle: 0, address }
 }
 
-/// Artemis comes from `tests/tools`.
+/// Artemis comes from `tests/steps/tools`.
 fn artemis(folder: &Path, address: SocketAddr, setting: &str) -> Command {
-    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/run"));
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/java/run"));
     command.arg("Artemis").arg(folder).arg(setting);
     command.arg(format!("tcp://{address}"));
     command

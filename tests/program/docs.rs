@@ -9,6 +9,7 @@ use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
 
 const COMMAND_LINE: &str = include_str!("../../docs/reference/flags.md");
 const METRICS: &str = include_str!("../../docs/reference/metrics.md");
+const QUIRKS: &str = "proxy/gate/quirks/README.md";
 
 /// The cells of all tables with this head.
 fn table(page: &str, head: &str) -> Vec<Vec<String>> {
@@ -103,6 +104,21 @@ fn the_text_lists_all_counted_reasons() {
     assert_eq!(codes(sentence), counted.collect());
 }
 
+#[test]
+fn each_recognition_names_a_test_that_exists() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let sources = ["proxy", "tests"].map(|it| files_in(&root.join(it), "rs"));
+    let sources = sources.iter().flatten().map(fs::read_to_string);
+    let code: String = sources.map(Result::unwrap).collect();
+    let page = fs::read_to_string(root.join(QUIRKS)).unwrap();
+    let rows = table(&page, "| who | versions | trigger | effect | code | test |");
+    assert!(!rows.is_empty());
+    for row in rows {
+        let test = format!("fn {}()", row[5].trim_matches('`'));
+        assert!(code.contains(&test), "{row:?}");
+    }
+}
+
 /// The anchors of a page's headings, as GitHub forms them.
 fn anchors(page: &Path) -> Vec<String> {
     let text = fs::read_to_string(page).unwrap().to_lowercase();
@@ -115,18 +131,18 @@ fn anchors(page: &Path) -> Vec<String> {
         .collect()
 }
 
-/// The pages in a folder and in its subfolders.
-fn pages_in(folder: &Path) -> Vec<PathBuf> {
-    let mut pages = Vec::new();
+/// The files with this extension in a folder and in its subfolders.
+fn files_in(folder: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            pages.extend(pages_in(&path));
-        } else if path.extension().is_some_and(|it| it == "md") {
-            pages.push(path);
+            files.extend(files_in(&path, extension));
+        } else if path.extension().is_some_and(|it| it == extension) {
+            files.push(path);
         }
     }
-    pages
+    files
 }
 
 #[test]
@@ -135,14 +151,14 @@ fn all_links_resolve_and_the_index_lists_each_page() {
         .canonicalize()
         .unwrap();
     let index = root.join("docs/README.md");
-    let mut pages = pages_in(&root.join("docs"));
+    let mut pages = files_in(&root.join("docs"), "md");
     pages.push(root.join("CHANGELOG.md"));
     // Released alerts name this page, which only leads to the guide.
     let signpost = root.join("docs/memory.md");
     assert!(pages.contains(&signpost));
     let mut unlisted = pages.clone();
     unlisted.retain(|page| *page != index && *page != signpost);
-    pages.push(root.join("README.md"));
+    pages.extend(["README.md", "tests/README.md", QUIRKS].map(|it| root.join(it)));
     for page in &pages {
         let text = fs::read_to_string(page).unwrap();
         let links = text

@@ -13,7 +13,7 @@ const REQUIRED: [&str; 2] = ["--proxy-protocol-from", "127.0.0.0/8"];
 /// 192.0.2.1:4711 with the destination 198.51.100.2:1883, in version 1.
 const V1: &[u8] = b"PROXY TCP4 192.0.2.1 198.51.100.2 4711 1883\r\n";
 
-/// The same in version 2.
+/// The addresses of [`V1`] in version 2.
 const V2: &[u8] =
     b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0C\xC0\0\x02\x01\xC6\x33\x64\x02\x12\x67\x07\x5B";
 

@@ -128,7 +128,7 @@ impl AsClient {
         }
     }
 
-    /// The same client with TLS 1.2 only. With TLS 1.3, a client learns that its certificate was
+    /// This client with TLS 1.2 only. With TLS 1.3, a client learns that its certificate was
     /// rejected only when it reads.
     pub fn tls_12(mut self) -> Self {
         self.versions = TLS_12;

@@ -99,7 +99,7 @@ impl Conversation {
         self.client_with(&Connect::new(version, id))
     }
 
-    /// The same with this CONNECT.
+    /// An MQTT client that the broker has accepted after this CONNECT, and the broker's end.
     pub fn client_with(&self, connect: &Connect<'_>) -> (Peer, Peer) {
         let (mut client, mut broker) = self.client_waiting(connect);
         broker.send(connect.version.connack());

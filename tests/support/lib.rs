@@ -49,7 +49,7 @@ pub fn wait_for<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
     wait_within(DEADLINE, what, check)
 }
 
-/// The same with another deadline.
+/// Checks again and again until there is a result, and panics after this deadline.
 pub fn wait_within<T>(deadline: Duration, what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {

@@ -273,7 +273,7 @@ impl Metrics {
         (!values.is_empty()).then(|| values.iter().sum())
     }
 
-    /// The same for series that must exist.
+    /// The sum of all series with this name and these labels, which must exist.
     pub fn value(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         let sum = self.sum(name, labels);
         sum.unwrap_or_else(|| panic!("no metric {name}{labels:?}"))

@@ -107,7 +107,7 @@ fn client_certificates_get_the_verdict_of_openssl() {
     let output = Command::new("python3")
         .arg(concat!(
             env!("CARGO_MANIFEST_DIR"),
-            "/tests/clients/chains.py"
+            "/tests/clients/scripts/chains.py"
         ))
         .args([env!("CARGO_BIN_EXE_sizegate"), &certificates.file("")])
         .output()

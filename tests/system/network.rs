@@ -206,7 +206,7 @@ fn a_sender_of_small_messages_has_nothing_to_resend_while_its_receiver_pauses() 
     let network = Network::new();
     let script = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/tests/clients/paused_receivers.py"
+        "/tests/clients/scripts/paused_receivers.py"
     );
     let mut command = network.broker.command(&python());
     let output = command

@@ -38,7 +38,7 @@ fn artemis() {
     let folder = tempfile::tempdir().unwrap();
     let script = folder.path().join("bin/artemis");
     fs::create_dir(folder.path().join("bin")).unwrap();
-    let text = format!("#!/bin/sh\nexec '{ROOT}/tests/java/run' Artemis . '' {urls}\n");
+    let text = format!("#!/bin/sh\nexec '{ROOT}/tests/clients/java/run' Artemis . '' {urls}\n");
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
     follow_in(folder.path(), page, [5673, 5672]);
@@ -55,7 +55,7 @@ fn trial(heading: &str) -> &'static str {
 fn check_libraries_and_flags(page: &str) {
     let (_, dependency) = page.split_once("<dependency>").unwrap();
     let (dependency, _) = dependency.split_once("</dependency>").unwrap();
-    let installed = include_str!("../java/pom.xml");
+    let installed = include_str!("../clients/java/pom.xml");
     assert!(installed.contains(dependency), "{dependency}");
 
     let indented = page.lines().filter(|line| line.starts_with("    "));
@@ -122,7 +122,7 @@ fn blocks<'a>(page: &'a str, fence: &'a str) -> impl Iterator<Item = &'a str> {
         .map(|rest| rest.split_once("```").unwrap().0)
 }
 
-/// The PATH with sizegate, pika and RabbitMQ 4. `tests/install` names the folder of its own sizegate.
+/// The PATH with sizegate, pika and RabbitMQ 4. `tests/steps/install` names the folder of its own sizegate.
 fn path() -> String {
     let folder = |file: &str| Path::new(file).parent().unwrap().display().to_string();
     let sizegate = std::env::var("SIZEGATE_TEST_INSTALLED")

@@ -17,7 +17,7 @@ use tokio::sync::oneshot::{Receiver, Sender, channel};
 
 use crate::support::{Mosquitto, RabbitMq, Release, Running, Sidecar, free_port, wait_for};
 
-/// The programs in `tests/clients`; `mosquitto_sub` is one by itself.
+/// The programs in `tests/clients/scripts`; `mosquitto_sub` is one by itself.
 const MQTT: [&str; 3] = ["paho_restarts.py", "mqttjs_restarts.js", "mosquitto_sub"];
 const AMQP: [&str; 5] = [
     "pika_restarts.py",

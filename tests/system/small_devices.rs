@@ -25,9 +25,12 @@ fn retain_messages(broker: &Mosquitto) -> usize {
     len
 }
 
-/// Compiles a program of `tests/clients` into the folder of the certificates, and returns its path.
+/// Compiles a program of `tests/clients/scripts` into the folder of the certificates, and returns its path.
 fn compile(certificates: &Certificates, name: &str, libraries: &[&str]) -> String {
-    let source = format!("{}/tests/clients/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let source = format!(
+        "{}/tests/clients/scripts/{name}.c",
+        env!("CARGO_MANIFEST_DIR")
+    );
     let program = certificates.file(name);
     let mut compiler = Command::new("cc");
     compiler.args([&source, "-o", &program]).args(libraries);

@@ -104,7 +104,7 @@ fn the_kernel_also_discards_frames_that_arrive_one_by_one() {
 fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
     let script = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/tests/clients/without_pipes.py"
+        "/tests/clients/scripts/without_pipes.py"
     );
     for (words, splices) in [(&["-c"][..], true), (&["-c", &python(), script], false)] {
         let calls = trace(words, |conversation| {
@@ -122,7 +122,7 @@ fn a_shorter_tcp_info_ends_no_connection() {
     let library = folder.path().join("short_tcp_info.so");
     let source = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/tests/clients/short_tcp_info.c"
+        "/tests/clients/scripts/short_tcp_info.c"
     );
     let mut compiler = Command::new("cc");
     compiler.args(["-shared", "-fPIC", "-Wall", "-Werror", source, "-o"]);
@@ -162,7 +162,10 @@ fn payloads_are_copied_where_splice_is_forbidden_or_missing() {
 fn large_messages_arrive_unchanged_under_gvisor() {
     let (state, script) = (
         tempfile::tempdir().unwrap(),
-        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/under_gvisor.py"),
+        concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/clients/scripts/under_gvisor.py"
+        ),
     );
     let mut runsc = Command::new("runsc");
     runsc.arg("--root").arg(state.path());

@@ -1,4 +1,4 @@
-"""The client libraries, and their processes. drivers/driver.py describes the commands."""
+"""The client libraries, and their processes. tests/clients/drivers/driver.py describes the commands."""
 
 import dataclasses
 import json
@@ -12,7 +12,7 @@ from typing import Any
 from sites import JAVA, ROOT
 
 MQTT, AMQP_091, AMQP_10 = "MQTT", "AMQP 0-9-1", "AMQP 1.0"
-DRIVERS = Path(__file__).resolve().parent / "drivers"
+DRIVERS = ROOT / "tests/clients/drivers"
 PATIENCE = 40
 """The seconds after which a command counts as hung."""
 
@@ -23,7 +23,7 @@ class Library:
     protocol: str
     language: str
     is_older: bool = False
-    """Whether this is the version of about two years ago. tests/tools has the numbers."""
+    """Whether this is the version of about two years ago. tests/steps/tools has the numbers."""
 
     def __str__(self) -> str:
         return f"older {self.name}" if self.is_older else self.name

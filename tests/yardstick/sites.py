@@ -26,7 +26,7 @@ BROKER_HOST, CLIENT_HOST = "198.18.0.2", "198.18.0.1"
 DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST = "198.18.1.2", "198.18.1.1"
 ROUND_TRIP = 0.1
 """The seconds between these two addresses and back."""
-JAVA = ROOT / "tests/java/run"
+JAVA = ROOT / "tests/clients/java/run"
 RABBITMQ = {
     "RabbitMQ 3": Path("/usr/lib/rabbitmq/bin/rabbitmq-server"),
     "RabbitMQ 4": ROOT / "target/test-conda/lib/rabbitmq/sbin/rabbitmq-server",

@@ -134,7 +134,7 @@ impl Login {
         login
     }
 
-    /// The same login with a password. A token proves only the name of its own subject.
+    /// Adds a password to the login. A token proves only the name of its own subject.
     pub(crate) fn with_password(mut self, password: &[u8]) -> Self {
         let Some(mut token) = Token::find(password) else {
             return self;
@@ -152,7 +152,7 @@ impl Login {
         self
     }
 
-    /// The same login for a broker that may ignore its name and its password.
+    /// Marks the login as one for a broker that may ignore its name and its password.
     pub(crate) fn unverified(self) -> Self {
         Self {
             is_unverified: true,

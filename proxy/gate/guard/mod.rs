@@ -235,7 +235,7 @@ impl Guard {
         self.limits.as_ref()
     }
 
-    /// The same, if they are advertised to the client.
+    /// The limits of the client, if they are advertised to it.
     pub(crate) fn advertised_limits(&self) -> Option<&Limits> {
         let advertises = self.settings.advertise == Advertise::Largest && self.enforces();
         let names = self.names.all(self.grammar.addresses);
@@ -272,7 +272,7 @@ impl Guard {
         *self.refuses.of(from)
     }
 
-    /// The same, now or with later settings.
+    /// Whether a message from a side can be refused, now or with later settings.
     pub(crate) fn may_refuse(&self, from: Side) -> bool {
         self.refuses(from) || self.settings.may_change
     }

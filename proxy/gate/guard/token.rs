@@ -12,7 +12,7 @@ use serde_json::Value;
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     pub(super) subject: Option<Box<str>>,
-    /// The same for logins with the same token.
+    /// Equal for all logins with this token.
     hash: u64,
     /// Whether the broker may have accepted the client for something else than the token.
     pub(super) may_be_ignored: bool,

@@ -18,7 +18,7 @@ use super::{
 
 /// Rules of another kind as size limits, and the policy compiled from them.
 pub(super) type AsSizes = (PolicySpec, Arc<Policy>);
-/// The same for each kind of quota.
+/// The rules of each kind of quota as size limits, and the policy compiled from them.
 pub(super) type QuotasAsSizes = Vec<(QuotaKind, PolicySpec, Arc<Policy>)>;
 
 impl OnOversize {
@@ -43,7 +43,7 @@ impl OnOversize {
 }
 
 impl Policy {
-    /// The same policy with rules from [`OnOversize::rule`].
+    /// Returns the policy with rules from [`OnOversize::rule`].
     #[doc(hidden)]
     #[deprecated = "pass --on-oversize-for to `Config::new`"]
     pub fn with_actions(self, rules: Vec<Rule>, groups: &[Group]) -> Self {

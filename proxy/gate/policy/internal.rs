@@ -2,29 +2,24 @@
 
 use std::path::{Path, PathBuf};
 
+pub use super::analysis::{
+    Choice, Difference, Effect, KeeperRule, Origin, Relevance, RuleList, RulesInForce, Surplus,
+    UnitedRule, differences, explain_action, explain_quotas, lifted_quotas, mistake,
+    shadowed_client_rules, shadowed_ids, united,
+};
 use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
 pub use super::decide::quota::Share;
 pub use super::decide::usage::{JudgedMessage, SetBy, count_message, may_reveal_rule};
-pub use super::inspect::explain::{Choice, Relevance, explain_action, explain_quotas};
-pub use super::inspect::mistakes::mistake;
-use super::inspect::shadows;
 use super::matcher::clients::Reading;
 pub use super::matcher::rule_set::RuleId;
 use super::matcher::rule_set::RuleSet;
-pub use super::merge::{
-    Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, united,
-};
-pub use super::overlap::{GuardRule, RulesInForce, lifted_quotas};
 pub use super::rules::limit_spec::selectors;
 pub use super::rules::rule::AnyRule;
-pub use super::rules::subject::split_user;
-use super::{
-    AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy, QuotaKind, Rule,
-};
-pub use crate::settings::amqp091::AmqpSize;
+pub use super::rules::subject::{AmqpSize, split_user};
+use super::{AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy};
 
-/// The same policy with the rules of `--on-oversize-for`.
+/// Returns the policy with the rules of `--on-oversize-for`.
 pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[Group]) -> Policy {
     Policy {
         actions: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
@@ -33,7 +28,7 @@ pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[
     }
 }
 
-/// The same policy with the rules of `--no-advertise-to`.
+/// Returns the policy with the rules of `--no-advertise-to`.
 pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Group]) -> Policy {
     Policy {
         unadvertised: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
@@ -41,7 +36,7 @@ pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Gro
     }
 }
 
-/// The same policy for `--tls-client-auth optional`.
+/// Returns the policy for `--tls-client-auth optional`.
 pub fn with_optional_certificates(policy: Policy) -> Policy {
     Policy {
         has_optional_certificates: true,
@@ -49,7 +44,7 @@ pub fn with_optional_certificates(policy: Policy) -> Policy {
     }
 }
 
-/// The same policy for `--amqp-size`.
+/// Returns the policy for `--amqp-size`.
 pub fn with_amqp_size(policy: Policy, amqp_size: AmqpSize) -> Policy {
     Policy {
         amqp_size,
@@ -57,7 +52,7 @@ pub fn with_amqp_size(policy: Policy, amqp_size: AmqpSize) -> Policy {
     }
 }
 
-/// The same policy for an operator who has not chosen how unknown protocols are treated.
+/// Marks the policy as one for an operator who has not chosen how unknown protocols are treated.
 pub fn tolerating_unknown(policy: Policy) -> Policy {
     Policy {
         tolerates_unknown: true,
@@ -70,7 +65,7 @@ pub fn tolerates_unknown(policy: &Policy) -> bool {
     policy.tolerates_unknown && policy.only_observes()
 }
 
-/// The same policy with the name of the limits file from which it was made.
+/// Returns the policy with the name of the limits file from which it was made.
 pub fn with_source_path(policy: Policy, source_path: Option<PathBuf>) -> Policy {
     Policy {
         source_path,
@@ -91,7 +86,7 @@ pub fn shares<'a>(policy: &'a Policy, who: &Identity<'_>, syntax: AddressSyntax)
     })
 }
 
-/// The same for other names by which the broker may know the client. No default applies to these.
+/// The quotas for other names by which the broker may know the client. No default applies to these.
 pub fn further_shares<'a>(policy: &'a Policy, who: &Identity<'_>) -> Vec<Share<'a>> {
     let quotas = policy.quotas();
     quotas.map_or_else(Vec::new, |it| it.further_shares(Reading::complete(*who)))
@@ -104,38 +99,6 @@ pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSynta
         others: Vec::new(),
         syntax,
     })
-}
-
-/// The rules for rates, connections, actions and advertising that others shadow, each with the reason and the remedy.
-pub fn shadowed_client_rules<'a>(
-    policy: &'a Policy,
-    syntaxes: &[AddressSyntax],
-) -> Vec<(&'a str, String)> {
-    let mut found = Vec::new();
-    for (kind, set) in policy.quotas().into_iter().flat_map(|it| it.kinds()) {
-        for (quota, hint) in shadows::described(set, set.values(), syntaxes) {
-            // `--rate user:a=0` is a rule of two kinds, and the other one may apply.
-            found.push(match quota.amount == 0 && kind != QuotaKind::Connections {
-                true => (quota.text(), format!("as a {}, it {hint}", kind.name())),
-                false => (quota.text(), hint),
-            });
-        }
-    }
-    if let Some(set) = &policy.actions {
-        let actions = shadows::described(set, set.values(), syntaxes).into_iter();
-        found.extend(actions.map(|(rule, hint)| (rule.text(), hint)));
-    }
-    if let Some(set) = &policy.unadvertised {
-        let unadvertised = shadows::described(set, set.values(), syntaxes).into_iter();
-        found.extend(unadvertised.map(|(rule, hint)| (rule.text(), hint)));
-    }
-    found
-}
-
-/// The rules for sent messages that never apply. `rules` are those from which the policy was compiled.
-pub fn shadowed_ids(policy: &Policy, rules: &[Rule], syntaxes: &[AddressSyntax]) -> Vec<RuleId> {
-    let found = shadows::find(&policy.sizes.to_broker.set, rules, syntaxes);
-    found.into_iter().map(|it| it.id).collect()
 }
 
 /// Whether the vhost of an MQTT client is the server name of TLS.
@@ -162,5 +125,8 @@ pub fn deciding_rules(limits: &Limits, address: &[u8]) -> (Option<RuleId>, Vec<R
 }
 
 #[allow(missing_docs, reason = "it names its successor")]
-#[deprecated = "use `GuardRule`"]
-pub type Guard = GuardRule;
+#[deprecated = "use `KeeperRule`"]
+pub type Guard = KeeperRule;
+#[allow(missing_docs, reason = "it names its successor")]
+#[deprecated = "use `KeeperRule`"]
+pub type GuardRule = KeeperRule;

@@ -15,17 +15,13 @@
 //! | `pattern` | matches one name or address |
 //! | `matcher` | finds the first rule for a client and an address |
 //! | `decide` | applies each kind of rule to a connection |
-//! | `inspect` | explains and lists rules, and finds mistakes in them |
-//! | `overlap` | compares rules with each other |
-//! | `merge` | unites several lists of rules |
+//! | `analysis` | compares and explains rules for the operator; no verdict depends on it |
 
+mod analysis;
 mod decide;
 mod deprecated;
-mod inspect;
 pub(crate) mod internal;
 mod matcher;
-mod merge;
-mod overlap;
 mod pattern;
 pub(crate) mod rules;
 #[cfg(test)]
@@ -35,15 +31,13 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
+#[doc(hidden)]
+pub use analysis::{Explanation, Question, unite};
 pub use decide::limits::Limits;
 #[doc(hidden)]
 pub use decide::quota::{Quota, QuotaKind, Quotas};
 #[doc(hidden)]
 pub use decide::usage::{RuleUsage, Volume};
-#[doc(hidden)]
-pub use inspect::explain::{Explanation, Question};
-#[doc(hidden)]
-pub use merge::unite;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rules::action::{Action, Mode, OnOversize};
 pub use rules::limit::{ByteSize, Limit, Verdict};
@@ -55,13 +49,12 @@ pub use rules::subject::{AddressSyntax, Direction, Identity};
 
 pub(crate) use decide::client_rules::ClientNames;
 
-use crate::settings::amqp091::AmqpSize;
 use decide::client_rules::ClientRule;
 use decide::limits::OTHER;
 use decide::size_rules::SizeRules;
 use matcher::clients::{Clients, Reading};
 use matcher::rule_set::RuleSet;
-use rules::subject::Both;
+use rules::subject::{AmqpSize, Both};
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]
@@ -143,7 +136,7 @@ impl Policy {
         }
     }
 
-    /// The same policy with users that may only log in from a loopback address (`--local-user`).
+    /// Returns the policy with users that may only log in from a loopback address (`--local-user`).
     #[doc(hidden)]
     pub fn with_local_users(self, local_users: Vec<String>) -> Self {
         Self {
@@ -152,14 +145,14 @@ impl Policy {
         }
     }
 
-    /// The same policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
+    /// Returns the policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
     #[doc(hidden)]
     pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
         let rules = Vec::from_iter(rules.into_iter().map(|rule| ClientRule::like(&rule, ())));
         internal::with_unadvertised(self, &rules, groups)
     }
 
-    /// The same policy for `--max-control-size auto`.
+    /// Returns the policy for `--max-control-size auto`.
     #[doc(hidden)]
     pub fn with_auto_control_size(self) -> Self {
         Self {
@@ -179,14 +172,14 @@ impl Policy {
         self.amqp_size
     }
 
-    /// The same policy for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
+    /// Marks the policy as one for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
     #[doc(hidden)]
     pub fn with_server_names(mut self) -> Self {
         self.has_server_names = true;
         self
     }
 
-    /// The same policy for a broker that sees the names in certificates (`--upstream-tls-issuer`).
+    /// Marks the policy as one for a broker that sees the names in certificates (`--upstream-tls-issuer`).
     #[doc(hidden)]
     pub fn with_issuer(self) -> Self {
         Self {
@@ -207,13 +200,13 @@ impl Policy {
         self.has_optional_certificates && pattern::is_attribute(user)
     }
 
-    /// The same policy with rules for rates and connections.
+    /// Returns the policy with rules for rates and connections.
     #[doc(hidden)]
     pub fn with_quotas(self, quotas: Option<Quotas>) -> Self {
         Self { quotas, ..self }
     }
 
-    /// The same policy with the flags from which it was made.
+    /// Returns the policy with the flags from which it was made.
     #[doc(hidden)]
     pub fn with_source(self, command_line: String, file: Option<Arc<str>>) -> Self {
         let source = (command_line, file);
@@ -282,7 +275,7 @@ impl Policy {
         Reading::sent(*who, syntax, |_| self.has_server_names)
     }
 
-    /// The same for quotas. A tenant that a size rule names by its server name must not use up the allowance of
+    /// The names of a client as quotas read them. A tenant that a size rule names by its server name must not use up the allowance of
     /// the vhost `/`.
     fn reading_for_quotas<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
         let is_ignored = |vhost: &str| self.has_server_names && !self.clients.names_vhost(vhost);

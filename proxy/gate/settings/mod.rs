@@ -1,6 +1,5 @@
 //! The settings of gates. They can be replaced while connections are open.
 
-pub(crate) mod amqp091;
 pub(crate) mod amqp10;
 pub(crate) mod mqtt;
 pub(crate) mod repeats;

@@ -1,5 +1,7 @@
 //! The settings that only MQTT uses.
 
+pub use crate::policy::rules::subject::VhostSource;
+
 /// The settings that only MQTT uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
@@ -7,18 +9,6 @@ pub struct Settings {
     pub message_size: MessageSize,
     /// Where a client names its virtual host.
     pub vhost: VhostSource,
-}
-
-/// Where an MQTT client names its virtual host (`--mqtt-vhost`). MQTT itself has none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum VhostSource {
-    /// In the server name of TLS.
-    #[default]
-    ServerName,
-    /// In its user name, before the last colon, as in RabbitMQ. The user follows the colon.
-    UserName,
-    /// Nowhere.
-    Nowhere,
 }
 
 /// Which bytes of a PUBLISH are its size (`--mqtt-size`).

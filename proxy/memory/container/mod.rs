@@ -127,7 +127,7 @@ impl Container {
         read_lowest(&self.limits)
     }
 
-    /// The same for `memory.high`.
+    /// Reads `memory.high` again.
     pub(crate) fn read_soft_limit(&self) -> Option<CgroupLimit<'_>> {
         read_lowest(&self.soft_limits)
     }

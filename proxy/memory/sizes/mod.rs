@@ -39,13 +39,13 @@ pub(crate) struct BufferSizes {
 #[derive(Debug)]
 struct Growth {
     /// Two batches.
-    batches: LentSize,
+    batches: BorrowedSize,
     /// The length of the current batch, if that is an advance.
     advance: Loan,
     /// None if the kernel sizes the buffer.
-    receive: Option<LentSize>,
+    receive: Option<BorrowedSize>,
     /// None for a sender nearby.
-    flight: Option<Flight>,
+    flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
     recent: usize,
     halved: Instant,
@@ -54,7 +54,7 @@ struct Growth {
 
 /// A size that grows only as far as a loan covers it.
 #[derive(Debug)]
-struct LentSize {
+struct BorrowedSize {
     /// `first <= size`.
     first: usize,
     size: usize,
@@ -64,7 +64,7 @@ struct LentSize {
 
 /// The bytes of a distant sender in its last round trips.
 #[derive(Debug)]
-struct Flight {
+struct RecentFlight {
     round_trip: Duration,
     since: Instant,
     bytes: usize,
@@ -119,10 +119,10 @@ impl BufferSizes {
             sink.set(SocketOption::MaxUnsent(MIN_BATCH));
             let now = Instant::now();
             Box::new(Growth {
-                batches: LentSize::new(2 * MIN_BATCH),
+                batches: BorrowedSize::new(2 * MIN_BATCH),
                 advance: Loan::default(),
-                receive: source.fix_receive_size().map(LentSize::new),
-                flight: source.distance().map(|round_trip| Flight {
+                receive: source.fix_receive_size().map(BorrowedSize::new),
+                flight: source.distance().map(|round_trip| RecentFlight {
                     round_trip,
                     since: now,
                     bytes: 0,
@@ -260,7 +260,7 @@ impl Growth {
         self.recent = self.recent.saturating_add(read - early);
         // The buffers of a receiver that never reads take the first bytes just as fast.
         let priority = match self.recent {
-            READING.. => Priority::High,
+            MIN_TAKEN_BY_READER.. => Priority::High,
             _ => Priority::Low,
         };
         let wanted = 2 * self.wanted_batch();
@@ -287,7 +287,7 @@ impl Growth {
     }
 }
 
-impl LentSize {
+impl BorrowedSize {
     fn new(size: usize) -> Self {
         Self {
             first: size,
@@ -321,7 +321,7 @@ impl LentSize {
     }
 }
 
-impl Flight {
+impl RecentFlight {
     fn is_over(&self, now: Instant) -> bool {
         now >= self.since + 2 * self.round_trip
     }
@@ -342,7 +342,7 @@ impl Flight {
 
 /// The batch of a connection without a loan.
 const MIN_BATCH: usize = 4 << 10;
-/// Larger batches are only for a while.
+/// A batch shrinks back to this size when its receiver takes less.
 const USUAL_BATCH: usize = 32 << 10;
 /// The largest batch: the size of a pipe.
 const MAX_BATCH: usize = 1 << 20;
@@ -355,7 +355,7 @@ const MIN_RELIEF: usize = 8 << 10;
 /// A sender could feign drops, so they enlarge a buffer only this far. It then holds over ten thousand small messages.
 const MAX_RELIEVED_SIZE: usize = 1 << 20;
 /// A receiver that has recently taken this much is reading.
-const READING: usize = 512 << 10;
+const MIN_TAKEN_BY_READER: usize = 512 << 10;
 /// A sender that is this fast would often wait for a window of two batches, and its segments would then be processed
 /// during sizegate's reads instead of its own writes.
 const VERY_FAST: usize = 8 << 20;

@@ -73,8 +73,8 @@ impl Upload {
         sizes.limit(&socket, &socket);
         // These two would depend on the kernel.
         let growth = sizes.growth.as_mut().unwrap();
-        growth.receive = Some(LentSize::new(USUAL_RECEIVE_SIZE));
-        growth.flight = distance.map(|round_trip| Flight {
+        growth.receive = Some(BorrowedSize::new(USUAL_RECEIVE_SIZE));
+        growth.flight = distance.map(|round_trip| RecentFlight {
             round_trip,
             since: Instant::now(),
             bytes: 0,

@@ -5,7 +5,7 @@
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use super::stalls::Stalls;
 use super::{
     Budget, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure, Reservation, Room, Stall,
 };
+use crate::lock::lock;
 
 /// The budget of a process, and its use of a memory limit if it has one.
 #[derive(Debug)]
@@ -73,7 +74,7 @@ impl Memory {
         }
     }
 
-    /// The same in a group that has this limit now.
+    /// The memory of a process in a group that has this limit now.
     pub(crate) fn limited(
         budget: Option<usize>,
         limit: Option<usize>,
@@ -202,7 +203,7 @@ impl Memory {
         }
     }
 
-    /// The same for a task, which has to return `Pending` during an emergency. It is woken at once and asks again,
+    /// The bytes from which a connection resets itself, for a task, which has to return `Pending` during an emergency. It is woken at once and asks again,
     /// because a timer would have to be allocated.
     #[inline]
     pub(crate) fn await_emergency(&self, cx: &Context<'_>) -> Option<usize> {
@@ -281,7 +282,7 @@ impl Limited {
     }
 
     fn shortage(&self) -> MutexGuard<'_, ShortageTimes> {
-        self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.shortage)
     }
 }
 

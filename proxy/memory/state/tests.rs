@@ -5,7 +5,7 @@ use std::task::{Wake, Waker};
 use tokio::time::advance;
 
 use super::*;
-use crate::memory::testing::{LIMIT, TestGauge, percent};
+use crate::memory::tests::{LIMIT, TestGauge, percent};
 use crate::memory::{Loan, Priority};
 
 fn is_closed(stall: &mut Stall) -> bool {

@@ -1,13 +1,13 @@
 //! When a TLS client needs one of the [`Permits`](crate::memory::Permits), and how long it keeps it.
 //!
 //! A client that sleeps in the middle of large records counts as having a permit. No client waits until permits
-//! are lacking. From then on, its stream is read in steps that end between two records. A step needs a permit if more
+//! are lacking. From then on, its stream is read in slices that end between two records. A slice needs a permit if more
 //! than a small message has arrived.
 //!
 //! | from | to | when |
 //! | --- | --- | --- |
 //! | none | `Granted` | the client sleeps within large records |
-//! | any | `Waiting` | a step ends, and large records follow |
+//! | any | `Waiting` | a slice ends, and large records follow |
 //! | `Waiting` | `Granted` | a permit is free |
 //! | `Granted` | `Slow` | the client's record takes longer than [`HOLD`] or [`TIGHT_HOLD`] to arrive |
 //! | `Slow` | `Granted` | the broker blocks the client |
@@ -22,7 +22,7 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use super::Awaited;
-use crate::memory::{Memory, Outlook, Permit, Permits, Precedence, Reservation};
+use crate::memory::{Memory, Permit, Permits, Precedence, Reservation, WindowFit};
 use crate::transport::{Records, Socket};
 
 /// The claim of a client to a permit. Boxed, because most connections never have one.
@@ -39,10 +39,11 @@ enum ClaimState {
         permit: Permit,
         since: Instant,
     },
-    /// These two finish their record without a permit.
+    /// A slow sender has given its permit up, and finishes its record with a reservation instead.
     Slow {
         _record: Reservation,
     },
+    /// The time of the permit is over, and the client finishes its record without one.
     Expired,
 }
 
@@ -56,52 +57,54 @@ impl Claim {
         }
     }
 
-    /// Call this between two records while permits are lacking. Returns the length of the next step.
+    /// Call this between two records while permits are lacking. Returns the length of the next slice.
     #[cold]
-    pub(super) fn poll_step<S: Socket>(
+    pub(super) fn poll_slice<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
         client: &S,
         broker: Option<&S>,
         permits: &Permits,
     ) -> Poll<u16> {
-        let mut bytes = [0; STEP];
+        let mut bytes = [0; SLICE];
         let mut arrived = ReadBuf::new(&mut bytes);
         // After an error or at the end of the stream, nothing has arrived, and the read reports that.
         let _ = ready!(client.poll_peek(cx, &mut arrived));
-        let step = u16::try_from(Records::extent(arrived.filled())).unwrap_or(u16::MAX);
-        if step <= SMALL {
+        let slice = u16::try_from(Records::extent(arrived.filled())).unwrap_or(u16::MAX);
+        if slice <= MAX_WITHOUT_PERMIT {
             self.stop_waiting();
-            return Poll::Ready(step.max(1));
+            return Poll::Ready(slice.max(1));
         }
-        let outlook = match broker.and_then(S::window) {
-            Some(room) if room < step.into() => Outlook::MayBlock,
-            _ => Outlook::Fits,
+        let fit = match broker.and_then(S::window) {
+            Some(room) if room < slice.into() => WindowFit::MayBlock,
+            _ => WindowFit::Fits,
         };
-        let precedence = match (self.0.as_deref(), outlook) {
-            (Some(ClaimState::Granted { since, .. }), Outlook::Fits) if since.elapsed() < HOLD => {
-                return Poll::Ready(step);
+        let precedence = match (self.0.as_deref(), fit) {
+            (Some(ClaimState::Granted { since, .. }), WindowFit::Fits)
+                if since.elapsed() < HOLD =>
+            {
+                return Poll::Ready(slice);
             }
             // If the broker has made room meanwhile, the request is made anew.
-            (Some(ClaimState::Waiting { permit, .. }), Outlook::Fits) => permit.may_block(),
-            (Some(ClaimState::Waiting { .. }), Outlook::MayBlock) => None,
+            (Some(ClaimState::Waiting { permit, .. }), WindowFit::Fits) => permit.may_block(),
+            (Some(ClaimState::Waiting { .. }), WindowFit::MayBlock) => None,
             (Some(_), _) => Some(Precedence::Again),
             (None, _) => Some(Precedence::First),
         };
         if let Some(precedence) = precedence {
-            let (permit, since) = (permits.request(precedence, outlook), Instant::now());
+            let (permit, since) = (permits.request(precedence, fit), Instant::now());
             self.set(ClaimState::Waiting { permit, since });
         }
         if self.has_permit(cx)
             && let Some(ClaimState::Waiting { permit, .. }) = self.0.take().map(|state| *state)
         {
             self.hold(permit, Instant::now());
-            return Poll::Ready(step);
+            return Poll::Ready(slice);
         }
         // A client that has left needs no permit, because reading its last bytes frees its connection.
-        if client.hang_up().is_some() {
+        if client.disconnect_reason().is_some() {
             self.stop_waiting();
-            return Poll::Ready(step);
+            return Poll::Ready(slice);
         }
         Poll::Pending
     }
@@ -114,7 +117,10 @@ impl Claim {
         memory: &Memory,
         now: Instant,
     ) -> Option<Instant> {
-        let (is_large, is_blocked) = (records.run() > SMALL.into(), awaits == Awaited::Sink);
+        let (is_large, is_blocked) = (
+            records.run() > MAX_WITHOUT_PERMIT.into(),
+            awaits == Awaited::Sink,
+        );
         // At the end of a time slice, a socket is pending although it has input.
         let is_drained = awaits == Awaited::Input && has_budget_remaining();
         match (self.0.as_deref(), awaits) {
@@ -180,9 +186,9 @@ impl Claim {
 
 /// These bytes pass without a permit. They fit into the buffer that rustls always keeps, and they are fewer than the
 /// smallest window holds, so a full window needs a permit.
-const SMALL: u16 = 2 << 10;
-/// A step has the records that begin within these bytes.
-const STEP: usize = 4 << 10;
+const MAX_WITHOUT_PERMIT: u16 = 2 << 10;
+/// A slice has the records that begin within these bytes.
+const SLICE: usize = 4 << 10;
 /// A waiting client takes turns, to notice that it has left, that memory is free, or that there is an emergency.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 /// The first pause if it waits for room at its broker, because an opening window wakes no task.
@@ -190,7 +196,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(2);
 /// How long a client keeps its permit while others wait. A fast sender finishes its burst in that time. A slow or
 /// distant one would only delay the others, because it needs seconds for a record.
 const HOLD: Duration = Duration::from_millis(100);
-/// The same for a slow sender if too many others are slow already. Clients that have vanished must not lock out all
+/// How long a slow sender keeps its permit if too many others are slow already. Clients that have vanished must not lock out all
 /// others.
 const TIGHT_HOLD: Duration = Duration::from_secs(2);
 /// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But some

@@ -7,7 +7,7 @@ use std::task::Context;
 use gate::internal::{Recorder, RelayGate};
 use gate::{Side, Step};
 
-use super::pacer::{Pacer, Permit};
+use super::pacer::{GateInput, Pacer};
 
 /// The current step of one direction.
 #[derive(Debug)]
@@ -75,19 +75,19 @@ impl Core {
         assert_eq!(self.run, Run::Undecided, "one step at a time");
         let mut needed = 0;
         let step = loop {
-            let permit = match &mut self.pacer {
-                Some(pacer) => pacer.permit(cx, input, gate, recorder, inject),
-                None => Permit::Bytes(input.len()),
+            let gate_input = match &mut self.pacer {
+                Some(pacer) => pacer.gate_input(cx, input, gate, recorder, inject),
+                None => GateInput::Bytes(input.len()),
             };
-            let shown = match permit {
-                Permit::Bytes(len) => input.get(..len.max(needed)).unwrap_or(input),
+            let shown = match gate_input {
+                GateInput::Bytes(len) => input.get(..len.max(needed)).unwrap_or(input),
                 // The gate may have frames of its own, or end the connection.
-                Permit::Delay | Permit::Await => &[],
-                Permit::Step(step) => break step,
+                GateInput::Delay | GateInput::Await => &[],
+                GateInput::Step(step) => break step,
             };
-            let step = match (gate.step(self.from, shown, recorder, inject), permit) {
-                (Step::More(_), Permit::Delay) => return Ruling::Delayed,
-                (Step::More(_), Permit::Await) => Step::Wait,
+            let step = match (gate.step(self.from, shown, recorder, inject), gate_input) {
+                (Step::More(_), GateInput::Delay) => return Ruling::Delayed,
+                (Step::More(_), GateInput::Await) => Step::Wait,
                 (Step::More(len), _) if len <= input.len() => {
                     assert!(
                         len > shown.len(),

@@ -106,7 +106,7 @@ impl<S: Socket> Forwarder<S> {
                 StreamState::Flushing | StreamState::Sent => self.poll_ended(round, &mut sockets),
             };
             if self.sink.take_failure() {
-                round.report(ClosingEvent::HungUp(to, Reason::Reset));
+                round.report(ClosingEvent::PeerDisconnected(to, Reason::Reset));
             } else if next_move.is_pending() {
                 break;
             }
@@ -289,17 +289,17 @@ impl<S: Socket> Forwarder<S> {
             unreachable!("only a client with a pacer is delayed");
         };
         self.source.answered(Step::Wait);
-        let lookout = self.source.read_ahead(
+        let findings = self.source.read_ahead(
             round.cx,
             sender,
             receiver.as_deref(),
             paced(round.gate),
             round.memory.budget(),
         );
-        if pacer.looked_ahead(lookout, paced(round.gate)) {
+        if pacer.looked_ahead(findings, paced(round.gate)) {
             return Poll::Ready(());
         }
-        let awaited = if lookout.is_full {
+        let awaited = if findings.is_full {
             Awaited::RateAndMemory
         } else {
             Awaited::Rate

@@ -11,10 +11,10 @@ use gate::{Direction, Ending, Meter, Reason, Side, Step, VerdictKind};
 use tokio::time::Instant;
 
 use super::Awaited;
-use super::read_ahead::{Lookout, ReadAhead};
+use super::read_ahead::{AheadFindings, ReadAhead};
 use crate::relay::RelayContext;
 use crate::relay::closing::{Closing, ClosingEvent, StreamState};
-use crate::relay::quota::{Hurry, Tenant};
+use crate::relay::quota::{Overdraft, Tenant};
 use crate::telemetry::{QuotaEvent, Restraint};
 
 /// A client to which quotas may apply.
@@ -41,7 +41,7 @@ pub(in crate::relay) struct Pacer {
 
 /// What the gate may be shown.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Permit {
+pub(super) enum GateInput {
     /// This many bytes, and then as many as it asks for.
     Bytes(usize),
     /// Nothing, because the next message waits for a rate.
@@ -119,31 +119,31 @@ impl Pacer {
         std::mem::replace(&mut self.received, received) < received
     }
 
-    pub(super) fn permit(
+    pub(super) fn gate_input(
         &mut self,
         cx: &mut Context<'_>,
         input: &[u8],
         gate: &mut dyn RelayGate,
         meter: &Meter,
         inject: &mut Vec<u8>,
-    ) -> Permit {
+    ) -> GateInput {
         let gate = paced(gate);
         self.tenant.update(gate);
         if self.tenant.is_held() {
-            return Permit::Step(Step::Wait);
+            return GateInput::Step(Step::Wait);
         }
         if let Some((step, own)) = self.held_step.take() {
             *inject = own;
-            return Permit::Step(step);
+            return GateInput::Step(step);
         }
         (self.role, self.passed) = (None, Passed::read(meter, gate));
         if input.is_empty() {
-            return Permit::Bytes(0);
+            return GateInput::Bytes(0);
         }
         let now = self.tenant.throttle().now();
         let safe = self.tenant.safe_len(now);
         if safe >= input.len() && !self.tenant.throttle().counts_bytes() {
-            return Permit::Bytes(safe);
+            return GateInput::Bytes(safe);
         }
         let (len, role) = match gate.outline(input) {
             Outline::Frame(len, role) => (len, Some(role)),
@@ -151,16 +151,16 @@ impl Pacer {
         };
         if role == Some(FrameRole::Message) && safe < input.len() {
             if self.tenant.awaits_acceptance() {
-                return Permit::Await;
+                return GateInput::Await;
             }
             if let Some(rule) = self.tenant.poll_delay(cx, now, self.max_ahead) {
                 self.lag = Some(rule);
                 gate.message_waits();
-                return Permit::Delay;
+                return GateInput::Delay;
             }
         }
         self.role = role;
-        Permit::Bytes(len.max(safe))
+        GateInput::Bytes(len.max(safe))
     }
 
     /// Charges the messages that a step lets pass, and returns the step to take now.
@@ -228,17 +228,18 @@ impl Pacer {
     }
 
     /// Acts on what reading ahead has found; returns whether the next step may be possible now.
-    pub(super) fn looked_ahead(&mut self, lookout: Lookout, gate: &mut dyn Paced) -> bool {
-        if let (true, Some(rule)) = (lookout.is_full, &self.lag) {
+    pub(super) fn looked_ahead(&mut self, findings: AheadFindings, gate: &mut dyn Paced) -> bool {
+        if let (true, Some(rule)) = (findings.is_full, &self.lag) {
             gate.client_unheard();
             if !std::mem::replace(&mut self.has_overflowed, true) {
                 self.tenant
                     .report(Restraint::Overflow(None), Arc::clone(rule));
             }
         }
-        lookout.has_left && self.tenant.throttle().hurry(Hurry::All)
-            || lookout.has_cancelled && self.tenant.throttle().hurry(Hurry::ReadAhead)
-            || lookout.has_overtaken
+        findings.has_left && self.tenant.throttle().allow_overdraft(Overdraft::All)
+            || findings.has_cancelled
+                && self.tenant.throttle().allow_overdraft(Overdraft::ReadAhead)
+            || findings.has_overtaken
     }
 
     /// Records that the next bytes have to come from the socket.
@@ -249,7 +250,7 @@ impl Pacer {
 
     /// Records that all bytes of the client have been read and processed.
     pub(super) fn caught_up(&mut self) {
-        if !self.tenant.throttle().is_hurried() {
+        if !self.tenant.throttle().has_overdraft() {
             (self.lag, self.has_overflowed) = (None, false);
         }
     }
@@ -291,12 +292,15 @@ impl Pacer {
         }
         if is_delayed && closing.has_left(Side::Broker) {
             // The backlog has no receiver, and must not be counted as if it had.
-            closing.handle(ClosingEvent::HungUp(Side::Broker, Reason::Reset), gate);
+            closing.handle(
+                ClosingEvent::PeerDisconnected(Side::Broker, Reason::Reset),
+                gate,
+            );
             return Consequence::RunAgain;
         }
         // Messages that still wait at the end of the connection would be lost.
-        let must_hurry = is_ending || closing.has_left(Side::Client);
-        if must_hurry && self.tenant.throttle().hurry(Hurry::All) {
+        let needs_overdraft = is_ending || closing.has_left(Side::Client);
+        if needs_overdraft && self.tenant.throttle().allow_overdraft(Overdraft::All) {
             return Consequence::RunAgain;
         }
         let was_just_admitted = self.holds_names()

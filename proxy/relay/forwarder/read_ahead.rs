@@ -26,7 +26,7 @@ pub(super) struct ReadAhead {
 
 /// What reading ahead has found.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Lookout {
+pub(super) struct AheadFindings {
     /// Whether frames were moved in front of the waiting message.
     pub(super) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
@@ -89,7 +89,7 @@ impl ReadAhead {
     }
 
     /// Looks at the new frames, and moves pings and acknowledgements to `front`.
-    pub(super) fn scan(&mut self, gate: &dyn Paced, front: &mut Buffer) -> Lookout {
+    pub(super) fn scan(&mut self, gate: &dyn Paced, front: &mut Buffer) -> AheadFindings {
         let (bytes, mut at) = (self.buffer.bytes(), self.scanned);
         let (mut frames, mut has_left, mut has_cancelled) = (Vec::new(), false, false);
         while let Some(rest) = bytes.get(at..)
@@ -109,7 +109,7 @@ impl ReadAhead {
         self.buffer.extract(&frames, front);
         debug_assert!(front.len() <= at, "only scanned frames overtake");
         self.scanned = at - front.len();
-        Lookout {
+        AheadFindings {
             has_overtaken: !frames.is_empty(),
             has_left,
             has_cancelled,
@@ -124,7 +124,7 @@ impl ReadAhead {
     /// Growing copies all bytes, so it has to be worthwhile.
     fn grow(&mut self, budget: &Budget) {
         let capacity = self.buffer.capacity();
-        let more = (capacity / 4).max(MIN_STEP.min(capacity + 512));
+        let more = (capacity / 4).max(MIN_GROWTH.min(capacity + 512));
         let wanted = MAX_CAPACITY.min(capacity + more);
         self.loan.raise(
             budget,
@@ -132,7 +132,7 @@ impl ReadAhead {
             Priority::Normal,
         );
         match wanted.min(MIN_CAPACITY + self.loan.bytes()) {
-            granted if granted >= capacity + (more / 4).max(more.min(MIN_STEP)) => {
+            granted if granted >= capacity + (more / 4).max(more.min(MIN_GROWTH)) => {
                 self.resize(granted)
             }
             _ => self.loan.lower(capacity.saturating_sub(MIN_CAPACITY)),
@@ -152,7 +152,7 @@ fn max_len(capacity: usize) -> usize {
 
 /// The capacity that needs no loan.
 const MIN_CAPACITY: usize = 32 << 10;
-const MIN_STEP: usize = 12 << 10;
+const MIN_GROWTH: usize = 12 << 10;
 const MAX_CAPACITY: usize = 1 << 30;
 /// The most frames that are moved at once.
 const MAX_OVERTAKING: usize = 4_096;

@@ -6,7 +6,7 @@ use std::task::Context;
 use gate::Meter;
 use gate::internal::{Observer, RelayGate};
 
-use crate::memory::Allowance;
+use crate::memory::TurnMemory;
 use crate::relay::closing::{Closing, ClosingEvent};
 
 /// The parts of the connection that both directions use.
@@ -16,7 +16,7 @@ pub(in crate::relay) struct Round<'a, 'b, 'm> {
     pub(in crate::relay) meter: &'a mut Meter,
     pub(in crate::relay) observer: &'a mut dyn Observer,
     pub(in crate::relay) closing: &'a mut Closing,
-    pub(in crate::relay) memory: &'a mut Allowance<'m>,
+    pub(in crate::relay) memory: &'a mut TurnMemory<'m>,
 }
 
 impl Round<'_, '_, '_> {

@@ -19,9 +19,9 @@ use gate::{Reason, Step};
 use tokio::task::coop;
 
 use super::claim::Claim;
-use super::read_ahead::{Lookout, ReadAhead};
+use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Allowance, Budget, BufferSizes, Permits, Pressure};
+use crate::memory::{Budget, BufferSizes, Permits, Pressure, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Records, Socket, SocketOption};
@@ -38,7 +38,7 @@ pub(in crate::relay) struct Source {
     claim: Claim,
     /// Limits the buffer until the broker has accepted the client.
     handshake: Option<Box<HandshakeMemory>>,
-    habit: Habit,
+    read_mode: ReadMode,
     /// All bytes that were taken from the socket.
     received: u64,
     /// The first bytes that were received.
@@ -51,7 +51,7 @@ pub(in crate::relay) struct Source {
 
 /// What the last steps suggest about the next bytes.
 #[derive(Debug, Default)]
-struct Habit {
+struct ReadMode {
     /// How many more heads are peeked at.
     peeks: u8,
     /// Whether the buffer's bytes are still in the socket.
@@ -137,7 +137,7 @@ impl Source {
         let held = self.held();
         self.buffer.consume(self.buffer.len());
         self.claim.stop_waiting();
-        (self.ahead, self.habit.peeks, self.habit.drops) = (None, 0, false);
+        (self.ahead, self.read_mode.peeks, self.read_mode.drops) = (None, 0, false);
         held
     }
 
@@ -195,19 +195,19 @@ impl Source {
     /// Learns from the gate's answer to the input. Call this after each one.
     #[inline]
     pub(super) fn answered(&mut self, step: Step) {
-        let habit = &mut self.habit;
-        if std::mem::take(&mut habit.has_peeked) {
+        let read_mode = &mut self.read_mode;
+        if std::mem::take(&mut read_mode.has_peeked) {
             self.buffer.consume(self.buffer.len());
-            habit.must_read = matches!(step, Step::More(_));
-            habit.peeks = match step {
+            read_mode.must_read = matches!(step, Step::More(_));
+            read_mode.peeks = match step {
                 Step::Forward(MIN_SPLICED..) => PEEKS,
-                Step::Forward(_) | Step::More(_) => habit.peeks - 1,
+                Step::Forward(_) | Step::More(_) => read_mode.peeks - 1,
                 _ => 0,
             };
         }
         match step {
-            Step::Forward(_) => habit.drops = false,
-            Step::Withhold(MIN_DISCARDED..) => habit.drops = true,
+            Step::Forward(_) => read_mode.drops = false,
+            Step::Withhold(MIN_DISCARDED..) => read_mode.drops = true,
             _ => {}
         }
     }
@@ -222,7 +222,7 @@ impl Source {
         socket: &mut S,
         sink: &mut Sink<S>,
         mut receiver: Option<&mut S>,
-        memory: &mut Allowance<'_>,
+        memory: &mut TurnMemory<'_>,
     ) -> Poll<Arrival> {
         if let Some(ahead) = self.ahead.take() {
             self.buffer.append(ahead.bytes());
@@ -256,7 +256,7 @@ impl Source {
         let frees_memory = || {
             // A client with a permit does not rest, because that would also delay the waiting clients.
             self.claim.has_permit(cx) && shared.pressure() < Pressure::Critical
-                || socket.hang_up().is_some()
+                || socket.disconnect_reason().is_some()
         };
         // This comes after the wait for the sink, so that a stalled direction is still seen as one.
         if !memory.may_read(frees_memory) {
@@ -266,15 +266,15 @@ impl Source {
             return arrival;
         }
         let wanted = match need {
-            Need::Forward(left) if self.habit.peeks > 0 => at_most(left),
-            _ if self.habit.peeks > 0 || self.habit.drops && socket.is_plain() => {
+            Need::Forward(left) if self.read_mode.peeks > 0 => at_most(left),
+            _ if self.read_mode.peeks > 0 || self.read_mode.drops && socket.is_plain() => {
                 HEAD_LEN.max(self.buffer.len())
             }
             _ => LARGE,
         };
         let most = wanted.min(self.sizes.left());
         let read = if self.claim(socket).is_some() && shared.lacks_permits() {
-            self.poll_read_steps(cx, socket, receiver.as_deref(), most, shared.permits())
+            self.poll_read_slices(cx, socket, receiver.as_deref(), most, shared.permits())
         } else {
             self.claim.stop_waiting();
             self.poll_read(cx, socket, most)
@@ -284,7 +284,7 @@ impl Source {
 
     /// Reads from a TLS client while permits are lacking.
     #[cold]
-    fn poll_read_steps<S: Socket>(
+    fn poll_read_slices<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
         client: &mut S,
@@ -292,10 +292,10 @@ impl Source {
         most: usize,
         permits: &Permits,
     ) -> Poll<Result<(), Reason>> {
-        // The first read only finishes the last step.
-        let mut step = 0;
+        // The first read only finishes the last slice.
+        let mut slice = 0;
         loop {
-            client.records().expect("TLS").stop_after(Some(step));
+            client.records().expect("TLS").stop_after(Some(slice));
             let read = self.poll_read(cx, client, most);
             let records = client.records().expect("TLS");
             let is_stopped = records.is_stopped();
@@ -303,7 +303,7 @@ impl Source {
             if read.is_ready() || !is_stopped {
                 return read;
             }
-            step = ready!(self.claim.poll_step(cx, client, broker, permits));
+            slice = ready!(self.claim.poll_slice(cx, client, broker, permits));
         }
     }
 
@@ -335,8 +335,8 @@ impl Source {
             self.keep_first(before as usize, len);
         }
         // A shorter read may hold only the end of a frame, or a part of a head.
-        self.habit.drops &= len < HEAD_LEN;
-        self.habit.must_read = false;
+        self.read_mode.drops &= len < HEAD_LEN;
+        self.read_mode.must_read = false;
         charge_time_slice(cx, len);
         Poll::Ready(Ok(()))
     }
@@ -360,38 +360,38 @@ impl Source {
         sink: &mut Sink<S>,
         receiver: Option<&S>,
     ) -> Option<Poll<Arrival>> {
-        let (habit, most) = (&mut self.habit, self.sizes.left());
+        let (read_mode, most) = (&mut self.read_mode, self.sizes.left());
         if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
             return None;
         }
-        let min_spliced = MIN_SPLICED / if habit.peeks > 0 { 8 } else { 1 };
+        let min_spliced = MIN_SPLICED / if read_mode.peeks > 0 { 8 } else { 1 };
         let passed = match need {
-            Need::Input if habit.peeks > 0 && !habit.must_read => {
+            Need::Input if read_mode.peeks > 0 && !read_mode.must_read => {
                 self.buffer.reserve(HEAD_LEN);
                 let peeked = self
                     .buffer
                     .poll_add(HEAD_LEN, |room| socket.poll_peek(cx, room));
-                habit.has_peeked = !self.buffer.is_empty();
+                read_mode.has_peeked = !self.buffer.is_empty();
                 match peeked {
                     Poll::Ready(Ok(1..)) => return Some(Poll::Ready(Arrival::Input)),
                     end => end,
                 }
             }
-            Need::Forward(left) if left >= min_spliced && !habit.must_copy => {
+            Need::Forward(left) if left >= min_spliced && !read_mode.must_copy => {
                 let fill = |pipe: &mut _| socket.poll_fill(cx, pipe, most.min(at_most(left)));
                 let filled = sink.poll_splice(receiver?, fill)?;
                 if matches!(&filled, Poll::Ready(Err(error)) if error.kind() == ErrorKind::Unsupported)
                 {
-                    (habit.must_copy, habit.peeks) = (true, 0);
+                    (read_mode.must_copy, read_mode.peeks) = (true, 0);
                     return None;
                 }
                 if left >= MIN_SPLICED {
-                    habit.peeks = PEEKS;
+                    read_mode.peeks = PEEKS;
                 }
                 filled
             }
-            Need::Drop(left) if left >= MIN_DISCARDED || habit.drops => {
-                habit.drops = true;
+            Need::Drop(left) if left >= MIN_DISCARDED || read_mode.drops => {
+                read_mode.drops = true;
                 let discarded = socket.poll_discard(cx, most.min(at_most(left)));
                 if let Poll::Ready(Ok(len)) = discarded {
                     charge_time_slice(cx, len / 4);
@@ -414,7 +414,7 @@ impl Source {
         receiver: Option<&S>,
         gate: &dyn Paced,
         budget: &Budget,
-    ) -> Lookout {
+    ) -> AheadFindings {
         let mut ahead = self.ahead.take().unwrap_or_default();
         ahead.adopt(&mut self.buffer, budget);
         while self.end.is_none()
@@ -427,10 +427,10 @@ impl Source {
             self.sizes.limit(socket, receiver);
             self.sizes.next_batch(socket, None, budget);
         }
-        let mut lookout = ahead.scan(gate, &mut self.buffer);
-        lookout.has_left |= self.end.is_some();
+        let mut findings = ahead.scan(gate, &mut self.buffer);
+        findings.has_left |= self.end.is_some();
         self.ahead = Some(ahead);
-        lookout
+        findings
     }
 
     /// Lets a fast sender's refused bytes collect in the socket, if at least a batch of them is still to come.
@@ -441,11 +441,11 @@ impl Source {
         socket: &impl Socket,
         refused: impl FnOnce() -> u64,
     ) -> bool {
-        let is_due = self.habit.drops
+        let is_due = self.read_mode.drops
             && socket.is_plain()
             && self.sizes.batch() >= DROPPED_BATCH / 2
             && refused() >= (DROPPED_BATCH + self.buffer.len()) as u64;
-        if is_due != std::mem::replace(&mut self.habit.awaits_batch, is_due) {
+        if is_due != std::mem::replace(&mut self.read_mode.awaits_batch, is_due) {
             let bytes = if is_due { DROPPED_BATCH } else { 1 };
             socket.set(SocketOption::WakeAfter(bytes));
         }
@@ -454,7 +454,7 @@ impl Source {
 
     /// Lets any byte wake the task again, because the sender has slowed down.
     pub(in crate::relay) fn end_batch(&mut self, socket: &impl Socket) {
-        self.habit.drops = false;
+        self.read_mode.drops = false;
         self.await_batch(socket, || 0);
     }
 

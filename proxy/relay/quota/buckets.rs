@@ -8,11 +8,13 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use gate::policy::Quota;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
+
+use crate::lock::lock;
 
 /// Nanoseconds since the start of the program.
 pub(super) type Nanos = u64;
@@ -162,7 +164,7 @@ struct BucketTable {
 impl Buckets {
     /// Whether the bucket with this key, if there is one, [holds new logins](Bucket::is_indebted).
     pub(super) fn is_indebted(&self, key: u64, now: Nanos) -> bool {
-        let table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let table = lock(&self.0);
         table
             .buckets
             .get(&key)
@@ -171,7 +173,7 @@ impl Buckets {
 
     /// The bucket with the key `own`. If the table is full, new owners share the one with the key `common`.
     pub(super) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
-        let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut table = lock(&self.0);
         if now >= table.next_sweep {
             table.next_sweep = now + SWEEP;
             table.buckets.retain(|_, it| {

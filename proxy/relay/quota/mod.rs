@@ -36,7 +36,7 @@ use tokio::time::Instant;
 use self::admission::Admission;
 use self::buckets::Nanos;
 use self::events::Events;
-pub(super) use self::throttle::{Hurry, Throttle};
+pub(super) use self::throttle::{Overdraft, Throttle};
 pub(super) use self::usage::QuotaUsage;
 use crate::telemetry::{QuotaEvent, Restraint};
 

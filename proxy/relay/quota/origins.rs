@@ -4,11 +4,12 @@
 //! shares one. A single host may also run several clients, so this is only reported.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use gate::policy::{Quota, QuotaKind};
 
 use super::buckets::Nanos;
+use crate::lock::lock;
 
 /// Where the clients under a default have come from since the start.
 #[derive(Debug, Default)]
@@ -33,7 +34,7 @@ enum SeenAddresses {
 impl Origins {
     /// Records a client to which this default applies. Returns whether a warning is due.
     pub(super) fn add(&self, default: &Quota, peer: IpAddr, client: u64, now: Nanos) -> bool {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = lock(&self.0);
         if let SeenAddresses::Nothing = *seen {
             *seen = SeenAddresses::OneAddress {
                 address: peer.to_canonical(),

@@ -4,9 +4,11 @@
 //! log in together do not exceed the limit. Each entry belongs to an open connection.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use gate::contract::Standing;
+
+use crate::lock::lock;
 
 /// The places of all owners.
 #[derive(Debug, Default)]
@@ -83,7 +85,7 @@ impl Places {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

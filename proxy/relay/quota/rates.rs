@@ -25,7 +25,7 @@ pub(super) struct Rates {
     passed: usize,
     /// All that was charged.
     charged: Amount,
-    /// The same when the last message began; `charged_before <= charged` in both fields.
+    /// What was charged when the last message began; `charged_before <= charged` in both fields.
     charged_before: Amount,
     position: Position,
 }

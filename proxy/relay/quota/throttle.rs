@@ -3,7 +3,7 @@
 //! `rates` knows whether the buckets have credit. This file adds the two cases in which a message passes without it:
 //!
 //! - A dry run delays nothing, and only reports what it would have done.
-//! - In a *hurry*, waiting would lose messages, for example because the client has left. They pass at once, and
+//! - In an *overdraft*, waiting would lose messages, for example because the client has left. They pass at once, and
 //!   their owner pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
 
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(in crate::relay) struct Throttle {
     start: Instant,
     mode: Mode,
     rates: Rates,
-    hurry: Hurry,
+    overdraft: Overdraft,
     /// Whether the delay of the next message has been reported.
     is_reported: bool,
     /// In a dry run: the backlog in bytes that the burst of the latest forecast would hold.
@@ -34,7 +34,7 @@ pub(in crate::relay) struct Throttle {
 
 /// The messages that pass without their delay, as debt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::relay) enum Hurry {
+pub(in crate::relay) enum Overdraft {
     None,
     /// Those that were read ahead, because the cancel of a consumer waits behind them.
     ReadAhead,
@@ -48,7 +48,7 @@ impl Throttle {
             start,
             mode,
             rates: Rates::default(),
-            hurry: Hurry::None,
+            overdraft: Overdraft::None,
             is_reported: false,
             forecast: 0,
         }
@@ -92,7 +92,7 @@ impl Throttle {
         max_ahead: usize,
         events: &mut Events,
     ) -> Option<Arc<str>> {
-        if self.is_hurried() {
+        if self.has_overdraft() {
             return None;
         }
         let rule = match self.mode {
@@ -126,7 +126,7 @@ impl Throttle {
         }
         let charge = match self.mode {
             Mode::DryRun => Bucket::charge_dry,
-            Mode::Enforce if self.is_hurried() => Bucket::charge_backlog,
+            Mode::Enforce if self.has_overdraft() => Bucket::charge_backlog,
             Mode::Enforce => Bucket::charge,
         };
         let (amount, now) = (Amount { messages, bytes }, self.now());
@@ -142,39 +142,39 @@ impl Throttle {
         if last.messages > 1 {
             return;
         }
-        // A message that has passed in a hurry is debt already.
-        let (now, is_debt) = (self.now(), self.is_hurried());
+        // A message that has passed in an overdraft is debt already.
+        let (now, is_debt) = (self.now(), self.has_overdraft());
         self.rates.charge(last, |bucket, units| {
             bucket.waive(units);
             bucket.owe(now, if is_debt { 0 } else { units });
         });
     }
 
-    /// Begins a hurry. Returns whether more messages pass at once than before.
-    pub(in crate::relay) fn hurry(&mut self, hurry: Hurry) -> bool {
-        let lets_more_pass = match (self.hurry, hurry) {
-            (Hurry::None | Hurry::ReadAhead, Hurry::All) => true,
+    /// Begins an overdraft. Returns whether more messages pass at once than before.
+    pub(in crate::relay) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
+        let lets_more_pass = match (self.overdraft, overdraft) {
+            (Overdraft::None | Overdraft::ReadAhead, Overdraft::All) => true,
             // Cancelling a consumer again and again would otherwise be a way around the rate.
-            (Hurry::None, Hurry::ReadAhead) => !self.rates.is_indebted(self.now()),
+            (Overdraft::None, Overdraft::ReadAhead) => !self.rates.is_indebted(self.now()),
             _ => false,
         };
         if lets_more_pass {
             self.rates.stand_back();
-            self.hurry = hurry;
+            self.overdraft = overdraft;
         }
         lets_more_pass
     }
 
-    /// Ends [`Hurry::ReadAhead`].
+    /// Ends [`Overdraft::ReadAhead`].
     #[inline]
     pub(in crate::relay) fn slow_down(&mut self) {
-        if self.hurry == Hurry::ReadAhead {
-            self.hurry = Hurry::None;
+        if self.overdraft == Overdraft::ReadAhead {
+            self.overdraft = Overdraft::None;
         }
     }
 
-    pub(in crate::relay) fn is_hurried(&self) -> bool {
-        self.hurry != Hurry::None
+    pub(in crate::relay) fn has_overdraft(&self) -> bool {
+        self.overdraft != Overdraft::None
     }
 
     /// Lets the owner's other connections go first, because this one cannot send now.

@@ -99,12 +99,12 @@ fn the_gate_closes_for_a_client_that_has_left_unless_its_last_frame_is_cut_off()
 #[test]
 fn a_stream_ends_when_its_receiver_is_unreachable() {
     use StreamState::{Flushing, Open};
-    let closing = after(MQTT, &[HungUp(Broker, Reason::Reset)]);
+    let closing = after(MQTT, &[PeerDisconnected(Broker, Reason::Reset)]);
     assert!(closing.is_lingering() && closing.is_unreachable(Broker));
     assert_eq!(streams(&closing), [Flushing, Open]);
     // The gate may need the broker's answers for as long as the client's last bytes are read.
     let events = [
-        HungUp(Client, Reason::Reset),
+        PeerDisconnected(Client, Reason::Reset),
         Exhausted(Client, Reason::Reset),
     ];
     assert_eq!(streams(&after(MQTT, &events[..1])), [Open, Open]);
@@ -134,7 +134,7 @@ fn the_reason_of_the_gate_comes_before_that_of_a_peer() {
         ..MQTT
     };
     assert_eq!(
-        after(gate, &[HungUp(Broker, Reason::Reset)]).ending(),
+        after(gate, &[PeerDisconnected(Broker, Reason::Reset)]).ending(),
         OVERSIZE
     );
 }
@@ -171,7 +171,7 @@ fn a_connection_without_a_broker_is_over_when_its_client_has_closed() {
 
 #[test]
 fn a_refusal_of_tls_replaces_the_reset_as_the_reason() {
-    let closing = after(MQTT, &[HungUp(Broker, Reason::Reset), TlsRefused]);
+    let closing = after(MQTT, &[PeerDisconnected(Broker, Reason::Reset), TlsRefused]);
     assert_eq!(
         closing.ending(),
         Ending::by(Broker, Reason::UpstreamUnreachable)
@@ -187,8 +187,8 @@ fn a_failed_handshake_a_cut_and_a_drain_without_names_do_not_linger() {
     let timeout = Ending::by(Client, Reason::HandshakeTimeout);
     for (gate, event, reason) in [
         (unidentified, HandshakeFailed(timeout), timeout.reason),
-        (unidentified, Drain, Reason::Drain),
-        (MQTT, Cut, Reason::Drain),
+        (unidentified, DrainBegan, Reason::Drain),
+        (MQTT, DrainTimedOut, Reason::Drain),
     ] {
         let closing = after(gate, &[event]);
         assert!(closing.is_over(), "{event:?}");
@@ -200,12 +200,12 @@ fn a_failed_handshake_a_cut_and_a_drain_without_names_do_not_linger() {
 #[test]
 fn a_shutdown_lingers_only_after_the_frames_in_flight() {
     let (mut closing, mut gate) = (Closing::default(), MQTT);
-    closing.handle(Drain, &mut gate);
-    assert!(closing.is_draining() && !closing.is_hanging_up() && !gate.is_draining);
-    closing.handle(HangUp, &mut gate);
+    closing.handle(DrainBegan, &mut gate);
+    assert!(closing.is_draining() && !closing.is_finishing_frames() && !gate.is_draining);
+    closing.handle(DrainReached, &mut gate);
     closing.handle(GateEnds(Ending::ours(Reason::Drain)), &mut gate);
-    assert!(closing.is_hanging_up() && gate.is_draining);
-    closing.handle(Quiet, &mut gate);
+    assert!(closing.is_finishing_frames() && gate.is_draining);
+    closing.handle(NothingInFlight, &mut gate);
     assert!(closing.is_lingering() && !closing.is_over());
 }
 

@@ -174,7 +174,7 @@ impl Bench {
     }
 }
 
-/// The same context within this memory.
+/// This context within this memory.
 fn with_memory(shared: Arc<RelayContext>, memory: Memory) -> Arc<RelayContext> {
     Arc::new(RelayContext {
         client_counts: Arc::new(ClientCounts::within(memory)),

@@ -4,7 +4,7 @@ use gate::contract::Ceiling;
 use gate::protocols::Opaque;
 
 use super::*;
-use crate::relay::handshake::SMALL;
+use crate::relay::handshake::SMALL_BUFFER;
 use crate::relay::unidentified::Silence;
 
 /// The first part of a CONNECT of 100,000 bytes, which is more than a small buffer holds.
@@ -35,7 +35,7 @@ async fn unfinished_handshakes_share_a_memory_budget() {
     let waiting = held.split_off(LARGE_BUFFERS);
     assert!(held.iter().all(|(taken, _)| *taken == 50_000));
     for (taken, _) in &waiting {
-        assert!(*taken <= SMALL + PIPE, "{taken} bytes were taken");
+        assert!(*taken <= SMALL_BUFFER + PIPE, "{taken} bytes were taken");
     }
 
     let mut healthy = setting.join(Arc::clone(&shared));

@@ -9,8 +9,8 @@ use gate::{Ending, NotAccepted, Reason, Refusal, Side, VerdictKind};
 use tokio::time::Instant;
 use tracing::Level;
 
+use crate::names::{LONGEST, bounded};
 use crate::telemetry::ceiling::LineCeiling;
-use crate::telemetry::report::{LONGEST, bounded};
 use crate::telemetry::{
     ConnectionFields, ConnectionSummary, LogFormat, LogSettings, Panic, RefusalLog, closed, log,
     malformed, panicked, start, tls_failed,

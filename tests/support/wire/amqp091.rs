@@ -109,12 +109,12 @@ pub fn publish(routing_key: &str, body: &[u8], frame_max: usize) -> Vec<u8> {
     bytes
 }
 
-/// The same without its body.
+/// The method and the content header of a message to the default exchange.
 pub fn publish_head(routing_key: &str, size: usize) -> Vec<u8> {
     publish_head_to("", routing_key, size)
 }
 
-/// The same for another exchange.
+/// The method and the content header of a message to an exchange.
 pub fn publish_head_to(exchange: &str, routing_key: &str, size: usize) -> Vec<u8> {
     let publish = method(
         1,

@@ -1,4 +1,4 @@
-//! The Java and Go libraries of the yardstick. `tests/yardstick/drivers/driver.py` describes their commands.
+//! The Java and Go libraries of the yardstick. `tests/clients/drivers/driver.py` describes their commands.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -16,12 +16,12 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Starts a library of `tests/java`.
+    /// Starts a library of `tests/clients/java`.
     pub fn java(library: &str) -> Self {
         Self::start(JAVA, &["Driver", library])
     }
 
-    /// Starts a library of `tests/go`.
+    /// Starts a library of `tests/clients/go`.
     pub fn go(library: &str) -> Self {
         Self::start(GO, &[library])
     }
@@ -83,5 +83,5 @@ impl Driver {
     }
 }
 
-pub const JAVA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/java/run");
+pub const JAVA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/java/run");
 const GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/test-go/driver");

@@ -35,7 +35,7 @@ impl Running {
         Self::start_by(command)
     }
 
-    /// Starts a program of `tests/clients` with these arguments and environment variables.
+    /// Starts a program of `tests/clients/scripts` with these arguments and environment variables.
     pub fn client(script: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         let is_python = script.ends_with(".py");
         let mut command = Command::new(if is_python {
@@ -47,7 +47,7 @@ impl Running {
             let modules = installed("SIZEGATE_TEST_NODE", "target/test-node/node_modules");
             command.env("NODE_PATH", modules);
         }
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients/scripts");
         command.arg(folder.join(script)).args(arguments);
         command.env("PYTHONDONTWRITEBYTECODE", "1");
         command.envs(variables.iter().copied());

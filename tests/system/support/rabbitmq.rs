@@ -57,7 +57,7 @@ impl RabbitMq {
         Self::start_with(release, host, &[], "")
     }
 
-    /// The same with further plugins and lines of configuration.
+    /// Starts a broker with further plugins and lines of configuration.
     pub fn start_with(release: Release, host: Option<&Host>, plugins: &[&str], more: &str) -> Self {
         let prefix = release.prefix();
         let folder = tempfile::tempdir().unwrap();

@@ -21,7 +21,7 @@ pub struct Limits {
     syntax: AddressSyntax,
     /// The limits that can apply to the client, for each direction.
     applicable: Both<ApplicableRules>,
-    /// The same for the other names under which the broker may know the client.
+    /// The applicable limits for the other names under which the broker may know the client.
     others: Box<[Both<ApplicableRules>]>,
     /// The labels under which the client is counted.
     labels: Labels,
@@ -73,7 +73,7 @@ impl Limits {
         }
     }
 
-    /// The same limits in front of RabbitMQ, which has only one management address.
+    /// These limits in front of RabbitMQ, which has only one management address.
     pub(crate) fn for_rabbitmq(self) -> Self {
         Self {
             management_nodes: ManagementNodes::OfRabbitMq,
@@ -136,7 +136,7 @@ impl Limits {
             .unwrap_or_else(|| self.sizes(direction).limit(rule))
     }
 
-    /// The same, and records that the rule has applied.
+    /// Returns the limit for an address, and records that its rule has applied.
     pub(crate) fn apply(&self, direction: Direction, address: &[u8]) -> &Limit {
         let rule = self.rule(direction, &[address]);
         self.management(direction, rule, address)

@@ -6,7 +6,7 @@
 use crate::policy::{AddressPattern, ByteSize, Limit, Policy};
 
 impl Policy {
-    /// The same policy with at least this size for management addresses (`--max-control-size`).
+    /// Returns the policy with at least this size for management addresses (`--max-control-size`).
     #[doc(hidden)]
     pub fn with_management_size(self, size: ByteSize) -> Self {
         let management = Some(Limit::new(size, "--max-control-size"));

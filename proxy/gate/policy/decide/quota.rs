@@ -160,7 +160,7 @@ impl Quotas {
         shares.collect()
     }
 
-    /// The same for other names by which the broker may know the client.
+    /// The quotas for other names by which the broker may know the client.
     pub(in crate::policy) fn further_shares(&self, names: Reading<'_>) -> Vec<Share<'_>> {
         let shares = self.kinds.iter().filter_map(|kind| {
             let id = further_rule(&kind.rules, names)?;

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::precedence::Fit;
+use crate::policy::pattern::Fit;
 use crate::policy::pattern::{Pattern, PatternMap, UserMap, VhostPattern, matches_user};
 use crate::policy::rules::rule::{AnyRule, Group, GroupName, Selector};
 use crate::policy::{AddressSyntax, Identity};

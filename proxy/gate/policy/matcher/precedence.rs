@@ -11,7 +11,7 @@
 use std::cmp::Reverse;
 
 use super::rule_set::RuleId;
-use crate::policy::pattern::{Pattern, VhostPattern};
+use crate::policy::pattern::{Fit, Pattern, VhostPattern};
 use crate::policy::rules::rule::Selector;
 
 /// The precedence of a rule. The rule with the lowest value applies.
@@ -76,25 +76,7 @@ impl Precedence {
     }
 }
 
-/// How specific a pattern is: the number of bytes before its first wildcard. A name is more specific
-/// than any pattern.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Fit(u16);
-
 impl Fit {
-    /// The value for a name.
-    pub(crate) const NAME: Self = Self(u16::MAX);
-
-    /// The value for a pattern that matches everything.
-    pub(crate) const ANY: Self = Self(0);
-
-    /// The value for a pattern, from the position of its first wildcard.
-    pub(crate) fn of(wildcard: Option<usize>) -> Self {
-        wildcard.map_or(Self::NAME, |it| {
-            Self(it.min(usize::from(u16::MAX - 1)) as u16)
-        })
-    }
-
     /// The value for a selector. For a network, this is the prefix length.
     pub(crate) fn of_selector(selector: &Selector) -> Self {
         match selector {

@@ -8,10 +8,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::clients::{Clients, KnownClient, Member};
-use super::precedence::Fit;
 use super::rule_set::{RuleId, with_ids};
 use super::scope_index::ScopeIndex;
 use crate::policy::Selector;
+use crate::policy::pattern::Fit;
 use crate::policy::rules::rule::AnyRule;
 
 /// The scopes of all rules of one kind.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::vhost::words_match;
 use super::{Glob, MQTT_EXCHANGE, Pattern, PatternError, destination};
 use crate::policy::AddressSyntax;
-use crate::policy::matcher::precedence::Fit;
+use crate::policy::pattern::Fit;
 
 /// A pattern for addresses.
 ///
@@ -113,7 +113,7 @@ impl AddressPattern {
         with_hash(self.text())
     }
 
-    /// The same in the form that RabbitMQ addresses are converted to.
+    /// The pattern in the form that RabbitMQ addresses are converted to.
     pub(crate) fn canonical(&self) -> String {
         let text = self.with_hash();
         let address = destination(text.as_bytes());

@@ -41,9 +41,9 @@ pub(in crate::policy) enum PatternSyntax {
     TopicFilter,
     /// An exchange, a slash and a binding key.
     Binding,
-    /// The same, but the exchange does not matter.
+    /// A binding key on any exchange.
     Key,
-    /// The same, but the exchange is a pattern of words too, as in `shop.*/#`.
+    /// A binding key on an exchange that is a pattern of words too, as in `shop.*/#`.
     Exchanges,
 }
 
@@ -144,7 +144,7 @@ impl PatternSyntax {
         }
     }
 
-    /// The same number for a pattern and for all names that it matches.
+    /// A number that is equal for a pattern and for all names that it matches.
     fn fingerprint(self, shape: Shape, text: &[u8]) -> u32 {
         let (exchange, key) = split_key(text);
         match self {

@@ -7,6 +7,7 @@
 
 mod address;
 pub(super) mod address_map;
+mod fit;
 mod glob;
 mod map;
 pub(super) mod spelling;
@@ -15,6 +16,7 @@ mod vhost;
 
 pub use address::AddressPattern;
 pub(crate) use address_map::{AddressMap, with_key};
+pub(crate) use fit::Fit;
 pub use glob::Glob;
 #[cfg(test)]
 pub(crate) use map::probes;

@@ -9,4 +9,4 @@ pub(super) mod limit_spec;
 pub(super) mod rule;
 pub(super) mod size;
 pub(super) mod spec;
-pub(super) mod subject;
+pub(crate) mod subject;

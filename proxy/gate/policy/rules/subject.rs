@@ -27,15 +27,37 @@ impl Direction {
     }
 }
 
+/// Where an MQTT client names its virtual host (`--mqtt-vhost`). MQTT itself has none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum VhostSource {
+    /// In the server name of TLS.
+    #[default]
+    ServerName,
+    /// In its user name, before the last colon, as in RabbitMQ. The user follows the colon.
+    UserName,
+    /// Nowhere.
+    Nowhere,
+}
+
+/// Which bytes of an AMQP 0-9-1 message are its size (`--amqp-size`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum AmqpSize {
+    /// Its body and its properties.
+    #[default]
+    Message,
+    /// Only its body, as for RabbitMQ's own limit.
+    Body,
+}
+
 /// How the addresses of a connection are interpreted.
 ///
-/// The same rule applies to all kinds of addresses. `address:sensors/#` matches the exchange `sensors` if
+/// One rule applies to all kinds of addresses. `address:sensors/#` matches the exchange `sensors` if
 /// addresses are names, and everything under `sensors` if they are topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AddressSyntax {
     /// An exchange and a routing key, with a slash between them.
     Name,
-    /// The same for AMQP 1.0, where RabbitMQ has several names for one queue or exchange.
+    /// The address of an AMQP 1.0 node, where RabbitMQ has several names for one queue or exchange.
     Node,
     /// A topic, with levels between slashes.
     Topic,

@@ -19,7 +19,7 @@ use crate::contract::Remedy;
 use crate::contract::{Direction, Meter, Recorder, Side, VerdictKind};
 use crate::guard::{Excess, observe_control};
 use crate::policy::Verdict;
-use crate::settings::amqp091::AmqpSize;
+use crate::policy::rules::subject::AmqpSize;
 use crate::walk::{Decision, arrived};
 
 impl Connection {

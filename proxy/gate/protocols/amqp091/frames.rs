@@ -194,7 +194,7 @@ impl Connection {
         Ok(header.end_at())
     }
 
-    /// The same for a frame of a content. `completes` is the size of the allowed message whose last frame it is.
+    /// Forwards a frame of a content. `completes` is the size of the allowed message whose last frame it is.
     pub(super) fn pass_content(
         &mut self,
         from: Side,

@@ -9,8 +9,8 @@ use super::Halt;
 use super::channel::Consumers;
 use crate::contract::{Limits, Side};
 use crate::guard::Guard;
+use crate::policy::rules::subject::AmqpSize;
 use crate::policy::{Limit, Verdict};
-use crate::settings::amqp091::AmqpSize;
 use crate::walk::arrived;
 
 /// A method with a content.
@@ -157,7 +157,7 @@ pub(super) fn counted_size(guard: &Guard, whole: u64, body: u64) -> u64 {
     }
 }
 
-/// The same for `--amqp-size body`. Properties beyond `--max-control-size` count, or a client could evade the limit by
+/// The size of a message under `--amqp-size body`. Properties beyond `--max-control-size` count, or a client could evade the limit by
 /// putting its data into the headers.
 pub(super) fn body_size(guard: &Guard, whole: u64, body: u64) -> u64 {
     body.max(whole.saturating_sub(guard.ceiling() as u64))

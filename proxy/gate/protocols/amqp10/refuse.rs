@@ -122,7 +122,7 @@ impl Cause {
         }
     }
 
-    /// The same reason for a transaction that is rolled back (AMQP 1.0 §4.5.8).
+    /// This reason for a transaction that is rolled back (AMQP 1.0 §4.5.8).
     pub(super) fn rollback(&self) -> Self {
         Self {
             condition: "amqp:transaction:rollback",

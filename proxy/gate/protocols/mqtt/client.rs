@@ -17,7 +17,7 @@ pub(super) struct Client {
     pub(super) version: Version,
     /// The largest packet that it accepts, in bytes; `u32::MAX` if it set no maximum.
     pub(super) maximum_packet_size: u32,
-    /// The same as a limit for messages from the broker.
+    /// Its largest packet as a limit for messages from the broker.
     own_limit: Option<Box<Limit>>,
     /// Whether acknowledgements to it may carry a reason string (MQTT 5.0 §3.1.2.11.7).
     pub(super) takes_reasons: bool,

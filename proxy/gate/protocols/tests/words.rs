@@ -1,4 +1,4 @@
-//! The same steps of a conversation in each protocol.
+//! The steps of a conversation in each protocol.
 
 use parsers::amqp10::{self, Channel, Open};
 use parsers::amqp091::{self, ConnectionOpen, StartOk, Table, Tune};
@@ -208,7 +208,7 @@ pub(super) fn prepare(terms: Terms, protocol: &str, from: Side) -> (TestGate, bo
     (gate, is_unchanged)
 }
 
-/// The same, if no frame is changed.
+/// A connection on which a side can send messages, and on which no frame was changed.
 pub(super) fn ready(terms: Terms, protocol: &str, from: Side) -> TestGate {
     let (gate, is_unchanged) = prepare(terms, protocol, from);
     assert!(is_unchanged);

@@ -165,7 +165,7 @@ impl SimSocket {
         }))
     }
 
-    pub(super) fn hang_up(&self) -> Option<Reason> {
+    pub(super) fn disconnect_reason(&self) -> Option<Reason> {
         self.with(|end| (end.reset.map(|_| Reason::Reset)).or(end.fin.map(|_| Reason::Closed)))
     }
 }

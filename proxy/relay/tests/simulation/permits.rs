@@ -15,7 +15,7 @@ use super::super::{CONNACK_V311, CONNECT_V311, Setting, expect, log_in, with_mem
 use super::network::SimSocket;
 use super::stream::TestStream;
 use crate::memory::Permit;
-use crate::memory::testing::{LIMIT, TestGauge, percent, take_permits};
+use crate::memory::tests::{LIMIT, TestGauge, percent, take_permits};
 use crate::relay::RelayContext;
 use crate::transport::TlsSocket;
 

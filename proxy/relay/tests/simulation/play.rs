@@ -28,7 +28,7 @@ use super::network::SimSocket;
 use super::scene::{MAX_HOLD, Scene};
 use super::transports::streams;
 use crate::memory::Memory;
-use crate::memory::testing::take_permits;
+use crate::memory::tests::take_permits;
 use crate::relay::{ClientCounts, RelayContext};
 
 /// A scene and its results. Arrays have the client's entry first.

@@ -170,7 +170,7 @@ impl Scene {
         }
     }
 
-    /// The same scene without a limit and without rules.
+    /// This scene without a limit and without rules.
     pub(super) fn without_limits(&self) -> Self {
         Self {
             limit: 0,

@@ -144,8 +144,8 @@ impl Socket for TestStream {
             .map_or(Poll::Ready(()), |it| it.poll_room(cx))
     }
 
-    fn hang_up(&self) -> Option<Reason> {
-        self.socket.as_ref()?.hang_up()
+    fn disconnect_reason(&self) -> Option<Reason> {
+        self.socket.as_ref()?.disconnect_reason()
     }
 
     fn is_from_loopback(&self) -> bool {

@@ -13,7 +13,7 @@ fn refused() -> TestGate {
     gate
 }
 
-/// The same, after the broker's answer.
+/// A gate that has closed channel 1 towards both sides.
 fn closed_on_both_sides() -> TestGate {
     let mut gate = refused();
     gate.converts(Broker, channel_close_ok(1), refused_for_client(101));

@@ -45,7 +45,7 @@ fn connected(terms: Terms, frame_max: u32, heartbeat: u16) -> TestGate {
     gate
 }
 
-/// The same with open channels 1 and 2.
+/// A gate with open channels 1 and 2.
 fn opened_with(terms: Terms, frame_max: u32, heartbeat: u16) -> TestGate {
     let mut gate = connected(terms, frame_max, heartbeat);
     for channel in [1, 2] {
@@ -59,7 +59,7 @@ fn opened(terms: Terms) -> TestGate {
     opened_with(terms, 4_096, 0)
 }
 
-/// The same with confirms on channel 1.
+/// A gate with confirms on channel 1.
 fn confirming(terms: Terms) -> TestGate {
     let mut gate = opened(terms);
     gate.forwards(Client, confirm_select(1, false));

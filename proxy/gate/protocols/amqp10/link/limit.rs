@@ -19,7 +19,7 @@ use crate::quirks::amqp10_brokers::BrokerKind;
 pub(super) enum LinkLimit {
     /// `--max-control-size`: the link controls transactions.
     Control,
-    /// The same for all messages.
+    /// One limit for all messages.
     One(Limit),
     /// By the address in each message.
     ByMessage,

@@ -92,7 +92,7 @@ impl Link {
         self.current.as_ref()
     }
 
-    /// The same, where there must be one.
+    /// The delivery whose last frame has not arrived, where there must be one.
     pub(in super::super) fn delivery(&mut self) -> &mut Delivery {
         self.current.as_mut().expect("a delivery that has begun")
     }

@@ -122,7 +122,7 @@ impl Session {
         Ok(self.over_limit(key, incoming, cx, recorder))
     }
 
-    /// The same for a request to the transaction coordinator.
+    /// Counts a frame of a request to the transaction coordinator. Returns the decision if the frame is dropped.
     #[cold]
     fn judge_request(
         &mut self,

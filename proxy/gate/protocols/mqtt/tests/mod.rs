@@ -36,7 +36,7 @@ fn connected(terms: Terms, level: u8) -> TestGate {
     connected_with(terms, level, &[], false)
 }
 
-/// The same with these properties of the CONNECT, and with Session Present.
+/// A gate with an accepted client, with these properties of the CONNECT, and with Session Present.
 fn connected_with(terms: Terms, level: u8, properties: &[u8], resumes: bool) -> TestGate {
     let mut gate = new(terms);
     gate.forwards(Client, connect(level, properties, 0, &[]));
@@ -85,7 +85,7 @@ fn publish(level: u8, qos: u8, id: u16, len: usize) -> Vec<u8> {
     publish_with(level, qos << 1, id, len)
 }
 
-/// The same with a reason code, which only MQTT 5.0 has.
+/// An acknowledgement with a reason code, which only MQTT 5.0 has.
 fn ack_code(level: u8, first: u8, id: u16, code: u8) -> Vec<u8> {
     let [high, low] = id.to_be_bytes();
     let body = [high, low, code];

@@ -149,7 +149,7 @@ impl Terms {
         self.open_with(protocol, &self.settings())
     }
 
-    /// The same with settings that other gates use too.
+    /// A gate with settings that other gates use too.
     pub(crate) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
         TestGate(
             Harness::new(self.front(protocol, settings)),

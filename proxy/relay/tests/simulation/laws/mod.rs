@@ -12,5 +12,5 @@ pub(super) mod rates;
 
 use std::time::Duration;
 
-/// The time in which sizegate notices that a peer has hung up, and a little more for the actors.
+/// The time in which sizegate notices that a peer has disconnected, and a little more for the actors.
 const SLACK: Duration = Duration::from_millis(1_500);

@@ -150,7 +150,7 @@ pub(super) fn next() -> Transfer<'static> {
     }
 }
 
-/// The same frame before further ones.
+/// This frame before further ones.
 pub(super) fn more(transfer: Transfer<'_>) -> Transfer<'_> {
     Transfer {
         more: true,
@@ -158,7 +158,7 @@ pub(super) fn more(transfer: Transfer<'_>) -> Transfer<'_> {
     }
 }
 
-/// The same frame with `settled: true`.
+/// This frame with `settled: true`.
 pub(super) fn settled(transfer: Transfer<'_>) -> Transfer<'_> {
     Transfer {
         settled: Some(true),
@@ -166,7 +166,7 @@ pub(super) fn settled(transfer: Transfer<'_>) -> Transfer<'_> {
     }
 }
 
-/// The same frame on another link.
+/// This frame on another link.
 pub(super) fn on(handle: Handle, transfer: Transfer<'_>) -> Transfer<'_> {
     Transfer { handle, ..transfer }
 }

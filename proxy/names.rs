@@ -1,0 +1,120 @@
+//! How the log and the traffic tables name a connection and its client.
+//!
+//! Names from peers are limited in length and logged as strings, which the formatter escapes, so that a client cannot
+//! forge a log line.
+
+use std::borrow::Cow;
+use std::net::{IpAddr, SocketAddr};
+
+use gate::policy::Identity;
+
+/// The fields that identify a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct ConnectionFields<'a> {
+    /// The connection number, unique while the program runs.
+    pub connection: u64,
+    /// The client's address.
+    pub peer: SocketAddr,
+    /// The protocol, once it is known.
+    pub protocol: Option<&'static str>,
+    /// The names that the client gave.
+    pub identity: Identity<'a>,
+    /// Whether the broker has accepted it.
+    pub is_accepted: bool,
+    /// The configured group of the client's user.
+    pub group: Option<&'a str>,
+}
+
+/// Identifies a client: by vhost, user and client id, or by its IP address if it has neither user nor
+/// client id. Several connections can belong to one client.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ClientKey {
+    /// The virtual host.
+    pub vhost: Option<String>,
+    /// The user name.
+    pub user: Option<String>,
+    /// The MQTT client id, AMQP container-id or connection name.
+    pub client: Option<String>,
+    /// The IP address of a client without names.
+    ip: Option<IpAddr>,
+}
+
+impl ClientKey {
+    /// The client of a connection.
+    pub fn new(fields: &ConnectionFields<'_>) -> Self {
+        let [vhost, user, _, client, _] = names(fields).map(|name| {
+            let name = name.filter(|name| !name.is_empty());
+            name.as_deref().map(str::to_owned)
+        });
+        let has_name = user.is_some() || client.is_some();
+        Self {
+            vhost,
+            user,
+            client,
+            ip: (!has_name).then_some(fields.peer.ip()),
+        }
+    }
+}
+
+/// The virtual host, user, group and client id for the log. Until the broker has accepted the client,
+/// there is only a fifth value: an unconfirmed name, which anybody could use.
+pub(crate) fn names<'a>(fields: &ConnectionFields<'a>) -> [Option<Cow<'a, str>>; 5] {
+    let Identity {
+        vhost,
+        user,
+        client,
+        ..
+    } = fields.identity;
+    if fields.is_accepted {
+        [vhost, user, fields.group, client, None].map(|name| name.map(bounded))
+    } else {
+        let claimed = user.or(client).map(|name| cut(name, LONGEST_CLAIM));
+        [None, None, None, None, claimed]
+    }
+}
+
+/// A peer's text for the log, limited to [`LONGEST`] bytes.
+pub(crate) fn bounded(text: &str) -> Cow<'_, str> {
+    cut(text, LONGEST)
+}
+
+/// Limits the length of a text and replaces characters that change how a line looks.
+fn cut(text: &str, longest: usize) -> Cow<'_, str> {
+    if text.len() <= longest && !text.contains(is_deceptive) {
+        return Cow::Borrowed(text);
+    }
+    let mut shown = String::new();
+    for character in text.chars() {
+        let end = shown.len();
+        if is_deceptive(character) {
+            shown.push_str(&format!("<U+{:04X}>", u32::from(character)));
+        } else {
+            shown.push(character);
+        }
+        if shown.len() > longest {
+            shown.truncate(end);
+            shown.push(MARK);
+            break;
+        }
+    }
+    Cow::Owned(shown)
+}
+
+/// Whether a character ends a line, moves the cursor, or changes the direction of text. The formatter
+/// already escapes those below U+0080.
+fn is_deceptive(character: char) -> bool {
+    matches!(character,
+        '\u{80}'..='\u{9F}'
+        | '\u{61C}'
+        | '\u{200B}'..='\u{200F}'
+        | '\u{2028}'..='\u{202E}'
+        | '\u{2060}'..='\u{206F}'
+        | '\u{FEFF}')
+}
+
+/// The maximum length of a peer's text, in bytes.
+pub(crate) const LONGEST: usize = 256;
+/// The maximum length of an unconfirmed name, in bytes.
+const LONGEST_CLAIM: usize = 64;
+/// Marks a text that was shortened.
+const MARK: char = '\u{2026}';

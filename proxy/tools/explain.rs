@@ -1,0 +1,282 @@
+//! `sizegate explain`: the limit of one message, and why the other rules do not apply.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use gate::internal::{AnyRule, Choice, Relevance, explain_action, explain_quotas};
+use gate::policy::{
+    AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
+};
+use gate::protocols::mqtt::VhostSource;
+
+use crate::cli::{self, EarlyExit, counted};
+use crate::config::report::LIMITS;
+use crate::config::{Config, ProtocolChoice};
+
+/// The output for the words after `explain`.
+pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
+    let known = cli::flags();
+    let (mut flags, mut selectors) = (Vec::<OsString>::new(), Vec::new());
+    for word in words {
+        let is_value = flags
+            .last()
+            .is_some_and(|last| known.iter().any(|it| last == it.name && it.value.is_some()));
+        match word.to_str().filter(|_| !is_value) {
+            Some("-h" | "--help" | "help") => return Ok(EXPLAIN_HELP.to_owned()),
+            Some(word) if !word.starts_with('-') && word.contains(':') => selectors.push(word),
+            _ => flags.push(word.clone()),
+        }
+    }
+    let (line, mut faults) = cli::read(flags.into_iter());
+    match Message::parse(&selectors.join(",")) {
+        Ok(message) if faults.is_empty() => {
+            let config = Config::new(&line)?;
+            let has_limits = config
+                .typed
+                .iter()
+                .any(|it| LIMITS.contains(&it.flag) || it.flag == cli::ON_OVERSIZE_FOR);
+            Ok(if has_limits {
+                config.explain(&message)
+            } else {
+                MISSING_LIMITS.to_owned()
+            })
+        }
+        message => {
+            faults.extend(
+                message
+                    .err()
+                    .map(|fault| format!("explain: {fault}; {EXAMPLE}")),
+            );
+            Err(EarlyExit::usage(faults))
+        }
+    }
+}
+
+/// The names of a message and its client, by selector.
+struct Message(BTreeMap<&'static str, String>);
+
+impl Message {
+    fn parse(text: &str) -> Result<Self, String> {
+        let (mut names, mut last) = (BTreeMap::<_, String>::new(), "");
+        for part in text.split(',') {
+            let (kind, name) = part.split_once(':').unwrap_or_default();
+            if let Some(kind) = SELECTORS.into_iter().find(|&it| it == kind.trim()) {
+                if names.insert(kind, name.trim().to_owned()).is_some() {
+                    return Err(format!("`{kind}:` appears twice"));
+                }
+                last = kind;
+            } else if let Some(subject) = names
+                .get_mut(last)
+                .filter(|_| last == "user" && part.contains('='))
+            {
+                // The subject of a certificate contains commas.
+                subject.extend([",", part]);
+            } else if text.is_empty() {
+                return Err("the message is missing".to_owned());
+            } else if part.contains("://") {
+                // The part may end inside a password, where it could not be recognized as one.
+                return Err("a URL does not describe a message".to_owned());
+            } else {
+                return Err(format!("`{part}` does not describe a message"));
+            }
+        }
+        if let Some(vhost) = names.get_mut("vhost") {
+            *vhost = vhost.replace("%2F", "/").replace("%2f", "/");
+        }
+        let message = Self(names);
+        match (message.name("peer"), message.identity().peer) {
+            (Some(peer), None) => Err(format!("`{peer}` is not an IP address")),
+            _ => Ok(message),
+        }
+    }
+
+    fn name(&self, selector: &str) -> Option<&str> {
+        self.0.get(selector).map(String::as_str)
+    }
+
+    fn identity(&self) -> Identity<'_> {
+        Identity {
+            peer: self.name("peer").and_then(|it| it.parse().ok()),
+            vhost: self.name("vhost"),
+            user: self.name("user"),
+            client: self.name("client"),
+        }
+    }
+}
+
+impl Config {
+    /// One paragraph for each direction with limits, and for each protocol if their limits differ.
+    fn explain(&self, message: &Message) -> String {
+        let spec = &self.limits;
+        let receives = spec.receive.size.0 > 0 || !spec.receive_rules.is_empty();
+        let sends = spec.send.size.0 > 0 || !spec.send_rules.is_empty() || !receives;
+        let directions = [
+            sends.then_some((Direction::ToBroker, &spec.send_rules)),
+            receives.then_some((Direction::ToClient, &spec.receive_rules)),
+        ];
+        let mut paragraphs = Vec::new();
+        for (direction, rules) in directions.into_iter().flatten() {
+            let [mqtt, amqp] = [AddressSyntax::Topic, AddressSyntax::Node]
+                .map(|it| self.answer(message, direction, it));
+            let names_address = |limit: &Limit| {
+                rules
+                    .iter()
+                    .any(|it| it.limit() == limit && it.address().is_some())
+            };
+            match self.protocol {
+                ProtocolChoice::Only("mqtt") => paragraphs.push(paragraph(&mqtt, "")),
+                ProtocolChoice::Auto if mqtt.limit != amqp.limit => {
+                    let mut both = [paragraph(&mqtt, " (MQTT)"), paragraph(&amqp, " (AMQP)")];
+                    if names_address(amqp.limit) && !names_address(mqtt.limit) {
+                        both.reverse();
+                    }
+                    paragraphs.extend(both);
+                }
+                _ => paragraphs.push(paragraph(&amqp, "")),
+            }
+        }
+        let syntax = match self.protocol {
+            ProtocolChoice::Only(name) if name != "mqtt" => AddressSyntax::Node,
+            _ => AddressSyntax::Topic,
+        };
+        let question = self.question(message, Direction::ToBroker, syntax);
+        for (kind, choice) in explain_quotas(&self.settings.policy, &question) {
+            let rule = match choice.rule {
+                Some(rule) if rule.is_default() => {
+                    format!("{}, the default for each IP address", rule.text())
+                }
+                Some(rule) => rule.text().to_owned(),
+                None => "no limit".to_owned(),
+            };
+            paragraphs.push(format!("{}: {rule}{}", kind.name(), other_rules(&choice)));
+        }
+        if let Some(choice) = explain_action(&self.settings.policy, &question) {
+            let action = match choice.rule.map_or(spec.on_oversize, |it| it.value) {
+                OnOversize::Reject => "reject",
+                OnOversize::Detach => "detach",
+                OnOversize::Close => "close",
+            };
+            let rule = choice.rule.map_or("--on-oversize", AnyRule::text);
+            let others = other_rules(&choice);
+            paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
+        }
+        if spec.mode == Mode::DryRun {
+            paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
+        }
+        paragraphs.extend(self.first_warnings(&paragraphs.join("\n")));
+        paragraphs.join("\n\n")
+    }
+
+    /// A few warnings about rules. Those about a rule that the answer names come first.
+    fn first_warnings(&self, answer: &str) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.warnings.iter().filter(|it| it.is_about_rule()));
+        warnings.sort_by_cached_key(|it| !answer.contains(it.flag()));
+        let more = warnings.len().saturating_sub(MAX_WARNINGS);
+        let first = warnings.iter().take(MAX_WARNINGS).map(ToString::to_string);
+        let rest = (more > 0).then(|| format!("--check lists {}.", counted(more, "more warning")));
+        first.chain(rest).collect()
+    }
+
+    fn answer(
+        &self,
+        message: &Message,
+        direction: Direction,
+        syntax: AddressSyntax,
+    ) -> Explanation<'_> {
+        self.settings
+            .policy
+            .explain(&self.limits, &self.question(message, direction, syntax))
+    }
+
+    fn question<'a>(
+        &self,
+        message: &'a Message,
+        direction: Direction,
+        syntax: AddressSyntax,
+    ) -> Question<'a> {
+        let who = message.identity();
+        let split = gate::internal::split_user(&who, syntax);
+        let (who, known_as) = match self.settings.mqtt.vhost {
+            VhostSource::UserName => (split.unwrap_or(who), None),
+            VhostSource::ServerName | VhostSource::Nowhere => (who, split),
+        };
+        Question {
+            who,
+            known_as,
+            direction,
+            address: message.name("address"),
+            syntax,
+        }
+    }
+}
+
+fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) -> String {
+    let mut text = match limit.size.0 {
+        0 => format!("no limit, set by {}{protocol}", limit.rule),
+        size => format!("{size} bytes, set by {}{protocol}", limit.rule),
+    };
+    text += &other_lines(
+        others
+            .iter()
+            .map(|(other, reason)| (&*other.rule, reason.as_str())),
+    );
+    text
+}
+
+/// The lines for the rules of a rate, of connections or of an action that do not apply.
+fn other_rules(choice: &Choice<'_, impl AnyRule>) -> String {
+    let rules = choice.others.iter();
+    other_lines(rules.map(|(other, reason)| (other.text(), reason.as_str())))
+}
+
+/// One line for each rule that matches, with the reason why it has lost. The others are counted if they are many.
+fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> String {
+    let is_matching = |reason| Relevance::of(reason) == Relevance::Matching;
+    let are_few = rules
+        .clone()
+        .filter(|&(_, reason)| !is_matching(reason))
+        .count()
+        <= MAX_UNMATCHED;
+    let (mut lines, mut undecided, mut mismatches) = (Vec::new(), BTreeMap::<_, usize>::new(), 0);
+    for (rule, reason) in rules {
+        match Relevance::of(reason) {
+            Relevance::Undecided if !are_few => *undecided.entry(reason).or_default() += 1,
+            Relevance::Mismatch if !are_few => mismatches += 1,
+            _ => lines.push(format!("{rule}: {reason}")),
+        }
+    }
+    let other_rules = |count| counted(count, "other rule");
+    lines.extend(
+        undecided
+            .into_iter()
+            .map(|(reason, count)| format!("{} {reason}", other_rules(count))),
+    );
+    match mismatches {
+        0 => {}
+        1 => lines.push("1 other rule does not match".to_owned()),
+        count => lines.push(format!("{count} other rules do not match")),
+    }
+    lines.iter().map(|line| format!("\n  {line}")).collect()
+}
+
+/// So few rules that do not match are worth a line each, because that reveals a misspelt name.
+const MAX_UNMATCHED: usize = 3;
+/// More warnings would push the answer off the screen.
+const MAX_WARNINGS: usize = 3;
+const SELECTORS: [&str; 5] = ["peer", "address", "client", "user", "vhost"];
+const MISSING_LIMITS: &str = "The limits are missing: explain does not ask a running sizegate. Add its flags, \
+                              such as --max-message-size, --limit, or a --limits-file that contains them.";
+const EXAMPLE: &str =
+    "use peer:, address:, client:, user: or vhost:, such as user:cam,address:events/yard";
+
+/// The output of `sizegate explain --help`.
+pub(crate) const EXPLAIN_HELP: &str = "\
+Usage: sizegate explain [FLAG [VALUE]]... SELECTOR[,SELECTOR...]
+
+Print the limit of a message and its rule, then why other rules that match do not
+apply. Rules that do not match are counted.
+
+The flags are those of sizegate itself; no listener is needed. The selectors
+peer:, address:, client:, user: and vhost: describe the message:
+
+  sizegate explain --limits-file limits user:cam,address:events/yard";

@@ -1,0 +1,86 @@
+//! Finds a running sizegate for `top` and `suggest`, and asks it for its facts.
+
+use std::io;
+use std::net::SocketAddr;
+
+use super::collect::Suggestion;
+#[cfg(not(all(target_os = "linux", not(portable))))]
+use super::no_socket as socket;
+use super::report::FullReport;
+#[cfg(all(target_os = "linux", not(portable)))]
+use super::socket;
+use crate::cli::{EarlyExit, listen_address};
+
+/// A running sizegate.
+#[derive(Debug)]
+pub(super) struct Instance {
+    /// The address of its first listener.
+    listen: String,
+}
+
+/// Asks a running sizegate for its suggestion. Returns the file, and the remarks for standard error.
+pub(crate) fn ask_for_suggestion(listen: Option<&str>) -> Result<(String, Vec<String>), EarlyExit> {
+    let report = Instance::find("suggest", listen)?.report(Suggestion::Included)?;
+    let remarks = [report.suggestion_summary, report.suggestion_warnings].concat();
+    Ok((report.suggestion, remarks))
+}
+
+impl Instance {
+    /// The sizegate with the address that was typed after a command, or else the only one.
+    pub(super) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
+        let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
+        let found = match typed.map(listen_address).transpose().map_err(failed)? {
+            None => socket::find().map_err(|it| failed(it.to_string()))?,
+            Some(wanted) => candidates(wanted.address, socket::find().unwrap_or_default()),
+        };
+        match <[String; 1]>::try_from(found) {
+            Ok([listen]) => Ok(Self { listen }),
+            Err(none) if none.is_empty() => Err(EarlyExit::failed(
+                "no sizegate is running in this container or on this host",
+            )),
+            Err(several) => Err(EarlyExit::failed(format!(
+                "several sizegates are running; add the address of one: sizegate {command} {}",
+                several.join(" | ")
+            ))),
+        }
+    }
+
+    pub(super) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
+        serde_json::from_str(&self.json(suggestion)?).map_err(|error| {
+            EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
+        })
+    }
+
+    pub(super) fn json(&self, suggestion: Suggestion) -> Result<String, EarlyExit> {
+        let listen = &self.listen;
+        let json = socket::ask_for(listen, suggestion).map_err(|error| {
+            let running = socket::find().unwrap_or_default();
+            EarlyExit::failed(match error.kind() {
+                io::ErrorKind::ConnectionRefused if !running.is_empty() => format!(
+                    "no sizegate has {listen} as its first listener; running: {}",
+                    running.join(" | ")
+                ),
+                _ => format!("no answer from sizegate on {listen}: {error}"),
+            })
+        })?;
+        if json.is_empty() {
+            let why = format!("sizegate on {listen} answers only its own user and root: use sudo");
+            return Err(EarlyExit::failed(why));
+        }
+        Ok(json)
+    }
+}
+
+/// The listeners that an address can mean: `:1883` finds `127.0.0.1:1883`, and `localhost:1883` finds `[::]:1883`.
+fn candidates(wanted: SocketAddr, mut running: Vec<String>) -> Vec<String> {
+    let is_meant = |it: SocketAddr| {
+        let is_local = it.ip().is_unspecified() || it.ip().is_loopback();
+        it.port() == wanted.port()
+            && (wanted.ip().is_unspecified() || wanted.ip().is_loopback() && is_local)
+    };
+    running.retain(|it| it.parse().is_ok_and(is_meant));
+    if running.is_empty() || running.contains(&wanted.to_string()) {
+        return vec![wanted.to_string()];
+    }
+    running
+}

@@ -1,0 +1,27 @@
+//! What an operator asks at three in the morning: what is wrong, who sends the most, which messages are the
+//! largest, and what another limit would do.
+//!
+//! [`report`] defines the facts, and `collect` gathers them. They are shown by `sizegate top` in a terminal ([`top`]), which asks for
+//! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file.
+
+mod ask;
+mod collect;
+mod legend;
+#[cfg(not(all(target_os = "linux", not(portable))))]
+mod no_socket;
+pub mod page;
+pub mod report;
+#[cfg(all(target_os = "linux", not(portable)))]
+pub mod socket;
+/// The socket of `sizegate top`, which only Linux has.
+#[cfg(not(all(target_os = "linux", not(portable))))]
+pub mod socket {
+    pub use super::no_socket::{ask, bind, find, serve};
+}
+mod tables;
+#[cfg(test)]
+mod tests;
+pub mod top;
+mod view;
+
+pub(crate) use ask::ask_for_suggestion;

@@ -1,0 +1,285 @@
+//! The facts of the live page and of `sizegate top`, as they are sent in JSON.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+pub use super::collect::LiveFacts;
+use crate::traffic::ProblemReport;
+
+/// What an operator wants to know.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LiveReport {
+    /// The version of sizegate.
+    pub version: String,
+    /// The addresses for clients.
+    pub listen: Vec<String>,
+    /// Seconds since the start.
+    pub uptime_seconds: u64,
+    /// The seconds that all sums cover: at least an hour or a day, once sizegate has run for so long.
+    pub covered_seconds: Latest<u64>,
+    /// Whether the last attempt to reach the broker succeeded.
+    pub broker_reachable: bool,
+    /// Whether limits are only observed.
+    pub dry_run: bool,
+    /// The number of connected clients.
+    pub connections: u64,
+    /// The messages that were refused in the last hour, the newest first.
+    pub refused: Vec<MessageReport>,
+    /// The clients that send and receive the most.
+    pub clients: Vec<ClientReport>,
+    /// The largest messages of the last day, the largest first.
+    pub largest: Vec<MessageReport>,
+    /// The messages that clients send.
+    pub sent: DirectionReport,
+    /// The messages that clients receive.
+    pub received: DirectionReport,
+}
+
+/// A value for the last hour and one for the last day.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Latest<T> {
+    /// For the last hour.
+    pub hour: T,
+    /// For the last day.
+    pub day: T,
+}
+
+impl<T> Latest<T> {
+    pub(super) fn of<S>(sums: [S; 2], value: impl Fn(S) -> T) -> Self {
+        let [hour, day] = sums.map(value);
+        Self { hour, day }
+    }
+}
+
+/// A client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientName {
+    /// Its names for people, or its address if it has none.
+    pub name: String,
+    /// The virtual host.
+    pub vhost: Option<String>,
+    /// The user name.
+    pub user: Option<String>,
+    /// The client id.
+    pub client: Option<String>,
+    /// The IP address of its latest connection.
+    pub peer: IpAddr,
+}
+
+/// A message, or several of the same user and address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageReport {
+    /// The client.
+    #[serde(flatten)]
+    pub client: ClientName,
+    /// `send` or `receive`.
+    pub direction: String,
+    /// The address of the message.
+    pub address: String,
+    /// The size of the latest message, in bytes.
+    pub size: u64,
+    /// Its limit; 0 is no limit.
+    pub limit: u64,
+    /// The flag that set the limit.
+    pub rule: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// Whether the last ten or more had the same size: the client may be sending one message again and again.
+    pub is_repeated: bool,
+    /// The time since the latest message.
+    pub age_seconds: u64,
+}
+
+/// The messages of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientReport {
+    /// The client.
+    #[serde(flatten)]
+    pub client: ClientName,
+    /// The messages that it sends.
+    pub sent: ClientDirection,
+    /// The messages that it receives.
+    pub received: ClientDirection,
+}
+
+/// The messages of a client in one direction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientDirection {
+    /// Its limit for messages without an address; 0 is no limit.
+    pub limit: u64,
+    /// The flag that set the limit.
+    pub rule: String,
+    /// Its messages.
+    #[serde(flatten)]
+    pub latest: Latest<Count>,
+}
+
+/// Numbers of messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Count {
+    /// All messages.
+    pub messages: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Those over their limit.
+    pub refused: u64,
+}
+
+/// All messages in one direction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectionReport {
+    /// The limit for most clients; 0 is no limit.
+    pub limit: u64,
+    /// The flag that sets it.
+    pub rule: String,
+    /// The messages.
+    #[serde(flatten)]
+    pub latest: Latest<Count>,
+    /// What other limits would do.
+    pub other_limits: Vec<OtherLimit>,
+}
+
+/// What happens with another value for `--max-message-size` or `--max-receive-size`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherLimit {
+    /// The limit in bytes.
+    pub limit: u64,
+    /// The messages with this size or less, but more than the next smaller limit.
+    pub sizes: Latest<u64>,
+    /// The messages that would be refused.
+    #[serde(flatten)]
+    pub refused: Latest<OtherRefusals>,
+}
+
+/// The messages that another limit would refuse. A message with a rule keeps its limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherRefusals {
+    /// Their number.
+    pub messages: u64,
+    /// The clients with the most refused messages.
+    pub clients: Vec<OtherRefusal>,
+}
+
+/// The messages of one client that another limit would refuse.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherRefusal {
+    /// The name of the client.
+    pub name: String,
+    /// The number of messages.
+    pub messages: u64,
+}
+
+/// A [`LiveReport`] with the facts that are not part of the library's interface.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FullReport {
+    #[serde(flatten)]
+    pub(super) report: LiveReport,
+    /// The remote clients that a loopback broker accepted as `guest`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) remote_guest: Option<RemoteGuestReport>,
+    pub(super) problems: Vec<ProblemReport>,
+    /// The messages over their limit in the last hour, the newest first.
+    pub(super) oversized: Vec<OversizedReport>,
+    pub(super) by_user: Vec<GroupReport>,
+    pub(super) by_address: Vec<AddressReport>,
+    pub(super) by_client: Vec<GroupReport>,
+    pub(super) rules: Vec<RuleReport>,
+    pub(super) unlisted_rules: usize,
+    /// For sent and received messages, the other limit below which the refusals are an upper bound.
+    pub(super) exact_from: [u64; 2],
+    /// The time since the last reload. Unless `exact_from` is 0, the refusals above it count only from then on.
+    #[serde(default)]
+    pub(super) reload_age_seconds: Option<u64>,
+    /// A limits file; empty if the caller does not show it.
+    pub(super) suggestion: String,
+    /// Those of its comments that the operator must see before the file is replaced.
+    #[serde(default)]
+    pub(super) suggestion_warnings: Vec<String>,
+    /// The limits that it adds or raises, as comments.
+    #[serde(default)]
+    pub(super) suggestion_summary: Vec<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OversizedReport {
+    #[serde(flatten)]
+    pub(super) message: MessageReport,
+    /// Whether the messages were forwarded.
+    pub(super) dry_run: bool,
+}
+
+/// The messages of a user or of a client.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GroupReport {
+    pub(super) name: String,
+    /// The IP address of a client, or the number of listed clients of a user.
+    pub(super) from: String,
+    pub(super) sent: GroupDirection,
+    pub(super) received: GroupDirection,
+}
+
+/// Its messages in one direction, with the limit of the largest one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GroupDirection {
+    pub(super) largest: u64,
+    /// Whether that message was over the limit that was in force then.
+    #[serde(default)]
+    pub(super) largest_was_over: bool,
+    /// The messages in its busiest second; none from a sizegate that does not count them.
+    #[serde(default)]
+    pub(super) peak_messages_per_second: Option<Latest<u64>>,
+    #[serde(flatten)]
+    pub(super) traffic: ClientDirection,
+}
+
+/// The messages that clients have sent to an address since the start.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct AddressReport {
+    /// Ends with `…` if it stands for several addresses.
+    pub(super) address: String,
+    /// The sender of the largest message comes first.
+    pub(super) users: Vec<String>,
+    pub(super) largest: u64,
+    /// The limit of that message; 0 is no limit.
+    pub(super) limit: u64,
+    pub(super) over_limit: u64,
+}
+
+/// What a rule or a default limit has done.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct RuleReport {
+    pub(super) rule: String,
+    /// `size`, or the name of a quota.
+    pub(super) kind: String,
+    pub(super) direction: String,
+    pub(super) limit: u64,
+    /// The limit of a quota with its unit, such as `20msg/s`.
+    pub(super) amount: Option<String>,
+    pub(super) has_applied: bool,
+    /// The largest message within its limit.
+    pub(super) largest: u64,
+    pub(super) refused: VolumeReport,
+    /// The messages over its limit in a dry run.
+    pub(super) would_refuse: VolumeReport,
+    /// The events of a quota, as in `sizegate_throttled_total`.
+    pub(super) throttled: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct VolumeReport {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+}
+
+/// The remote clients that a broker has accepted as `guest` because it saw a loopback address.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct RemoteGuestReport {
+    /// Their logins since the start.
+    pub(super) logins: u64,
+    /// The address of the latest one.
+    pub(super) peer: IpAddr,
+    /// The time since the latest one.
+    pub(super) age_seconds: u64,
+}

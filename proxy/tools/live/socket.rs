@@ -1,0 +1,111 @@
+//! The socket on which `sizegate top` asks for the facts.
+//!
+//! It has an abstract name with the address of the first listener, so it needs no file system, and each
+//! sizegate in a network namespace has another one. Only root and the user of the program get an answer.
+//!
+//! A caller may send one byte to omit the suggestion, and then ends its side. The answer is the facts as JSON.
+
+use std::fs::read_to_string;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::Shutdown;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use super::collect::Suggestion;
+use super::report::LiveFacts;
+
+/// Opens the socket of the sizegate whose first listener has this address.
+pub fn bind(listen: &str) -> io::Result<UnixListener> {
+    let listener = UnixListener::bind_addr(&address(listen)?)?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+/// Sends the facts to each caller that is this user or root, until the task ends.
+pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
+    let listener = match tokio::net::UnixListener::from_std(listener) {
+        Ok(listener) => listener,
+        Err(error) => return warn!(%error, "sizegate top unavailable"),
+    };
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            sleep(TIMEOUT).await;
+            continue;
+        };
+        if stream
+            .peer_cred()
+            .is_ok_and(|peer| may_ask(peer.uid(), user))
+        {
+            let json = facts.clone().json(request(&mut stream).await).await;
+            // A caller that does not read its answer loses it.
+            let _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await;
+        }
+    }
+}
+
+/// What a caller asks for.
+async fn request(stream: &mut tokio::net::UnixStream) -> Suggestion {
+    match timeout(REQUEST_TIMEOUT, stream.read_u8()).await {
+        Ok(Ok(WITHOUT_SUGGESTION)) => Suggestion::Omitted,
+        _ => Suggestion::Included,
+    }
+}
+
+pub(super) fn may_ask(caller: u32, user: u32) -> bool {
+    caller == user || caller == 0
+}
+
+fn address(listen: &str) -> io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(format!("{PREFIX}{listen}"))
+}
+
+/// The facts of the sizegate that listens on this address, as JSON. Empty if it runs as another user.
+pub fn ask(listen: &str) -> io::Result<String> {
+    ask_for(listen, Suggestion::Included)
+}
+
+/// The facts as JSON, with or without the suggestion.
+pub(super) fn ask_for(listen: &str, suggestion: Suggestion) -> io::Result<String> {
+    let mut stream = UnixStream::connect_addr(&address(listen)?)?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    // A sizegate of another user or of version 0.1.1 closes without reading the request. Then the request fails,
+    // or a reset follows the answer.
+    if suggestion == Suggestion::Omitted {
+        _ = stream.write_all(&[WITHOUT_SUGGESTION]);
+    }
+    _ = stream.shutdown(Shutdown::Write);
+    let mut json = String::new();
+    match stream.take(LONGEST).read_to_string(&mut json) {
+        Err(error) if error.kind() != ErrorKind::ConnectionReset => Err(error),
+        _ => Ok(json),
+    }
+}
+
+/// The first listening address of each sizegate in this network namespace.
+pub fn find() -> io::Result<Vec<String>> {
+    let sockets = read_to_string("/proc/net/unix")?;
+    let found = sockets.lines().filter_map(|line| {
+        // Num RefCount Protocol Flags Type St Inode Path
+        let mut fields = line.split_whitespace().skip(3);
+        let is_listening = fields.next() == Some("00010000");
+        let name = fields.nth(3).filter(|_| is_listening)?;
+        Some(name.strip_prefix('@')?.strip_prefix(PREFIX)?.to_owned())
+    });
+    Ok(found.collect())
+}
+
+/// Before the address in the name of the socket.
+const PREFIX: &str = "sizegate/";
+/// The request of a caller that does not show the suggestion.
+const WITHOUT_SUGGESTION: u8 = b'-';
+/// The time for a request. The callers of version 0.1.1 send none, and get all facts after this time.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
+/// The time for an answer.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The most bytes of an answer.
+const LONGEST: u64 = 64 << 20;

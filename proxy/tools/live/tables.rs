@@ -1,0 +1,275 @@
+//! The facts as tables.
+//!
+//! Counters include the messages of a dry run, so their heading is `OVER`: over the limit.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest, LiveReport};
+use crate::cli::counted;
+use crate::tools::draft::size_text as limit;
+use crate::tools::text::{TitledTable, age, bytes, count};
+
+/// A time that sums cover.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Span {
+    #[default]
+    Hour,
+    Day,
+}
+
+impl Span {
+    fn of<T>(self, latest: Latest<T>) -> T {
+        match self {
+            Self::Hour => latest.hour,
+            Self::Day => latest.day,
+        }
+    }
+}
+
+/// The order of users and clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Sort {
+    #[default]
+    Sent,
+    Received,
+    Messages,
+    PerSecond,
+    OverLimit,
+    Largest,
+}
+
+pub(super) fn headline(report: &LiveReport) -> String {
+    let mode = if report.dry_run { ", dry run" } else { "" };
+    let clients = if report.connections == 1 {
+        "client"
+    } else {
+        "clients"
+    };
+    format!(
+        "sizegate {} on {}, up {}, {} {clients}{mode}",
+        report.version,
+        report.listen.join(" "),
+        age(report.uptime_seconds),
+        count(report.connections),
+    )
+}
+
+pub(super) fn problems(full: &FullReport) -> TitledTable {
+    let mut kinds = Vec::new();
+    let oversized = full.oversized.iter().map(|it| match it.dry_run {
+        true => "messages over their limit",
+        false => "messages refused",
+    });
+    for kind in full.problems.iter().map(|it| &*it.kind).chain(oversized) {
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
+        }
+    }
+    let rows = full.problems.iter().map(|it| {
+        let peer = it.peer.map(|it| it.to_string());
+        let client: Vec<_> = it.client.iter().cloned().chain(peer).collect();
+        [
+            age(it.age_seconds),
+            count(it.count),
+            it.kind.clone(),
+            client.join(" "),
+            it.text.clone(),
+        ]
+    });
+    kinds.extend(kinds.is_empty().then_some("none"));
+    let title = format!("PROBLEMS: {}", kinds.join(", "));
+    TitledTable::new(title, "AGO,COUNT|PROBLEM,CLIENT,DETAIL", rows)
+}
+
+pub(super) fn oversized(full: &FullReport) -> TitledTable {
+    let rows = full.oversized.iter().map(|it| {
+        let message = &it.message;
+        let result = match (it.dry_run, message.is_repeated) {
+            (true, _) => "dry run",
+            (false, true) => "refused; same message again?",
+            (false, false) => "refused",
+        };
+        [
+            age(message.age_seconds),
+            count(message.messages),
+            bytes(message.size),
+            limit(message.limit),
+            with_address(&message.client),
+            message.address.clone(),
+            message.rule.clone(),
+            result.to_owned(),
+        ]
+    });
+    let headings = "AGO,COUNT,SIZE,LIMIT|CLIENT,ADDRESS,RULE,RESULT";
+    TitledTable::new("OVER THE LIMIT, last hour", headings, rows)
+}
+
+/// The names and the address of a client. The address is also the name of a client that has no other.
+fn with_address(client: &ClientName) -> String {
+    match client.peer.to_string() {
+        address if address == client.name => address,
+        address => format!("{} {address}", client.name),
+    }
+}
+
+/// Users or clients. Sizes, limits and messages a second are those of sent messages, unless the order is by bytes received.
+pub(super) fn groups(heading: &str, groups: &[GroupReport], sort: Sort, span: Span) -> TitledTable {
+    let mut rows = Vec::from_iter(groups.iter().map(|group| {
+        let [sent, received] = [&group.sent, &group.received].map(|it| span.of(it.traffic.latest));
+        let per_second = |it: &GroupDirection| it.peak_messages_per_second.map(|it| span.of(it));
+        let messages = sent.messages + received.messages;
+        let over_limit = sent.refused + received.refused;
+        let (key, shown) = match sort {
+            Sort::Sent => (sent.bytes, &group.sent),
+            Sort::Received => (received.bytes, &group.received),
+            Sort::Messages => (messages, &group.sent),
+            Sort::PerSecond => (per_second(&group.sent).unwrap_or(0), &group.sent),
+            Sort::OverLimit => (over_limit, &group.sent),
+            Sort::Largest => (group.sent.largest, &group.sent),
+        };
+        // Such a message was refused before this span.
+        let is_older = over_limit == 0
+            && shown.largest_was_over
+            && (1..shown.largest).contains(&shown.traffic.limit);
+        let largest = (!is_older).then_some(shown.largest);
+        let row = [
+            largest.map_or("-".into(), bytes),
+            limit(shown.traffic.limit),
+            count(over_limit),
+            count(messages),
+            per_second(shown).map_or("-".into(), count),
+            bytes(sent.bytes),
+            bytes(received.bytes),
+            group.name.clone(),
+            group.from.clone(),
+        ];
+        (Reverse(key), row)
+    }));
+    rows.sort_by_key(|(key, _)| *key);
+    let sort = match sort {
+        Sort::Sent => "bytes sent",
+        Sort::Received => "bytes received",
+        Sort::Messages => "messages",
+        Sort::PerSecond => "messages a second",
+        Sort::OverLimit => "messages over their limit",
+        Sort::Largest => "largest message",
+    };
+    let span = if span == Span::Hour { "hour" } else { "day" };
+    let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,MSG/S,SENT,RECEIVED|{heading},FROM");
+    let title = format!("{heading}S by {sort}, last {span}");
+    TitledTable::new(title, &headings, rows.into_iter().map(|(_, it)| it))
+}
+
+pub(super) fn addresses(full: &FullReport) -> TitledTable {
+    let rows = full.by_address.iter().map(|it| {
+        let users = match &it.users[..] {
+            [first, others @ ..] if others.len() > 2 => {
+                format!("{first} and {} more", others.len())
+            }
+            users => users.join(", "),
+        };
+        [
+            bytes(it.largest),
+            limit(it.limit),
+            count(it.over_limit),
+            it.address.clone(),
+            users,
+        ]
+    });
+    let title = "ADDRESSES by largest message, since the start";
+    TitledTable::new(title, "LARGEST,LIMIT,OVER|ADDRESS,USERS", rows)
+}
+
+pub(super) fn rules(full: &FullReport) -> TitledTable {
+    // `--rate user:a=0` is a message rate and a byte rate, whose rows would look the same.
+    let mut seen = HashSet::new();
+    let rules = full.rules.iter();
+    let rules = rules.filter(|it| it.limit > 0 || seen.insert((&it.rule, it.has_applied)));
+    let rows = rules.map(|it| {
+        let applied = if it.has_applied { "yes" } else { "never" };
+        let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
+        let volumes = volumes.filter(|(it, _)| it.messages > 0);
+        let volumes = volumes
+            .map(|(it, what)| format!("{} {what} ({})", count(it.messages), bytes(it.bytes)));
+        let events = it
+            .throttled
+            .iter()
+            .map(|(what, &it)| format!("{} {what}", count(it)));
+        let over = volumes.chain(events).reduce(|a, b| format!("{a}, {b}"));
+        let limit = it.amount.clone().unwrap_or_else(|| limit(it.limit));
+        let largest = Some(it.largest)
+            .filter(|&it| it > 0)
+            .map_or("-".into(), bytes);
+        [
+            largest,
+            applied.to_owned(),
+            limit,
+            it.rule.clone(),
+            over.unwrap_or("0".into()),
+        ]
+    });
+    let title = match full.unlisted_rules {
+        0 => "RULES".to_owned(),
+        more => format!("RULES, {} not listed", counted(more, "more rule")),
+    };
+    TitledTable::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows)
+}
+
+pub(super) fn largest(report: &LiveReport) -> TitledTable {
+    let rows = report.largest.iter().map(|message| {
+        [
+            bytes(message.size),
+            limit(message.limit),
+            age(message.age_seconds),
+            message.client.name.clone(),
+            message.client.peer.to_string(),
+            message.direction.clone(),
+            message.address.clone(),
+        ]
+    });
+    let headings = "SIZE,LIMIT,AGO|CLIENT,FROM,DIRECTION,ADDRESS";
+    TitledTable::new("LARGEST MESSAGES, last day", headings, rows)
+}
+
+pub(super) fn other_limits(full: &FullReport, sort: Sort) -> TitledTable {
+    let [sent, received] = full.exact_from;
+    let (traffic, exact_from, flag) = match sort {
+        Sort::Received => (&full.report.received, received, "--max-receive-size"),
+        _ => (&full.report.sent, sent, "--max-message-size"),
+    };
+    // Limits that would refuse as many messages as the next larger one say nothing new.
+    let mut before = 0;
+    let limits = traffic.other_limits.iter().rev().filter(|other| {
+        let messages = other.refused.day.messages;
+        std::mem::replace(&mut before, messages) != messages
+    });
+    let rows = limits.map(|other| {
+        let clients = other.refused.day.clients.iter();
+        let clients: Vec<_> = clients
+            .map(|client| format!("{} ({})", client.name, count(client.messages)))
+            .collect();
+        let bound = (other.limit < exact_from).then_some("at most ");
+        let bound = bound.unwrap_or_default();
+        [
+            bytes(other.limit),
+            format!("{bound}{}", count(other.refused.hour.messages)),
+            format!("{bound}{}", count(other.refused.day.messages)),
+            clients.join(", "),
+        ]
+    });
+    let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
+    // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
+    let covered = full.report.covered_seconds.day;
+    if let Some(seconds) = full.reload_age_seconds.filter(|&it| it <= covered)
+        && exact_from > 0
+        && traffic.limit > 0
+    {
+        title += &format!(
+            ", over {} since reload {} ago",
+            bytes(traffic.limit),
+            age(seconds)
+        );
+    }
+    TitledTable::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
+}

@@ -1,0 +1,310 @@
+//! Writes a plan into the limits file in force. Without a file, the result replaces the limits on the command line.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::VerdictKind;
+use gate::internal::{KeeperRule, source_path};
+use gate::policy::{Direction, Policy};
+
+use super::outliers::is_large;
+use super::plan::{Plan, Target};
+use super::proposals::{Change, Exception, Proposal, proposals};
+use super::summary::summary;
+use crate::config::differs_on_disk;
+use crate::telemetry::{ClientSums, Incident};
+use crate::tools::draft::{
+    Draft, IDLE, Line, REMARK, SendLimit, SendRules, limit_text, selectors_text,
+};
+use crate::traffic::{COPY_FACTOR, ProblemReport, SizeClass};
+
+/// What sizegate has seen.
+pub(in crate::tools) struct Watched<'a> {
+    /// The largest first.
+    pub(in crate::tools) classes: &'a [SizeClass],
+    /// What AMQP consumers may send if a job fails.
+    pub(in crate::tools) job_copies: &'a [SizeClass],
+    pub(in crate::tools) clients: &'a [ClientSums],
+    pub(in crate::tools) problems: &'a [ProblemReport],
+    pub(in crate::tools) time: Duration,
+}
+
+/// A suggestion.
+#[derive(Debug, Default)]
+pub(in crate::tools) struct Suggested {
+    /// The replacement for the limits file.
+    pub(in crate::tools) file: String,
+    /// Those of its comments that the operator must see before the file is replaced.
+    pub(in crate::tools) warnings: Vec<String>,
+    /// What it adds or raises, as comments.
+    pub(in crate::tools) summary: Vec<String>,
+}
+
+/// The limits file of a policy, fitted to the traffic.
+pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
+    let (typed, text) = policy.source();
+    // The rules of the command line come first, as they do in the policy.
+    let mut configured = SendRules::default();
+    let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
+    let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
+    let mut warnings = Vec::from_iter(edited_on_disk(policy));
+    if watched.classes.is_empty() && !watched.job_copies.iter().any(is_large) {
+        file.remove_comments(IDLE);
+        warnings.push(IDLE.to_owned());
+        let file = format!("{file}\n{}\n", warnings.join("\n"));
+        return Suggested {
+            file: file.trim_start().to_owned(),
+            warnings,
+            summary: Vec::new(),
+        };
+    }
+    file.remove_comments(REMARK);
+    let mut classes = [watched.classes, watched.job_copies].concat();
+    classes.sort_by_key(|class| Reverse(class.largest.size));
+    let plan = Plan::new(&classes, policy, &configured);
+    let mut writer = Writer {
+        plan: &plan,
+        file,
+        command_line,
+        end: Vec::new(),
+    };
+    let proposals = proposals(&plan);
+    let is_rule = |it: &&Proposal<'_>| !matches!(it.change, Change::Impossible);
+    let summary = summary(
+        &plan,
+        watched.clients,
+        proposals.iter().filter(is_rule).count(),
+    );
+    writer.write(proposals);
+    let Writer { file, mut end, .. } = writer;
+    if text.is_none() && !typed.is_empty() {
+        end.push(format!(
+            "{REMARK} Remove --max-message-size, --limit and --group from the command line."
+        ));
+    }
+    end.extend(problem_remarks(watched.problems));
+    end.extend(warnings.iter().cloned());
+    let head = format!(
+        "{REMARK} sizegate has watched for {}.",
+        time_text(watched.time)
+    );
+    let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));
+    Suggested {
+        file: file.trim().to_owned() + "\n",
+        warnings,
+        summary,
+    }
+}
+
+struct Writer<'a> {
+    plan: &'a Plan<'a>,
+    file: Draft,
+    /// The limits that no file can change.
+    command_line: Draft,
+    /// The comments at the end of the file.
+    end: Vec<String>,
+}
+
+impl Writer<'_> {
+    fn write(&mut self, proposals: Vec<Proposal<'_>>) {
+        let mut added = Vec::new();
+        for &target in self.plan.needs.keys() {
+            if let Some(limit) = send_limit(target) {
+                self.resize(target, limit);
+            }
+        }
+        for (target, rule) in self.plan.added() {
+            let line = match rule.keeps {
+                Some(keeps) => self.guard_line(&KeeperRule {
+                    selectors: rule.selectors.clone(),
+                    keeps,
+                }),
+                None => {
+                    let mut line = Line::new(&rule.selectors, self.plan.size(target));
+                    explain(&mut line, self.plan.basis(target));
+                    let old = limit_text(self.plan.old_size(target));
+                    line.comment(format!("{REMARK} New rule. These messages had {old}."));
+                    line
+                }
+            };
+            added.push((target, line));
+        }
+        for proposal in proposals {
+            self.propose(&proposal, &mut added);
+        }
+        for (_, line) in added {
+            self.file.append(line);
+        }
+        for rule in &self.plan.abandoned {
+            self.end.push(format!(
+                "{REMARK} The default has risen instead of a rule for {rule}, which would outrank your rules."
+            ));
+        }
+    }
+
+    /// Gives the default or a rule in force its planned size.
+    fn resize(&mut self, target: Target, limit: SendLimit) {
+        let (old, size) = (self.plan.old_size(target), self.plan.size(target));
+        if let Some(line) = self.command_line.line(limit) {
+            let (line, old_text) = (line.with_size(size), limit_text(old));
+            let remark =
+                format!("# {line}  {REMARK} set this on the command line, instead of {old_text}.");
+            if size != old {
+                self.end.extend(copy_remark(self.plan.basis(target)));
+                self.end.push(remark);
+            }
+        } else if let Some(line) = self.file.line(limit) {
+            explain(line, self.plan.basis(target));
+            line.resize(old, size);
+        } else if limit == SendLimit::Default {
+            let mut line = Line::new(&[], old);
+            explain(&mut line, self.plan.basis(target));
+            line.resize(old, size);
+            self.file.append(line);
+        }
+    }
+
+    fn guard_line(&mut self, keeper: &KeeperRule) -> Line {
+        let mut line = Line::new(&keeper.selectors, self.guard_size(keeper));
+        line.comment(format!(
+            "# Keeps the limit of {}, which a rule below would outrank.",
+            self.kept(keeper)
+        ));
+        line
+    }
+
+    /// A rule on the command line keeps its size until the operator changes it, so its keeper is not lowered.
+    fn guard_size(&mut self, keeper: &KeeperRule) -> u64 {
+        let kept = Target::InForce(keeper.keeps);
+        match self.command_line.line(SendLimit::Rule(keeper.keeps)) {
+            Some(_) => self.plan.size(kept).max(self.plan.old_size(kept)),
+            None => self.plan.size(kept),
+        }
+    }
+
+    fn kept(&self, keeper: &KeeperRule) -> String {
+        let rule = self.plan.configured.rules.get(keeper.keeps.index());
+        rule.map(|it| selectors_text(it.selectors()))
+            .unwrap_or_default()
+    }
+
+    fn propose(&mut self, proposal: &Proposal<'_>, added: &mut [(Target, Line)]) {
+        let Proposal {
+            change,
+            size,
+            message,
+        } = proposal;
+        let is_job_copy = message.direction == Direction::ToClient;
+        let why = match message.verdict {
+            _ if is_job_copy => "would give a consumer room to copy a failed job",
+            VerdictKind::Denied => "were refused",
+            VerdictKind::WouldDeny => "were over their limit",
+            VerdictKind::Allowed => "are far above similar messages",
+        };
+        let remark = format!("{REMARK} {} bytes {why}.", message.size);
+        match change {
+            Change::Resize(target) => {
+                let limit = send_limit(*target);
+                let new = added.iter_mut().find(|(it, _)| it == target).map(|(_, line)| line);
+                if let Some(line) = limit.and_then(|it| self.command_line.line(it)) {
+                    let line = line.with_size(*size);
+                    self.end.push(format!("# {line}  {remark} Set this on the command line."));
+                } else if let Some(line) = new.or_else(|| self.file.line(limit?)) {
+                    // Of two rules with the same selectors the first applies, so the proposal stands above.
+                    line.comment(format!("# {}  {remark} Use this instead of the line below.", line.with_size(*size)));
+                }
+            }
+            Change::Exception(Exception { selectors, keepers }) => {
+                for keeper in keepers.iter().flatten() {
+                    let size = self.guard_size(keeper);
+                    let (line, kept) = (Line::new(&keeper.selectors, size).with_size(size), self.kept(keeper));
+                    self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
+                }
+                let line = Line::new(selectors, *size).with_size(*size);
+                let caution = match keepers {
+                    Some(_) => "",
+                    None => " This outranks some of your rules.",
+                };
+                self.end.push(format!("# {line}  {remark}{caution}"));
+            }
+            Change::Impossible if is_job_copy => self.end.push(format!(
+                "{REMARK} WARNING: no rule can name a consumer that may need {} bytes to copy a failed job. Use client: or peer:.",
+                message.size
+            )),
+            Change::Impossible => self.end.push(format!(
+                "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",
+                message.size, message.address
+            )),
+        }
+    }
+}
+
+/// Writes above a line which messages it has to permit.
+fn explain(line: &mut Line, basis: &[&SizeClass]) {
+    let sent = basis.iter().filter(|class| !class.is_job_copy());
+    line.set_largest(sent.map(|class| class.largest.size).max());
+    if let Some(remark) = copy_remark(basis) {
+        line.comment(remark);
+    }
+}
+
+/// The reason for a limit that its consumers need, if they need more than its senders.
+fn copy_remark(basis: &[&SizeClass]) -> Option<String> {
+    let largest = basis.iter().max_by_key(|class| class.largest.size)?;
+    largest.is_job_copy().then(|| {
+        format!(
+            "{REMARK} A consumer has received {} bytes. It may need {COPY_FACTOR} times as much to copy a failed job to an error queue.",
+            largest.seen_size()
+        )
+    })
+}
+
+/// The line of a limit that is already configured.
+fn send_limit(target: Target) -> Option<SendLimit> {
+    match target {
+        Target::Default => Some(SendLimit::Default),
+        Target::InForce(id) => Some(SendLimit::Rule(id)),
+        Target::Added(_) => None,
+    }
+}
+
+/// The suggestion begins with the file in force, so it lacks an edit that has not been loaded.
+fn edited_on_disk(policy: &Policy) -> Option<String> {
+    let (path, in_force) = source_path(policy).zip(policy.source().1)?;
+    differs_on_disk(path, in_force).then(|| {
+        format!(
+            "{REMARK} WARNING: {path:?} differs from the limits in force, and this file would overwrite that edit. \
+             Reload it, and run suggest again."
+        )
+    })
+}
+
+/// The problems that make the suggestion incomplete.
+fn problem_remarks(problems: &[ProblemReport]) -> impl Iterator<Item = String> {
+    let remarks = [
+        (
+            Incident::MALFORMED,
+            "sizegate could not keep track of connections with malformed data: see sizegate top.",
+        ),
+        (
+            Incident::CONTROL_OVERSIZE,
+            "Any limit also enforces --max-control-size, which clients exceed: see the log.",
+        ),
+    ];
+    let applying = remarks
+        .into_iter()
+        .filter(|(kind, _)| problems.iter().any(|it| it.kind == *kind));
+    applying.map(|(_, text)| format!("{REMARK} {text}"))
+}
+
+/// A time such as `3h 12m`. Seconds matter only in the first minute.
+fn time_text(time: Duration) -> String {
+    let seconds = time.as_secs();
+    let rounded = if seconds < 60 {
+        seconds
+    } else {
+        seconds - seconds % 60
+    };
+    humantime::format_duration(Duration::from_secs(rounded)).to_string()
+}

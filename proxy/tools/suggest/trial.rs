@@ -1,0 +1,68 @@
+//! Tries planned rules on the classes with the real matcher, so that the plan never guesses which rule applies.
+
+use std::sync::Arc;
+
+use gate::internal::{RuleId, deciding_rules};
+use gate::policy::{AddressSyntax, ByteSize, Group, Limit, Policy, PolicySpec, Rule, Selector};
+
+use crate::traffic::SizeClass;
+
+/// Some rules in the order of the file. Each has a key of type `K`, by which the caller knows it.
+pub(super) struct Trial<K> {
+    keys: Vec<K>,
+    spec: PolicySpec,
+    policy: Arc<Policy>,
+}
+
+impl<K: Copy> Trial<K> {
+    /// `in_force` tells how the names of clients are read.
+    pub(super) fn new<'a>(
+        rules: impl Iterator<Item = (K, &'a [Selector])>,
+        groups: &[Group],
+        in_force: &Policy,
+    ) -> Self {
+        // Which rule applies does not depend on the sizes.
+        let none = Limit::new(ByteSize(0), "");
+        let mut spec = PolicySpec::new(none.clone(), none);
+        spec.groups = groups.to_vec();
+        let mut keys = Vec::new();
+        for (key, selectors) in rules {
+            let mut rule = Rule::new(ByteSize(0), "");
+            for selector in selectors {
+                rule.narrow(selector.clone())
+                    .expect("one selector of each kind");
+            }
+            keys.push(key);
+            spec.send_rules.push(rule);
+        }
+        let mut policy = Policy::compile(&spec);
+        if gate::internal::has_server_names(in_force) {
+            policy = policy.with_server_names();
+        }
+        Self {
+            keys,
+            spec,
+            policy: Arc::new(policy),
+        }
+    }
+
+    /// The rules whose limits a class must keep. The first is for its client's own names, and `None` is the default.
+    pub(super) fn deciding(&self, class: &SizeClass) -> Vec<Option<K>> {
+        let key = |id: RuleId| self.keys.get(id.index()).copied();
+        let limits = class.largest.limits(&self.policy);
+        let (own, others) = deciding_rules(&limits, class.largest.address.as_bytes());
+        [own.and_then(key)]
+            .into_iter()
+            .chain(others.into_iter().map(key))
+            .collect()
+    }
+
+    /// The rules that never apply to addresses of these syntaxes.
+    pub(super) fn shadowed(&self, syntaxes: &[AddressSyntax]) -> Vec<K> {
+        let ids = gate::internal::shadowed_ids(&self.policy, &self.spec.send_rules, syntaxes);
+        Vec::from_iter(
+            ids.iter()
+                .filter_map(|id| self.keys.get(id.index()).copied()),
+        )
+    }
+}

@@ -1,0 +1,240 @@
+//! The largest messages that each user has sent to each address since the start.
+//!
+//! A *size class* is the messages that need the same limit and have the same user, address and verdict.
+//! A full table loses names, but never a size: further messages share a class with others of the same shape, user
+//! or first word. Only messages that need the same limit share a class, so an outlier keeps its own class.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+
+use gate::{Direction, Meter, VerdictKind};
+
+use super::sampler::Novelty;
+use super::shape::{has_name, shape, words};
+use super::{COPY_FACTOR, Note};
+
+/// Messages of similar size.
+#[derive(Clone, Debug)]
+pub(crate) struct SizeClass {
+    pub(crate) largest: Arc<Note>,
+    /// The beginning of all addresses, if there are several.
+    pub(crate) prefix: Option<String>,
+    pub(crate) has_several_shapes: bool,
+    pub(crate) has_several_users: bool,
+    /// Hashes of the first [`MAX_SENDERS`] clients.
+    pub(crate) senders: Vec<u64>,
+    /// The number of messages over their limit.
+    pub(crate) over_limit: u64,
+    /// The number of messages that it was given. These are not all, because repeats are not sampled.
+    pub(crate) samples: u64,
+}
+
+impl SizeClass {
+    /// Whether it has lost the names of some of its users or addresses.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.prefix.is_some() || self.has_several_users
+    }
+
+    /// Whether it stands for no sent message, but for the copy that a consumer may make of a failed job.
+    pub(crate) fn is_job_copy(&self) -> bool {
+        self.largest.direction == Direction::ToClient
+    }
+
+    /// The size of the message that sizegate has really seen. For a copy, that is the job.
+    pub(crate) fn seen_size(&self) -> u64 {
+        match self.is_job_copy() {
+            true => self.largest.size / COPY_FACTOR,
+            false => self.largest.size,
+        }
+    }
+
+    fn new(note: &Arc<Note>) -> Self {
+        Self {
+            largest: Arc::clone(note),
+            prefix: None,
+            has_several_shapes: false,
+            has_several_users: false,
+            senders: Vec::new(),
+            over_limit: 0,
+            samples: 0,
+        }
+    }
+
+    /// Returns whether the message is the largest so far.
+    fn add(&mut self, note: &Arc<Note>, sender: u64) -> bool {
+        let (known, address) = (&self.largest.address, &note.address);
+        if known != address {
+            let pairs = words(self.prefix.as_ref().unwrap_or(known)).zip(words(address));
+            let common = pairs.take_while(|(a, b)| a == b);
+            self.prefix = Some(common.flat_map(|(it, _)| [it.0, it.1]).collect());
+            self.has_several_shapes = self.has_several_shapes || shape(known) != shape(address);
+        }
+        self.has_several_users |= self.largest.user() != note.user();
+        self.samples += 1;
+        self.over_limit += u64::from(note.verdict != VerdictKind::Allowed);
+        if self.senders.len() < MAX_SENDERS && !self.senders.contains(&sender) {
+            self.senders.push(sender);
+        }
+        let has_grown = note.size > self.largest.size;
+        if order(note) <= order(&self.largest) {
+            self.largest = Arc::clone(note);
+        }
+        has_grown
+    }
+}
+
+/// All classes.
+#[derive(Debug, Default)]
+pub(super) struct SizeClasses {
+    /// By size band and detail, so that a flood of one kind displaces no other, and then by a keyed hash.
+    classes: HashMap<(Band, Detail), HashMap<u64, SizeClass>>,
+    hasher: RandomState,
+}
+
+/// How much the size of a message matters to a suggestion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Band {
+    /// Only samples of these are noted.
+    Small,
+    /// Within the smallest default that is suggested.
+    Medium,
+    Large,
+}
+
+impl Band {
+    fn of(size: u64) -> Self {
+        if size <= Meter::MAX_UNNOTED {
+            Self::Small
+        } else if with_room(size) <= MIN_SUGGESTED {
+            Self::Medium
+        } else {
+            Self::Large
+        }
+    }
+}
+
+/// What the messages of a class have in common, besides their size and their verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Detail {
+    /// The user and the address.
+    Exact,
+    Shape,
+    User,
+    FirstWord,
+    /// Only whether they have a rule.
+    Size,
+}
+
+impl Detail {
+    /// From the finest to the coarsest. A message is classed at the first level of detail that still has room.
+    const ALL: [Self; 5] = [
+        Self::Exact,
+        Self::Shape,
+        Self::User,
+        Self::FirstWord,
+        Self::Size,
+    ];
+
+    /// The most classes of one band.
+    fn room(self) -> usize {
+        match self {
+            Self::Exact => MAX_EXACT,
+            Self::Shape | Self::User | Self::FirstWord => MAX_SHARED,
+            // There are only a few sizes.
+            Self::Size => usize::MAX,
+        }
+    }
+
+    /// A hash of this detail of a message; `None` if the message lacks it.
+    fn hash(self, note: &Note, hasher: &RandomState) -> Option<u64> {
+        let with_rule = |name: &str| hasher.hash_one((name, &note.rule));
+        match self {
+            Self::Exact => {
+                Some(hasher.hash_one((note.user(), &note.client.vhost, &note.address, &note.rule)))
+            }
+            Self::Shape => Some(&*shape(&note.address))
+                .filter(|it| has_name(it))
+                .map(with_rule),
+            Self::User => note.user().map(with_rule),
+            Self::FirstWord => words(&note.address)
+                .map(|(word, _)| word)
+                .find(|it| has_name(it))
+                .map(with_rule),
+            Self::Size => Some(hasher.hash_one(note.has_rule)),
+        }
+    }
+}
+
+impl SizeClasses {
+    /// Adds a message.
+    pub(super) fn add(&mut self, note: &Arc<Note>, connection: u64) -> Novelty {
+        let limit = with_room(note.size).min(LARGEST_CLASS);
+        // A client without an id is a sender of its own on each connection.
+        let sender = self
+            .hasher
+            .hash_one((note.user(), note.client.client.as_ref().ok_or(connection)));
+        for detail in Detail::ALL {
+            let Some(name) = detail.hash(note, &self.hasher) else {
+                continue;
+            };
+            let key = self
+                .hasher
+                .hash_one((name, limit, note.verdict, note.syntax));
+            let classes = self
+                .classes
+                .entry((Band::of(note.size), detail))
+                .or_default();
+            let is_new = !classes.contains_key(&key);
+            if is_new && classes.len() >= detail.room() {
+                continue;
+            }
+            let class = classes.entry(key).or_insert_with(|| SizeClass::new(note));
+            let has_grown = class.add(note, sender);
+            return if is_new || has_grown {
+                Novelty::New
+            } else {
+                Novelty::Known
+            };
+        }
+        unreachable!("the last detail has room for each size")
+    }
+
+    /// The largest first.
+    pub(super) fn seen(&self) -> Vec<SizeClass> {
+        let mut classes = Vec::from_iter(self.classes.values().flat_map(HashMap::values).cloned());
+        classes.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
+        classes
+    }
+}
+
+fn order(note: &Note) -> impl Ord {
+    (
+        Reverse(note.size),
+        &note.address,
+        note.user(),
+        Reverse(note.reloads),
+    )
+}
+
+/// The limit for a size: the power of two that lets a message grow by at least half.
+pub(crate) fn with_room(size: u64) -> u64 {
+    with_room_below_floor(size).max(MIN_SUGGESTED)
+}
+
+/// The limit for a size, even below [`MIN_SUGGESTED`].
+pub(crate) fn with_room_below_floor(size: u64) -> u64 {
+    let grown = size.saturating_add(size / 2);
+    grown.checked_next_power_of_two().unwrap_or(size)
+}
+
+/// An advertised limit also applies to SUBSCRIBE, so it must not be below the default of `--max-control-size`.
+pub(crate) const MIN_SUGGESTED: u64 = 128 << 10;
+/// The most classes of one band with a whole address, and with each lesser detail.
+pub(super) const MAX_EXACT: usize = 192;
+pub(super) const MAX_SHARED: usize = 32;
+/// Enough to tell a fleet from a few faulty devices.
+const MAX_SENDERS: usize = 8;
+/// No broker takes larger messages, so all of them share a class.
+const LARGEST_CLASS: u64 = 1 << 32;

@@ -1,0 +1,168 @@
+//! The one way from a message that the gate has judged to the tables.
+//!
+//! The gate shows a message while it reads it, when the address is still in the buffer and nothing may be locked.
+//! The tables also need the client's names, which can change until the turn of the connection ends. So the way has
+//! two steps:
+//!
+//! ```text
+//! during the turn   JudgedMessage --counted for its rule, chosen by the sampler, copied--> SampledMessage
+//! after the turn    SampledMessage + client = Note --shared by--> clients, users, size classes, latest
+//! ```
+//!
+//! A message over its limit always becomes a sample. An allowed one that does not costs no allocation and no lock.
+//!
+//! Anybody can claim a user name, so a note reaches the users and the size classes only after the broker has
+//! accepted its client. An MQTT client may publish before that; its largest notes wait in the connection.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use gate::internal::{JudgedMessage, SetBy, count_message, set_by};
+use gate::{Direction, LargeMessage, Limits, VerdictKind};
+
+use super::note::{Note, SampledMessage};
+use super::sampler::Novelty;
+use super::{ConnectionTraffic, Traffic, lock};
+use crate::names::{ClientKey, ConnectionFields};
+
+impl Traffic {
+    /// The first step. Returns the size from which the gate is to show further messages in that direction.
+    pub(crate) fn observe(
+        &self,
+        connection: &mut ConnectionTraffic,
+        message: &JudgedMessage<'_>,
+    ) -> u64 {
+        count_message(message);
+        let is_over_limit = message.verdict != VerdictKind::Allowed;
+        if is_over_limit || connection.sampler.takes(message, &self.sampling) {
+            connection.samples.push(SampledMessage::new(message));
+        }
+        connection
+            .sampler
+            .threshold(message.direction, &self.sampling)
+    }
+
+    /// The second step. It follows [`Traffic::add`], which may give the client its row.
+    #[inline]
+    pub(crate) fn add_samples<'a>(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: impl FnOnce() -> ConnectionFields<'a>,
+    ) {
+        if !connection.samples.is_empty() {
+            let fields = fields();
+            // Taking the list also frees it, so that an idle connection keeps no memory.
+            for sample in std::mem::take(&mut connection.samples) {
+                self.add_sample(connection, &fields, sample);
+            }
+        }
+    }
+
+    /// Notes a message that may be one of the largest. This is for programs that call [`gate::Gate::step`], which
+    /// chooses and copies such messages itself.
+    pub fn note(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+        large: &LargeMessage,
+        limits: Option<&Limits>,
+    ) {
+        let sampler = &mut connection.sampler;
+        sampler.count_foreign(large.direction, large.size, &self.sampling);
+        self.add_sample(connection, fields, sample_of(large, limits));
+    }
+
+    #[cold]
+    fn add_sample(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+        sample: SampledMessage,
+    ) {
+        let (direction, size) = (sample.direction, sample.size);
+        let is_under_default = sample.set_by == SetBy::Default;
+        let note = Arc::new(Note::new(sample, fields, connection.reloads));
+        let novelty = self.add_note(connection, fields, &note);
+        if note.verdict == VerdictKind::Allowed {
+            // A new address is offered even if it is small: it may displace a user that crowds the list.
+            if novelty == Novelty::New || size > self.sampling.least_of_largest.load(Relaxed) {
+                self.add_large(note.message.clone());
+            }
+            let sampler = &mut connection.sampler;
+            sampler.stored(direction, size, novelty, &self.sampling);
+        } else {
+            self.add_oversized(note.message.clone(), note.verdict);
+            if is_under_default {
+                lock(&self.totals).add_over_default(direction, size);
+            }
+        }
+    }
+
+    /// Gives a note to the tables that share it.
+    fn add_note(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+        note: &Arc<Note>,
+    ) -> Novelty {
+        // Until it is accepted, a client is listed under its IP address.
+        self.clients.note(connection.counters, note);
+        if !fields.is_accepted {
+            connection.early.push(Arc::clone(note));
+            connection.early.sort_by_key(|note| Reverse(note.size));
+            connection.early.truncate(MAX_EARLY);
+            return Novelty::Known;
+        }
+        lock(&self.users).note(note, &mut connection.user);
+        match note.direction {
+            Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
+            Direction::ToClient => {
+                if let Some(copy) = note.copy_of_job() {
+                    lock(&self.copies).add(&Arc::new(copy), fields.connection);
+                }
+                // Only sent messages bring new addresses.
+                Novelty::Known
+            }
+        }
+    }
+
+    /// Adds the notes that have waited for the broker to accept their client, under the confirmed names.
+    #[cold]
+    pub(super) fn add_early(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+    ) {
+        connection.sampler.begin_anew(&self.sampling);
+        for mut note in std::mem::take(&mut connection.early) {
+            Arc::make_mut(&mut note).message.client = ClientKey::new(fields);
+            self.add_note(connection, fields, &note);
+        }
+    }
+}
+
+/// The sample for a report, which lacks the limit. It is looked up again.
+fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
+    let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
+    let Some(limits) = limits else {
+        return SampledMessage::of_unknown_client(large);
+    };
+    let mut limit = limits.measure(direction, address, size);
+    if !limit.allows(size) {
+        // The gate has allowed it, so it has known more of the address, such as the queue of a delivery.
+        limit = limits.largest(direction);
+    }
+    SampledMessage::new(&JudgedMessage {
+        direction,
+        size,
+        address,
+        set_by: set_by(limits.policy(), direction, &limit.rule),
+        verdict: VerdictKind::Allowed,
+        limit,
+        limits,
+    })
+}
+
+/// The most notes that wait for the answer to a login. Few, because anybody can cause them.
+const MAX_EARLY: usize = 16;

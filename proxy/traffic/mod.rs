@@ -1,0 +1,282 @@
+//! Who sends what: facts for `sizegate top` and the live page, in a fixed amount of memory.
+//!
+//! This is the one observer between a message and the `tools`. The relay feeds it from `relay/record.rs`, and no
+//! verdict depends on it.
+//!
+//! The gate counts each message in a [`Meter`], and shows a few with their address. [`sampler`] chooses among these,
+//! and [`intake`] takes them to the tables. Each table keeps another part of the traffic when it is full:
+//!
+//! | table | keeps | for |
+//! | --- | --- | --- |
+//! | [`totals`] | the counts of all messages | the view of sizes, and what another default would refuse |
+//! | [`clients`] | the clients with the most bytes | the view of clients |
+//! | [`users`] | the users with the largest messages | the view of users |
+//! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
+//! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
+//! | [`problems`] | events that are not messages | the view of problems |
+
+mod classes;
+mod clients;
+mod histogram;
+mod history;
+mod intake;
+mod latest;
+mod note;
+mod pace;
+mod problems;
+mod repeats;
+mod sampler;
+pub(crate) mod shape;
+#[cfg(test)]
+pub(crate) mod tests;
+mod totals;
+mod users;
+
+use std::cell::LazyCell;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use gate::{Direction, Meter, Refusal, VerdictKind};
+use tokio::time::Instant;
+
+pub(crate) use classes::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
+pub use clients::ClientSums;
+pub(crate) use clients::{ClientRow, MOST_CLIENTS};
+pub(crate) use histogram::SizeHistogram;
+pub use history::Sums;
+pub use latest::NotedMessage;
+pub(crate) use note::{COPY_FACTOR, Note, Peak, Peaks};
+pub(crate) use pace::Busiest;
+pub(crate) use problems::{ProblemReport, REMOTE_GUEST};
+
+use classes::SizeClasses;
+use clients::{KnownCounters, ListedClients, Row};
+use history::Period;
+use latest::NotedMessages;
+use note::SampledMessage;
+use problems::ProblemList;
+use sampler::{Sampler, SharedSampling};
+use totals::Totals;
+use users::{ListedUsers, UserCounters, UserSums};
+
+use crate::lock::lock;
+use crate::names::ConnectionFields;
+
+/// The traffic of all clients.
+#[derive(Debug)]
+pub struct Traffic {
+    totals: Mutex<Totals>,
+    clients: ListedClients,
+    users: Mutex<ListedUsers>,
+    classes: Mutex<SizeClasses>,
+    /// The copies of failed jobs that AMQP consumers may send.
+    copies: Mutex<SizeClasses>,
+    noted: Mutex<NotedMessages>,
+    problems: ProblemList,
+    sampling: SharedSampling,
+    started: Instant,
+    /// The number of the current second, from 1.
+    second: AtomicU64,
+    second_began: Mutex<Instant>,
+    reloads: AtomicU32,
+}
+
+/// What a connection keeps from one turn to the next.
+#[derive(Debug, Default)]
+pub struct ConnectionTraffic {
+    counters: KnownCounters,
+    user: UserCounters,
+    sampler: Sampler,
+    /// The samples of the current turn.
+    samples: Vec<SampledMessage>,
+    /// Its notes until the broker accepts it.
+    early: Vec<Arc<Note>>,
+    /// The reloads of the limits before its latest turn.
+    reloads: u32,
+}
+
+impl Traffic {
+    /// No traffic yet.
+    pub fn new(now: Instant) -> Self {
+        Self {
+            totals: Mutex::default(),
+            clients: ListedClients::default(),
+            users: Mutex::default(),
+            classes: Mutex::default(),
+            copies: Mutex::default(),
+            noted: Mutex::default(),
+            problems: ProblemList::default(),
+            sampling: SharedSampling::default(),
+            started: now,
+            second: AtomicU64::new(1),
+            second_began: Mutex::new(now),
+            reloads: AtomicU32::new(0),
+        }
+    }
+
+    /// The meter for the next turn of a connection.
+    #[inline]
+    pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
+        let sampler = &mut connection.sampler;
+        if connection.reloads != self.reloads() {
+            connection.reloads = self.reloads();
+            sampler.begin_anew(&self.sampling);
+        }
+        sampler.begin_turn(self.second.load(Relaxed) as u32, &self.sampling);
+        Meter {
+            noted_from: Direction::ALL
+                .map(|direction| sampler.threshold(direction, &self.sampling)),
+            ..Meter::default()
+        }
+    }
+
+    /// Adds the messages of a turn.
+    #[inline]
+    pub fn add<'a>(
+        &self,
+        connection: &mut ConnectionTraffic,
+        meter: &Meter,
+        fields: impl FnOnce() -> ConnectionFields<'a>,
+    ) {
+        let fields = LazyCell::new(fields);
+        // A message is judged by its head but counted with its last byte, and its sample needs a row before that.
+        let has_samples = !connection.samples.is_empty() && fields.is_accepted;
+        if meter.messages != [[0; 3]; 2] || has_samples {
+            let sampled = connection.samples.iter().map(|it| it.size).max();
+            let row = self
+                .clients
+                .add(&mut connection.counters, meter, sampled, || *fields);
+            if row == Row::Found {
+                // The row may lack the earlier messages of this connection, so it needs a sample.
+                connection.sampler.begin_anew(&self.sampling);
+            }
+            connection.user.add(meter);
+        }
+        if !connection.early.is_empty() && fields.is_accepted {
+            self.add_early(connection, &fields);
+        }
+    }
+
+    /// Adds a message over its limit.
+    pub fn refused(&self, fields: &ConnectionFields<'_>, refusal: &Refusal) {
+        self.add_oversized(NotedMessage::refused(fields, refusal), refusal.verdict);
+    }
+
+    fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {
+        self.add_large(message.clone());
+        lock(&self.noted).refuse(message, verdict);
+    }
+
+    fn add_large(&self, large: NotedMessage) {
+        let smallest = lock(&self.noted).add_large(large);
+        self.sampling.least_of_largest.store(smallest, Relaxed);
+    }
+
+    /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
+    pub fn begin_second(&self, now: Instant, sums: impl Fn() -> [Sums; 2]) {
+        let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
+        let uptime = now.saturating_duration_since(self.started);
+        self.second.store(uptime.as_secs() + 1, Relaxed);
+        self.sampling.budget.refill();
+        let began = std::mem::replace(&mut *lock(&self.second_began), now);
+        let lasted = now.saturating_duration_since(began);
+        self.clients.end_second(lasted);
+        lock(&self.users).end_second(lasted);
+        for period in Period::ALL {
+            if period.number(uptime) == period.number(earlier) {
+                continue;
+            }
+            self.clients.begin(period);
+            lock(&self.users).begin(period);
+            lock(&self.totals).begin(period, sums());
+            let smallest = lock(&self.noted).forget(now);
+            self.sampling.least_of_largest.store(smallest, Relaxed);
+        }
+    }
+
+    /// Records that earlier verdicts were made under other limits.
+    pub(crate) fn limits_reloaded(&self) {
+        self.reloads.fetch_add(1, Relaxed);
+        lock(&self.totals).forget_over_default(Instant::now());
+    }
+
+    #[inline]
+    pub(crate) fn reloads(&self) -> u32 {
+        self.reloads.load(Relaxed)
+    }
+
+    /// The messages over the default limit in the last hour and the last day, by direction.
+    pub(crate) fn over_default(&self) -> [[Sums; 2]; 2] {
+        lock(&self.totals).over_default()
+    }
+
+    /// The time since the last reload, from which [`Traffic::over_default`] counts.
+    pub(crate) fn since_reload(&self) -> Option<Duration> {
+        lock(&self.totals).reloaded().map(|at| at.elapsed())
+    }
+
+    /// The problems other than oversized messages.
+    pub(crate) fn problems(&self) -> &ProblemList {
+        &self.problems
+    }
+
+    /// The time since the start.
+    pub fn uptime(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// What the sums of the last hour and the last day cover: at least that time, and at most a third or a
+    /// sixth more.
+    pub fn covered(&self) -> [Duration; 2] {
+        Period::ALL.map(|period| period.covered(self.uptime()))
+    }
+
+    /// The messages of all clients in the last hour and the last day, by direction, from those since the
+    /// start.
+    pub fn latest(&self, now: [Sums; 2]) -> [[Sums; 2]; 2] {
+        lock(&self.totals).all(now)
+    }
+
+    /// The clients that send and receive the most, in no order.
+    pub fn clients(&self) -> Vec<ClientSums> {
+        Vec::from_iter(self.clients.latest().into_iter().map(|it| it.sums))
+    }
+
+    /// The listed clients with their largest sizes and their busiest seconds.
+    pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
+        self.clients.latest()
+    }
+
+    /// The users with the largest messages, in no order.
+    pub(crate) fn users(&self) -> Vec<UserSums> {
+        lock(&self.users).latest()
+    }
+
+    /// The largest sizes by user and address.
+    pub(crate) fn size_classes(&self) -> Vec<SizeClass> {
+        lock(&self.classes).seen()
+    }
+
+    /// The largest copy of a failed job that each AMQP consumer may send.
+    pub(crate) fn job_copies(&self) -> Vec<SizeClass> {
+        lock(&self.copies).seen()
+    }
+
+    /// The messages that were refused in the last hour, the newest first.
+    pub fn latest_refused(&self) -> Vec<NotedMessage> {
+        Vec::from_iter(self.latest_oversized().into_iter().map(|it| it.0))
+    }
+
+    /// The oversized messages of the last hour with their verdicts, the newest first.
+    pub(crate) fn latest_oversized(&self) -> Vec<(NotedMessage, VerdictKind)> {
+        lock(&self.noted).refused.iter().rev().cloned().collect()
+    }
+
+    /// The largest messages of the last day, the largest first.
+    pub fn largest(&self) -> Vec<NotedMessage> {
+        let mut largest = lock(&self.noted).largest.clone();
+        largest.sort_by_key(|large| std::cmp::Reverse(large.size));
+        largest
+    }
+}

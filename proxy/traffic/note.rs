@@ -1,0 +1,189 @@
+//! The copy of a judged message: first a [`SampledMessage`], and with its client a [`Note`] that all tables share.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use gate::internal::{JudgedMessage, SetBy};
+use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
+use gate::{Direction, LargeMessage, Limits, VerdictKind};
+
+use super::NotedMessage;
+use crate::names::ConnectionFields;
+use crate::names::LONGEST;
+
+/// A message with the gate's verdict on it.
+#[derive(Debug)]
+pub(super) struct SampledMessage {
+    pub(super) direction: Direction,
+    pub(super) size: u64,
+    pub(super) set_by: SetBy,
+    address: String,
+    limit: Limit,
+    verdict: VerdictKind,
+    syntax: AddressSyntax,
+    is_verified: bool,
+}
+
+impl SampledMessage {
+    pub(super) fn new(message: &JudgedMessage<'_>) -> Self {
+        let address = message.address.get(..MAX_COPIED);
+        Self {
+            direction: message.direction,
+            size: message.size,
+            set_by: message.set_by,
+            address: String::from_utf8_lossy(address.unwrap_or(message.address)).into_owned(),
+            limit: message.limit.clone(),
+            verdict: message.verdict,
+            syntax: message.limits.syntax(),
+            is_verified: !message.limits.has_unverified_user(),
+        }
+    }
+
+    /// An allowed message of a client that has no limits yet.
+    pub(super) fn of_unknown_client(large: &LargeMessage) -> Self {
+        Self {
+            direction: large.direction,
+            size: large.size,
+            set_by: SetBy::Other,
+            address: large.address.clone(),
+            limit: Limit::new(ByteSize(0), ""),
+            verdict: VerdictKind::Allowed,
+            syntax: AddressSyntax::Name,
+            is_verified: true,
+        }
+    }
+}
+
+/// More than a note keeps of an address, so that it can mark the cut.
+const MAX_COPIED: usize = 2 * LONGEST;
+
+/// How much larger than a failed job its copy for an error queue may be. EasyNetQ's was 2.2 times as large.
+pub(crate) const COPY_FACTOR: u64 = 3;
+
+/// A sample with its client.
+#[derive(Clone, Debug)]
+pub(crate) struct Note {
+    pub(super) message: NotedMessage,
+    pub(crate) verdict: VerdictKind,
+    pub(crate) syntax: AddressSyntax,
+    /// Whether a rule set the limit, and not the default.
+    pub(super) has_rule: bool,
+    /// Whether a rule for the user can raise the limit.
+    pub(super) is_verified: bool,
+    /// The reloads of the limits before the verdict.
+    pub(crate) reloads: u32,
+}
+
+impl Note {
+    pub(super) fn new(sample: SampledMessage, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
+        let (direction, size) = (sample.direction, sample.size);
+        Self {
+            message: NotedMessage::new(fields, direction, &sample.address, size, sample.limit),
+            verdict: sample.verdict,
+            syntax: sample.syntax,
+            has_rule: matches!(sample.set_by, SetBy::Rule(_)),
+            is_verified: sample.is_verified,
+            reloads,
+        }
+    }
+
+    /// For a delivery to an AMQP consumer: the copy that the consumer may send if this job fails. Its address is unknown.
+    pub(super) fn copy_of_job(&self) -> Option<Self> {
+        let is_job = self.direction == Direction::ToClient
+            && self.syntax != AddressSyntax::Topic
+            && self.verdict != VerdictKind::Denied;
+        is_job.then(|| {
+            let mut copy = self.clone();
+            copy.message.size = self.size.saturating_mul(COPY_FACTOR);
+            copy.message.address = String::new();
+            copy.verdict = VerdictKind::Allowed;
+            copy
+        })
+    }
+
+    /// The user, if a rule for it can raise the limit.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.client.user.as_deref().filter(|_| self.is_verified)
+    }
+
+    /// The limit that the gate applied.
+    pub(crate) fn applied(&self) -> Limit {
+        Limit::new(ByteSize(self.limit), Arc::clone(&self.rule))
+    }
+
+    /// The limit under a policy that the gate has not applied to the message.
+    pub(crate) fn limit_under(&self, policy: &Arc<Policy>) -> Limit {
+        let limits = self.limits(policy);
+        limits
+            .limit(self.direction, self.address.as_bytes())
+            .clone()
+    }
+
+    /// The limits of its client under another policy.
+    pub(crate) fn limits(&self, policy: &Arc<Policy>) -> Limits {
+        let mut who = Identity {
+            peer: Some(self.peer),
+            vhost: self.client.vhost.as_deref(),
+            user: self.user(),
+            client: self.client.client.as_deref(),
+        };
+        let limits = policy.identify(&who, self.syntax);
+        match gate::internal::split_user(&who, self.syntax) {
+            Some(split) => who = split,
+            None if self.is_verified => return limits,
+            None => who.user = self.client.user.as_deref(),
+        }
+        limits.or_known_as(&who)
+    }
+}
+
+impl Deref for Note {
+    type Target = NotedMessage;
+
+    fn deref(&self) -> &NotedMessage {
+        &self.message
+    }
+}
+
+/// The largest messages of a user or a client, by direction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peaks([Option<Peak>; 2]);
+
+/// The largest messages of a user or a client in one direction.
+#[derive(Clone, Debug)]
+pub(crate) struct Peak {
+    /// Since it was listed.
+    pub(crate) largest: Arc<Note>,
+    /// Under the latest limits that it has met.
+    pub(crate) recent: Arc<Note>,
+}
+
+impl Peaks {
+    pub(super) fn add(&mut self, note: &Arc<Note>) {
+        let [sent, received] = &mut self.0;
+        let peak = match note.direction {
+            Direction::ToBroker => sent,
+            Direction::ToClient => received,
+        };
+        let peak = peak.get_or_insert_with(|| Peak {
+            largest: Arc::clone(note),
+            recent: Arc::clone(note),
+        });
+        if (note.size, note.reloads) > (peak.largest.size, peak.largest.reloads) {
+            peak.largest = Arc::clone(note);
+        }
+        if (note.reloads, note.size) > (peak.recent.reloads, peak.recent.size) {
+            peak.recent = Arc::clone(note);
+        }
+    }
+
+    /// None until a message in this direction has been noted.
+    pub(crate) fn of(&self, direction: Direction) -> Option<&Peak> {
+        self.0.get(direction as usize)?.as_ref()
+    }
+
+    /// The largest sizes, by direction.
+    pub(super) fn sizes(&self) -> [u64; 2] {
+        Direction::ALL.map(|direction| self.of(direction).map_or(0, |peak| peak.largest.size))
+    }
+}

@@ -1,0 +1,167 @@
+//! Problems other than oversized messages, such as rejected clients and a faulty limits file.
+//!
+//! The problem of a client is forgotten after an hour. The problem of a file stays until the file is repaired,
+//! and a remote guest until sizegate restarts.
+//! Each kind has a maximum of its own, so a flood of one kind hides no other.
+
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::lock::lock;
+use crate::names::{ConnectionFields, bounded, names};
+
+/// The problems, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct ProblemList(Mutex<Vec<Problem>>);
+
+#[derive(Debug)]
+struct Problem {
+    report: ProblemReport,
+    /// When it last happened.
+    at: Instant,
+    /// When the list last logged it. The other kinds are logged where they happen.
+    logged_at: Option<Instant>,
+}
+
+impl Problem {
+    fn new(report: ProblemReport) -> Self {
+        Self {
+            report,
+            at: Instant::now(),
+            logged_at: None,
+        }
+    }
+
+    /// Whether it concerns the configuration, and so does not pass by itself.
+    fn is_lasting(&self) -> bool {
+        self.report.peer.is_none() || self.report.kind == REMOTE_GUEST
+    }
+}
+
+/// A problem as `sizegate top` shows it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProblemReport {
+    /// The message of its log line, such as `client rejected`.
+    pub(crate) kind: String,
+    /// The user, or else the client id, of a client that the broker has accepted.
+    pub(crate) client: Option<String>,
+    /// The IP address of the latest client.
+    pub(crate) peer: Option<IpAddr>,
+    /// An error, a rule or an address.
+    pub(crate) text: String,
+    /// How often it happened.
+    pub(crate) count: u64,
+    /// The time since it last happened.
+    pub(crate) age_seconds: u64,
+}
+
+impl ProblemReport {
+    /// A current problem without a client.
+    pub(crate) fn new(kind: &str, text: &str) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            client: None,
+            peer: None,
+            text: bounded(text).into_owned(),
+            count: 1,
+            age_seconds: 0,
+        }
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
+            && (self.client.is_some() || self.peer == other.peer)
+    }
+}
+
+impl ProblemList {
+    /// Records a problem of a client. Problems with the same kind, client and text are counted together.
+    #[cold]
+    pub(crate) fn add(&self, kind: &'static str, fields: &ConnectionFields<'_>, text: &str) {
+        let [_, user, _, id, _] = names(fields).map(|name| name.filter(|it| !it.is_empty()));
+        let mut problem = ProblemReport {
+            client: user.or(id).map(Into::into),
+            peer: Some(fields.peer.ip()),
+            ..ProblemReport::new(kind, text)
+        };
+        let mut list = self.current();
+        let is_of_kind = |known: &Problem| known.report.kind == kind;
+        if let Some(at) = list.iter().position(|known| known.report.is_like(&problem)) {
+            problem.count += list.remove(at).report.count;
+        } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
+            && let Some(oldest) = list.iter().position(is_of_kind)
+        {
+            list.remove(oldest);
+        }
+        list.push(Problem::new(problem));
+    }
+
+    /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
+    /// it if a warning is due. All such clients are one problem.
+    pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
+        let mut guest = Problem::new(ProblemReport {
+            peer: Some(fields.peer.ip()),
+            ..ProblemReport::new(REMOTE_GUEST, "add --local-user guest")
+        });
+        let mut list = self.current();
+        if let Some(at) = list
+            .iter()
+            .position(|known| known.report.kind == REMOTE_GUEST)
+        {
+            let earlier = list.remove(at);
+            guest.report.count += earlier.report.count;
+            guest.logged_at = earlier
+                .logged_at
+                .filter(|&at| guest.at < at + WARNING_INTERVAL);
+        }
+        let is_due = guest.logged_at.is_none();
+        guest.logged_at.get_or_insert(guest.at);
+        list.push(guest);
+        drop(list);
+        if is_due {
+            let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
+            let hint = "the broker sees all clients as local; add --local-user guest";
+            warn!(connection, %peer, protocol, user = "guest", hint, "{REMOTE_GUEST}");
+        }
+    }
+
+    /// Replaces all problems of a kind that concerns no client.
+    pub(crate) fn replace(&self, kind: &'static str, errors: impl Iterator<Item = String>) {
+        let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
+        let problems = errors.iter().rev().map(|it| ProblemReport::new(kind, it));
+        let mut list = self.current();
+        list.retain(|known| known.report.kind != kind);
+        list.extend(problems.map(Problem::new));
+    }
+
+    /// A remote guest, the problems without a client, and then all others, the newest first.
+    pub(crate) fn report(&self) -> Vec<ProblemReport> {
+        let aged = |problem: &Problem| ProblemReport {
+            age_seconds: problem.at.elapsed().as_secs(),
+            ..problem.report.clone()
+        };
+        let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
+        problems.sort_by_key(|it| (it.kind != REMOTE_GUEST, it.peer.is_some()));
+        problems
+    }
+
+    fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
+        let mut list = lock(&self.0);
+        let now = Instant::now();
+        list.retain(|problem| problem.is_lasting() || now < problem.at + KEPT);
+        list
+    }
+}
+
+/// The kind of [`ProblemList::add_remote_guest`].
+pub(crate) const REMOTE_GUEST: &str = "remote guest accepted";
+/// A client that reconnects must not fill the log.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The most problems of one kind. With the longest texts, they take 11 KiB.
+pub(super) const MAX_OF_KIND: usize = 16;
+const KEPT: Duration = Duration::from_secs(60 * 60);

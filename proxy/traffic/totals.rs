@@ -1,0 +1,72 @@
+//! The messages of all clients together, in the last hour and the last day.
+//!
+//! The metrics count all messages since the start, so only their earlier sums are kept here. The messages over the
+//! default limit are counted here, because they show what a higher default would still refuse.
+
+use gate::{Direction, Histogram};
+use tokio::time::Instant;
+
+use super::history::{History, Period, Sums};
+
+#[derive(Debug, Default)]
+pub(super) struct Totals {
+    directions: [DirectionTotals; 2],
+    /// The last reload of the limits.
+    reloaded: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct DirectionTotals {
+    all_before: History,
+    /// Since the last reload. Only the sizes are counted.
+    over_default: Sums,
+    over_default_before: History,
+}
+
+impl Totals {
+    /// Keeps the sums at the beginning of a period. `all` are the messages since the start, by direction.
+    pub(super) fn begin(&mut self, period: Period, all: [Sums; 2]) {
+        for (totals, all) in self.directions.iter_mut().zip(all) {
+            totals.all_before.begin(period, all);
+            totals
+                .over_default_before
+                .begin(period, totals.over_default);
+        }
+    }
+
+    pub(super) fn add_over_default(&mut self, direction: Direction, size: u64) {
+        if let Some(totals) = self.directions.get_mut(direction as usize)
+            && let Some(count) = totals.over_default.counts.get_mut(Histogram::bucket(size))
+        {
+            *count += 1;
+        }
+    }
+
+    /// Forgets the messages over the default, because that may have changed.
+    pub(super) fn forget_over_default(&mut self, now: Instant) {
+        self.reloaded = Some(now);
+        for totals in &mut self.directions {
+            totals.over_default = Sums::default();
+            totals.over_default_before = History::default();
+        }
+    }
+
+    pub(super) fn reloaded(&self) -> Option<Instant> {
+        self.reloaded
+    }
+
+    /// All messages by direction, for the last hour and the last day, from those since the start.
+    pub(super) fn all(&self, [sent, received]: [Sums; 2]) -> [[Sums; 2]; 2] {
+        let [to_broker, to_client] = &self.directions;
+        [
+            to_broker.all_before.latest(sent),
+            to_client.all_before.latest(received),
+        ]
+    }
+
+    /// The messages over the default limit by direction, for the last hour and the last day.
+    pub(super) fn over_default(&self) -> [[Sums; 2]; 2] {
+        let directions = self.directions.each_ref();
+        directions.map(|totals| totals.over_default_before.latest(totals.over_default))
+    }
+}
