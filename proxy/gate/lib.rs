@@ -29,7 +29,7 @@ pub mod internal {
     /// Makes the gate of a connection for the relay, with a protocol from [`PROTOCOLS`](crate::protocols::PROTOCOLS).
     pub fn open_gate(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayGate> {
         let gate = (protocol.open)(opening).into_relay_gate();
-        gate.expect("the gate of each protocol is a front")
+        gate.expect("each protocol opens a `RelayGate`")
     }
 }
 

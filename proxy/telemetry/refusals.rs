@@ -81,7 +81,7 @@ pub(crate) struct RefusalRemarks<Text> {
     pub(crate) is_lower_bound: bool,
     /// The product and the version that the client has announced.
     pub(crate) library: Option<Text>,
-    /// The advice for a sender that is likely to miss the refusal.
+    /// The advice from the gate's `Hints`: a remedy, a warning that the sender may miss the refusal, or both.
     pub(crate) hint: Option<Text>,
 }
 

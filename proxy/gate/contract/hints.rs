@@ -21,7 +21,7 @@ pub struct Hints {
 pub enum Remedy {
     /// Only the properties lift an AMQP 0-9-1 message over its limit.
     CountBody,
-    /// The message is sizegate's own basic.return, which has no body.
+    /// The message is sizegate's own basic.return, which has no body. This also tells the protocol not to return it again.
     StopResending,
     /// The sender is a mirror of Artemis, and was sent `accepted`.
     ExemptMirror,

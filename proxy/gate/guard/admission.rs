@@ -83,11 +83,11 @@ impl Guard {
             return Ok(());
         }
         let total = self.admission.passed.saturating_add(len);
-        if total > self.ceiling() && self.limits.is_some() {
+        if total > self.max_control_size() && self.limits.is_some() {
             return Err(Unadmitted::Wait);
         }
         // The broker waits for the rest of the client's names, so waiting for the broker would never end.
-        self.check_control(from, total, self.ceiling())
+        self.check_control(from, total, self.max_control_size())
             .map_err(Unadmitted::Breach)
     }
 
@@ -98,32 +98,33 @@ impl Guard {
             let before = self.admission.passed;
             self.admission.passed = before.saturating_add(len);
             // The total is reported once. A frame that is too long by itself has its own report.
-            if before.max(len) <= self.ceiling() {
-                observe_control(from, self.admission.passed, self.ceiling(), meter);
+            if before.max(len) <= self.max_control_size() {
+                observe_control(from, self.admission.passed, self.max_control_size(), meter);
             }
         }
     }
 
     /// Makes all further frames of an identified client wait for the broker's answer.
     pub(crate) fn admit_no_more(&mut self) {
-        self.admission.passed = self.ceiling();
+        self.admission.passed = self.max_control_size();
     }
 
     /// `--max-control-size`: the most bytes of a frame that a protocol may wait for.
     #[inline]
-    pub(crate) fn ceiling(&self) -> usize {
+    pub(crate) fn max_control_size(&self) -> usize {
         usize::try_from(self.settings.max_control_size.0).unwrap_or(usize::MAX)
     }
 
     /// The ceiling for a frame of this length that is not a message, and that is forwarded unread as it arrives.
     #[inline]
     pub(crate) fn streamed_ceiling(&self, len: usize) -> usize {
-        let is_auto = len > self.ceiling()
+        let is_auto = len > self.max_control_size()
             && self.settings.policy.has_auto_control_size()
             && self.admission.is_accepted();
         let limits = self.limits().filter(|_| is_auto);
         let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
-        self.ceiling().max(largest.try_into().unwrap_or(usize::MAX))
+        self.max_control_size()
+            .max(largest.try_into().unwrap_or(usize::MAX))
     }
 
     /// Checks and observes the length of a frame that is not a message.

@@ -36,9 +36,9 @@ impl Excess {
         self.verdict == VerdictKind::Denied
     }
 
-    /// The report for [`Guard::over_limit`](super::Guard::over_limit).
+    /// The description for [`Guard::over_limit`](super::Guard::over_limit).
     #[cold]
-    pub(crate) fn report(&self, from: Side, action: Action, address: Option<&[u8]>) -> Refusal {
+    pub(crate) fn to_refusal(&self, from: Side, action: Action, address: Option<&[u8]>) -> Refusal {
         Refusal {
             direction: from.direction(),
             verdict: self.verdict,

@@ -50,7 +50,7 @@ impl Connection {
         let is_free =
             state.close_state.is_open() && matches!(state.contents.of(from), Content::None);
         let control = common.method_len.max(common.header_len);
-        if !is_free || control > self.guard.ceiling() {
+        if !is_free || control > self.guard.max_control_size() {
             return false;
         }
         if common.body_size == 0 && marked_size(common.properties).is_some() {
@@ -106,7 +106,7 @@ impl Connection {
         };
         match self.judge(&incoming, recorder) {
             // A method only waits for a content header within the limit.
-            Err(Halt::NeedMore(octets)) if octets > self.guard.ceiling() => {
+            Err(Halt::NeedMore(octets)) if octets > self.guard.max_control_size() => {
                 self.hold(from, channel, input, len)
             }
             fate => self.content_is_due(from, channel, fate?, len),
@@ -236,7 +236,7 @@ impl Connection {
         match from {
             Side::Broker => usize::MAX,
             // The header has to be read, because it may name further addresses.
-            Side::Client if self.guard.heeds_addresses(from) => self.guard.ceiling(),
+            Side::Client if self.guard.heeds_addresses(from) => self.guard.max_control_size(),
             Side::Client => self.guard.streamed_ceiling(header.frame_len()),
         }
     }
@@ -333,7 +333,7 @@ impl Connection {
         let is_copied = matches!(method, ContentMethod::Publish(_))
             && limits.heeds_addresses(direction)
             && !limits.allow_anywhere(direction, size)
-            && incoming.header.frame_len() <= self.guard.ceiling();
+            && incoming.header.frame_len() <= self.guard.max_control_size();
         let properties = if is_copied {
             incoming.properties()?
         } else {

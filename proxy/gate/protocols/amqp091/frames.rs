@@ -78,7 +78,7 @@ impl Connection {
         }
         let header = arrived(frame_header(input)?)?;
         let is_method = header.frame_type == FrameType::Method && header.channel == Channel(0);
-        let is_long = header.frame_len() > self.guard.ceiling();
+        let is_long = header.frame_len() > self.guard.max_control_size();
         if is_method && !is_long {
             let frame = arrived(header.whole(input)?)?;
             if let Ok(Method::ConnectionCloseOk) = method(self.version, &header, frame) {
@@ -112,7 +112,7 @@ impl Connection {
         }
         match header.frame_type {
             FrameType::Method => {
-                if header.frame_len() > self.guard.ceiling() {
+                if header.frame_len() > self.guard.max_control_size() {
                     return self.long_method(from, header, input, recorder);
                 }
                 let frame = arrived(header.whole(input)?)?;
@@ -149,7 +149,7 @@ impl Connection {
         if from == Side::Broker {
             return self.pass(from, header, input);
         }
-        let (len, ceiling) = (header.frame_len(), self.guard.ceiling());
+        let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
         let streamed = self.guard.streamed_ceiling(len);
         let limit = match input.get(FrameHeader::LEN..FrameHeader::LEN + 4) {
             _ if streamed == ceiling => ceiling,
@@ -261,7 +261,7 @@ impl Connection {
     /// Drops a frame after its channel or the connection was closed, unless it belongs to the closing.
     fn discard(&mut self, from: Side, header: &FrameHeader, input: &[u8]) -> Result<usize, Halt> {
         let len = header.frame_len();
-        if header.frame_type != FrameType::Method || len > self.guard.ceiling() {
+        if header.frame_type != FrameType::Method || len > self.guard.max_control_size() {
             return self.drop_frame(from, header, input);
         }
         let method = method(self.version, header, arrived(header.whole(input)?)?)?;

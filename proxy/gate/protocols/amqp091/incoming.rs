@@ -160,7 +160,7 @@ pub(super) fn counted_size(guard: &Guard, whole: u64, body: u64) -> u64 {
 /// The size of a message under `--amqp-size body`. Properties beyond `--max-control-size` count, or a client could evade the limit by
 /// putting its data into the headers.
 pub(super) fn body_size(guard: &Guard, whole: u64, body: u64) -> u64 {
-    body.max(whole.saturating_sub(guard.ceiling() as u64))
+    body.max(whole.saturating_sub(guard.max_control_size() as u64))
 }
 
 /// The content header at the front of `input`, with its frame. None for another frame: if it is not

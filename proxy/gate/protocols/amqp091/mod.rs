@@ -5,7 +5,8 @@
 //! handles exchanges, queues, bindings and properties, and the policy holds the limits.
 //!
 //! `frames` reads each frame and passes it to `handshake`, `methods` or `content`. `content` judges a message, and
-//! `oversize` refuses it. The state that they change is in `channel`, which knows nothing of the connection.
+//! `oversize` refuses it. Its nack follows its last frame, unless `waits` holds it back.
+//! The state that they change is in `channel`, which knows nothing of the connection.
 
 mod channel;
 mod channels;

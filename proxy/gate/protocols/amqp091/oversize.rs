@@ -24,7 +24,7 @@ impl Connection {
     ) -> Result<Option<Excess>, Halt> {
         let is_read = incoming.from == Side::Client
             && self.guard.refuses(Side::Client)
-            && incoming.header.frame_len() <= self.guard.ceiling();
+            && incoming.header.frame_len() <= self.guard.max_control_size();
         let (true, Some(limits), Some(state)) = (
             is_read,
             self.guard.limits(),
@@ -42,7 +42,7 @@ impl Connection {
                 size,
                 limit: limit.clone(),
             };
-            // The buffer ends with the slash before the name of a consumer's queue.
+            // The log names `exchange/key`, without the slash that precedes the queue of a delivery.
             self.address.pop();
             excess
         }))
@@ -108,7 +108,7 @@ impl Connection {
             }
             (Action::Reject, ContentMethod::Deliver(deliver)) => {
                 // Headers that are too long to be read may be those of a stream.
-                let is_unread = incoming.header.size as usize > self.guard.ceiling();
+                let is_unread = incoming.header.size as usize > self.guard.max_control_size();
                 let is_of_stream = is_unread || rabbitmq::is_from_stream(properties);
                 // RabbitMQ 3 closes the connection after a reject from a stream, which keeps its messages anyway.
                 if is_of_stream {
@@ -165,7 +165,7 @@ impl Connection {
                 hints.is_job_at_risk = !state.jobs.is_empty() && state.only_job().is_none();
             }
         }
-        let refusal = excess.report(incoming.from, action, Some(&self.address));
+        let refusal = excess.to_refusal(incoming.from, action, Some(&self.address));
         self.guard
             .over_limit(incoming.size, refusal, hints, recorder);
     }
@@ -212,7 +212,7 @@ impl Connection {
             ContentMethod::Deliver(_) => true,
             ContentMethod::GetOk(_) | ContentMethod::Return => false,
         };
-        if !is_needed || incoming.header.size as usize > self.guard.ceiling() {
+        if !is_needed || incoming.header.size as usize > self.guard.max_control_size() {
             return Ok(NONE);
         }
         incoming.properties()

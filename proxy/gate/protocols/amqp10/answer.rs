@@ -39,7 +39,7 @@ impl RefusalOutcome {
             (Side::Broker, BrokerKind::BrokerJ) => Self::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
             (Side::Broker, BrokerKind::Artemis)
-                if has_returned(incoming, address, guard.ceiling())? =>
+                if has_returned(incoming, address, guard.max_control_size())? =>
             {
                 Self::Undeliverable
             }

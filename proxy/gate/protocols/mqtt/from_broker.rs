@@ -61,7 +61,7 @@ impl Connection {
     #[cold]
     fn note_server_reference(&mut self, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
         let len = header.packet_len();
-        if len <= self.guard.ceiling()
+        if len <= self.guard.max_control_size()
             && let Some(reference) =
                 server_reference(header, packet.get(..len).ok_or(Halt::NeedMore(len))?)
         {
@@ -89,7 +89,7 @@ impl Connection {
         let len = header.packet_len();
         let is_awaited = self.stage == Stage::Connecting;
         let mut result = Ok(());
-        if is_awaited && version == Version::V5 && len <= self.guard.ceiling() {
+        if is_awaited && version == Version::V5 && len <= self.guard.max_control_size() {
             let whole = packet.get(..len).ok_or(Halt::NeedMore(len))?;
             if let Some(seconds) = server_keep_alive(header, whole) {
                 self.set_keep_alive(seconds);

@@ -35,10 +35,11 @@ impl Connection {
             P::Subscribe
                 if self.answers_broker && self.client.as_ref().is_some_and(Client::is_v5) =>
             {
-                arrived(
-                    self.delivery_refusal
-                        .subscribe(header, packet, self.guard.ceiling()),
-                )?;
+                arrived(self.delivery_refusal.subscribe(
+                    header,
+                    packet,
+                    self.guard.max_control_size(),
+                ))?;
             }
             P::Disconnect => reason = reason_code(header, packet)?,
             _ => {}
@@ -78,7 +79,7 @@ impl Connection {
         let start =
             arrived(connect_start(input))?.ok_or(Halt::Malformed(Fault::UnreadableConnect))?;
         let len = start.header.packet_len();
-        let limit = self.guard.ceiling();
+        let limit = self.guard.max_control_size();
         if let Some(version) = start.version.filter(|_| len <= limit) {
             let packet = input.get(..len).ok_or(Halt::NeedMore(len))?;
             return self.whole_connect(&start.header, version, packet, recorder);
@@ -120,7 +121,7 @@ impl Connection {
             let verdict = limits.judge(Direction::ToBroker, topic, size);
             let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
-                let refusal = excess.report(Side::Client, Action::Close, Some(topic));
+                let refusal = excess.to_refusal(Side::Client, Action::Close, Some(topic));
                 self.guard
                     .over_limit(size, refusal, Hints::default(), recorder);
             } else {

@@ -56,7 +56,7 @@ impl Connection {
     pub(super) fn measure<'a>(&'a self, head: &PublishHead<'a>) -> Result<Measured<'a>, Halt> {
         let (from, header, publish, packet) = (head.from, head.header, head.publish, head.packet);
         let stream = self.sides.of(from);
-        let is_long = publish.properties_len > self.guard.ceiling();
+        let is_long = publish.properties_len > self.guard.max_control_size();
         let alias = match is_long || publish.properties_len == 0 {
             true => None,
             false => arrived(publish.topic_alias(header, packet))?.filter(|_| stream.has_aliases),
@@ -119,7 +119,7 @@ impl Connection {
         // The topic is needed, but not known.
         let missing = match measured.topic {
             Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => {
-                let most = self.guard.ceiling();
+                let most = self.guard.max_control_size();
                 Some((head.publish.properties_len, most, "--max-control-size"))
             }
             Topic::Forgotten(len) if measured.is_alias_unknown || is_judged_by_topic() => {

@@ -44,14 +44,14 @@ impl Connection {
         let is_unlimited =
             || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
         if may_have_alias && !(stream.aliases.is_none() && is_unlimited()) {
-            return self.publish_with_properties(head, recorder);
+            return self.publish_in_full(head, recorder);
         }
         let counts = self.guard.settings().mqtt.message_size;
         let size = counts.of(len, head.header.remaining_length, publish.payload_len);
         let fits = from == Side::Client || self.client.as_ref().is_some_and(|it| it.takes(len));
         let verdict = limits.judge(direction, publish.topic, size);
         if !matches!(verdict, Verdict::Allowed) || !fits {
-            return self.publish_with_properties(head, recorder);
+            return self.publish_in_full(head, recorder);
         }
         self.guard.admit(from, len)?;
         if recorder.wants(direction, size) {
@@ -79,9 +79,10 @@ impl Connection {
         recorder.allowed(limits, direction, size, find);
     }
 
-    /// Reads a PUBLISH whose properties matter: a topic alias, or properties added by the broker.
+    /// Decides on a PUBLISH that may be over its limit, or that may have a topic alias. Every refusal begins here.
+    /// `measure` reads its properties, because an alias, or what the broker has added, can change the verdict.
     #[inline(never)]
-    fn publish_with_properties(
+    fn publish_in_full(
         &mut self,
         head: &PublishHead<'_>,
         recorder: &mut Recorder<'_>,
@@ -99,7 +100,7 @@ impl Connection {
             let client = self.client.as_ref();
             let takes_error = client.is_some_and(|it| it.takes_error(publish.qos));
             let action = action(*on_oversize, publish.qos, takes_error);
-            let refusal = excess.report(from, action, Some(topic));
+            let refusal = excess.to_refusal(from, action, Some(topic));
             self.guard
                 .over_limit(size, refusal, Hints::default(), recorder);
         } else {

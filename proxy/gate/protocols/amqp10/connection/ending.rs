@@ -101,7 +101,7 @@ impl Connection {
                 len => Step::Withhold(len as u64),
             };
         }
-        let ceiling = self.guard.ceiling();
+        let ceiling = self.guard.max_control_size();
         let header = match frame_header(input) {
             Ok(Parsed::Value(header)) => header,
             Ok(Parsed::NeedMore(octets)) => return Step::More(octets),
@@ -130,7 +130,7 @@ impl Connection {
         if header.is_empty() {
             return Ok(Leftover::harmless(len));
         }
-        let body = arrived(performative(&header, input, self.guard.ceiling())?)?;
+        let body = arrived(performative(&header, input, self.guard.max_control_size())?)?;
         if body.descriptor != Descriptor::Transfer {
             return Ok(Leftover::harmless(len));
         }

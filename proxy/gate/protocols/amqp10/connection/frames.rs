@@ -91,7 +91,7 @@ impl Connection {
         if opened && let Some(transfer) = common_transfer(header, input) {
             return self.transfer(from, header, &transfer, input, recorder);
         }
-        let ceiling = self.guard.ceiling();
+        let ceiling = self.guard.max_control_size();
         let body = match performative(header, input, ceiling) {
             Err(fault) if fault.what == Fault::OverCeiling => {
                 self.guard.control(from, len, ceiling, recorder)?;

@@ -64,7 +64,7 @@ impl Connection {
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let (len, ceiling) = (header.frame_len(), self.guard.ceiling());
+        let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
         self.guard.control(from, len, ceiling, meter)?;
         if len > ceiling && self.forward_unread() {
             return Err(Halt::Over);

@@ -27,7 +27,7 @@ impl PacedHandler for Connection {
         let Ok(Parsed::Value(header)) = frame_header(input) else {
             return None;
         };
-        let kind = match performative(&header, input, self.guard.ceiling()) {
+        let kind = match performative(&header, input, self.guard.max_control_size()) {
             _ if header.is_empty() => FrameKind::Control,
             Ok(Parsed::Value(body)) => match body.descriptor {
                 Descriptor::Transfer => FrameKind::Payload,
@@ -42,7 +42,8 @@ impl PacedHandler for Connection {
 
 impl Connection {
     fn begins_delivery(&self, header: &FrameHeader, input: &[u8]) -> bool {
-        let Ok(Parsed::Value(body)) = performative(header, input, self.guard.ceiling()) else {
+        let Ok(Parsed::Value(body)) = performative(header, input, self.guard.max_control_size())
+        else {
             return false;
         };
         let session = self.session_of(Side::Client, header.channel);

@@ -62,7 +62,9 @@ impl Link {
         guard: &Guard,
         frames: i64,
     ) -> Result<Delivery, Halt> {
-        let ceiling = guard.ceiling().saturating_sub(incoming.transfer.payload_at);
+        let ceiling = guard
+            .max_control_size()
+            .saturating_sub(incoming.transfer.payload_at);
         let mode = incoming.transfer.rcv_settle_mode;
         let second = mode.map_or(self.second, |mode| mode == ReceiverSettleMode::Second);
         let (limit, announced) =

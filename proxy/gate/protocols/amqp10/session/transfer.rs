@@ -113,7 +113,7 @@ impl Session {
         let delivery = self.receive(key, incoming, cx)?;
         if let Some((excess, action)) = delivery.judge(cx.guard, incoming.from, jobs) {
             let address = self.links[key].address().map(str::as_bytes);
-            let report = excess.report(incoming.from, action, address);
+            let report = excess.to_refusal(incoming.from, action, address);
             let link = cx.link_id(key);
             cx.shared.reports.begin(link, report, cx.guard, recorder);
         } else if delivery.action().is_none() {
@@ -134,7 +134,10 @@ impl Session {
         let from = incoming.from;
         let before = self.links[key].current().map(Delivery::size_so_far);
         let size = before.unwrap_or(0) + incoming.payload_len() as u64;
-        let (size, ceiling) = (size.try_into().unwrap_or(usize::MAX), cx.guard.ceiling());
+        let (size, ceiling) = (
+            size.try_into().unwrap_or(usize::MAX),
+            cx.guard.max_control_size(),
+        );
         cx.guard.check_control(from, size, ceiling)?;
         let is_whole = before.is_none() && incoming.is_last() && incoming.len() <= ceiling;
         let request = match from {
@@ -186,7 +189,7 @@ impl Session {
                 delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
             }
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
-                delivery.set_change(change(incoming, link, &delivery, guard.ceiling())?);
+                delivery.set_change(change(incoming, link, &delivery, guard.max_control_size())?);
             }
             if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
                 return Err(unexpected(incoming.header));
