@@ -13,9 +13,11 @@ WORKDIR /sizegate
 COPY . .
 # The commit for --version.
 ARG SIZEGATE_COMMIT
+# A target of Rust that the build image has. The default is that of the build image itself.
+ARG TARGET
 # With an explicit target, these flags apply only to the program and not to build scripts.
 ENV RUSTFLAGS="-C target-feature=+crt-static"
-RUN target=$(rustc --print host-tuple) \
+RUN target=${TARGET:-$(rustc --print host-tuple)} \
     && cargo build --release --locked --bin sizegate --target "$target" \
     && install "target/$target/release/sizegate" /usr/local/bin/sizegate \
     && sh proxy/deploy/collect-licenses /licenses

@@ -224,10 +224,11 @@ impl Drop for Sidecar {
     }
 }
 
-/// The program under test.
+/// The program under test. `SIZEGATE_TEST_PROGRAM` names another build than that of cargo.
 pub fn program() -> Command {
-    // Older versions of cargo do not set the variable at run time. They put the test in `deps`, below the program.
-    let path = std::env::var_os("CARGO_BIN_EXE_sizegate").unwrap_or_else(|| {
+    let names = ["SIZEGATE_TEST_PROGRAM", "CARGO_BIN_EXE_sizegate"];
+    // Older versions of cargo do not set their variable at run time. They put the test in `deps`, below the program.
+    let path = names.iter().find_map(std::env::var_os).unwrap_or_else(|| {
         let test = std::env::current_exe().unwrap();
         test.parent().unwrap().with_file_name("sizegate").into()
     });

@@ -8,7 +8,7 @@ from libraries import AMQP_091
 from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
 MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md"]
-DIRECT, RELEASE, BUILD = "direct", "release", "this build"
+DIRECT, BUILD = "direct", "this build"
 
 
 @dataclasses.dataclass(frozen=True)

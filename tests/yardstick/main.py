@@ -1,6 +1,6 @@
-"""Compares what real clients experience: directly, through the last release, and through this build.
+"""Compares what real clients experience: directly, through earlier releases, and through this build.
 
-Over the limit, the direct clients meet the broker's own limit. This build fails if it does worse than either other
+Over the limit, the direct clients meet the broker's own limit. This build fails if it does worse than any other
 way, unless accepted.py lists the difference. Run this with `tests/run yardstick`, as root.
 """
 
@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, RELEASE, Difference
+from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, Difference
 from libraries import LIBRARIES
 from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
 from scenarios import SCENARIOS, broker_pauses
@@ -157,7 +157,7 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     chosen = [it for it in cases(all_paths=arguments.all_paths) if re.search(arguments.only, str(it))]
     if not chosen:
         sys.exit(f"no case matches {arguments.only}")
-    programs = ({RELEASE: arguments.release} if arguments.release else {}) | {BUILD: arguments.program}
+    programs = {it.name: it for it in arguments.release} | {BUILD: arguments.program}
     site = Site(folder)
     ways = open_ways(site, chosen, programs)
     site.wait_until_ready()
@@ -176,7 +176,9 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="this build of sizegate")
-    parser.add_argument("--release", type=Path, help="the program of an earlier release, for a further column")
+    parser.add_argument(
+        "--release", type=Path, action="append", default=[], help="an earlier program, for a column with its file name"
+    )
     parser.add_argument("--only", default="", metavar="REGEX", help="play only the rows that match, such as 'job.*pika'")
     parser.add_argument("--all-paths", action="store_true", help="play each case locally and behind veth, with and without TLS")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of all servers and clients in this new folder")

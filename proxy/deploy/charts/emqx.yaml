@@ -4,7 +4,7 @@ emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"
 initContainers:
   - name: sizegate
-    image: registry.example/sizegate:0.1.3
+    image: registry.example/sizegate:0.1.4
     restartPolicy: Always
     args:
       - --listen=$(POD_IP):1883

@@ -41,13 +41,14 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 6] = [
+const RELEASES: [&str; 7] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
     "commit_9290d24",
     "version_0_1_2",
     "version_0_1_3",
+    "version_0_1_4",
 ];
 
 /// The lines of a fixture of all releases, without comments.
