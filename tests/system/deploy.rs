@@ -26,7 +26,7 @@ fn kubernetes_and_sizegate_accept_every_manifest() {
 
 #[test]
 fn the_component_adds_a_sidecar_to_a_stateful_set_and_to_a_deployment() {
-    let broker = fs::read_to_string(format!("{TESTS}/kustomize/broker.yaml")).unwrap();
+    let broker = fs::read_to_string(format!("{TESTS}/cluster/kustomize/broker.yaml")).unwrap();
     let deployment = broker
         .replace("StatefulSet", "Deployment")
         .replace("  serviceName: mosquitto\n", "");
@@ -41,7 +41,7 @@ fn the_component_adds_a_sidecar_to_a_stateful_set_and_to_a_deployment() {
     let (kustomization, _) = kustomization.split_once("```").unwrap();
     fs::write(site.path().join("kustomization.yaml"), kustomization).unwrap();
 
-    for folder in [site.path(), format!("{TESTS}/kustomize").as_ref()] {
+    for folder in [site.path(), format!("{TESTS}/cluster/kustomize").as_ref()] {
         let built = run(deploy_tool("kubectl").arg("kustomize").arg(folder));
         assert!(built.contains("eclipse-mosquitto"), "{built}");
         // With a hash in this name, a change of the limits would restart the broker.
@@ -55,7 +55,7 @@ fn the_component_adds_a_sidecar_to_a_stateful_set_and_to_a_deployment() {
 
 /// Checks a manifest against Kubernetes' schema, and its sidecar with `--check`. Returns the sidecar's arguments.
 fn check_manifest(file: &str) -> Vec<String> {
-    let script = format!("{TESTS}/clients/manifests.py");
+    let script = format!("{TESTS}/clients/scripts/manifests.py");
     let read = run(Command::new(python()).args([&script, file]));
     let read: Value = serde_json::from_str(&read).unwrap();
     assert_eq!(read["problems"], json!([]), "{file}");
@@ -132,7 +132,7 @@ fn the_minimal_sidecar_starts_in_a_restricted_namespace() {
 
 #[test]
 fn kubernetes_and_sizegate_accept_the_sidecar_for_every_chart() {
-    let script = format!("{TESTS}/clients/snippets.py");
+    let script = format!("{TESTS}/clients/scripts/snippets.py");
     let limits = tempfile::NamedTempFile::new().unwrap();
     for file in fs::read_dir(format!("{FOLDER}/charts")).unwrap() {
         let text = fs::read_to_string(file.unwrap().path()).unwrap();

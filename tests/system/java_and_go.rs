@@ -99,7 +99,8 @@ fn paho_java_5_gets_a_delivery_over_its_own_limit_when_it_has_reconnected() {
 
 #[test]
 fn paho_java_3_delivers_a_backlog_that_overflows_the_read_ahead() {
-    let mosquitto = Mosquitto::start("");
+    // By default, mosquitto 2.1 accepts only 2 MB.
+    let mosquitto = Mosquitto::start("max_packet_size 4000000");
     let flags = ["--rate=peer:127.0.0.1=1Mi/s", "--buffer-memory=8Mi"];
     let sidecar = Sidecar::start(mosquitto.address, &flags);
     let mut paho = Driver::java("paho_java");
