@@ -20,7 +20,7 @@ from pathlib import Path
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, Difference
 from libraries import LIBRARIES
 from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, broker_pauses
+from scenarios import SCENARIOS, backlog_under_a_rate, broker_pauses
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -57,8 +57,8 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
     shared_broker, sizegate = functools.cache(site.broker), functools.cache(site.sizegate)
     ways = {}
     for case in chosen:
-        # A pause would hold up all other clients of the broker.
-        broker = site.broker if case.scenario is broker_pauses else shared_broker
+        # A pause would hold up all other clients of the broker, and the debt of a backlog those of its sizegate.
+        broker = site.broker if case.scenario in (broker_pauses, backlog_under_a_rate) else shared_broker
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
             ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.memory)

@@ -11,7 +11,7 @@ from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, Client
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
-from sites import HEARTBEAT, LIMIT
+from sites import DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
@@ -22,7 +22,7 @@ SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
 MAX_CONNECTIONS = 50
 LISTENER = "spring.rabbitmq.listener.simple"
 DETACH = "--on-oversize-for user:guest=detach"
-RATE = "--rate 20msg/s"
+RATE = f"--rate peer:{DISTANT_CLIENT_HOST}=20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 
 
