@@ -1,6 +1,8 @@
 # Values for the EMQX chart; see docs/integrations/emqx.md.
 emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__BIND: 127.0.0.1:1883
+  # Keep this setting and --send-proxy-protocol below. Without them, all clients come from 127.0.0.1,
+  # to which EMQX's default acl.conf permits every topic.
   EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"
 initContainers:
   - name: sizegate
