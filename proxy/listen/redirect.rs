@@ -78,12 +78,14 @@ mod tests {
 
     #[test]
     fn each_address_of_a_listener_is_recognized() {
+        let has_second_loopback = std::net::TcpListener::bind("127.0.0.2:0").is_ok();
         let cases = [
             ("127.0.0.1:1884", "127.0.0.1:1884", true),
             ("127.0.0.1:1884", "127.0.0.1:1883", false),
             ("127.0.0.1:1884", "127.0.0.2:1884", false),
             ("0.0.0.0:1884", "127.0.0.1:1884", true),
-            ("0.0.0.0:1884", "127.0.0.2:1884", true),
+            // Other systems, such as macOS, give loopback only 127.0.0.1.
+            ("0.0.0.0:1884", "127.0.0.2:1884", has_second_loopback),
             ("0.0.0.0:1884", "127.0.0.2:1883", false),
             // Addresses for documentation belong to no machine (RFC 5737).
             ("0.0.0.0:1884", "192.0.2.1:1884", false),
