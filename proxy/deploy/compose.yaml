@@ -19,7 +19,16 @@ services:
       # A folder: if only the file were mounted, the container would not see a file that replaces it.
       - ./compose/sizegate:/limits:ro
     depends_on: [mosquitto]
+    # With `unless-stopped`, a container that has received SIGHUP from Docker would stay down after the next boot.
     restart: always
+    # Only a running sizegate answers, so `up --wait` fails for a faulty flag or file.
+    healthcheck:
+      test: [CMD, /sizegate, top, --once]
+      interval: 10s
+    # By default, Docker never rotates a log.
+    logging: &bounded-log
+      driver: json-file
+      options: {max-size: 10m, max-file: "5"}
     # docs/guide/size-memory.md shows how many clients fit.
     mem_limit: 1g
     read_only: true
@@ -32,6 +41,7 @@ services:
       - ./compose/mosquitto:/mosquitto/config:ro
       - data:/mosquitto/data
     restart: always
+    logging: *bounded-log
     ulimits:
       # Each client needs one. Docker 29 gives a container 1,024, and mosquitto does not raise that limit.
       nofile: 65536
