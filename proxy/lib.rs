@@ -48,6 +48,8 @@ pub mod commands;
 pub mod config;
 mod deprecated;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod lifecycle;
 #[doc(hidden)]
 pub mod listen;

@@ -6,10 +6,8 @@ use std::process::ExitCode;
 
 use sizegate::cli::{EarlyExit, FAILED};
 use sizegate::commands::dispatch;
-use sizegate::config::Config;
+use sizegate::internal::run_service;
 use sizegate::lifecycle::DrainOutcome;
-use sizegate::run::{RunError, Sidecar};
-use sizegate::telemetry;
 
 /// rustls enlarges a stream's buffer for a large record, and shrinks it afterwards. glibc shrinks it in place, and what
 /// it frees is just too small for the next stream. So after a burst, each TLS client would keep 23 KiB that it does not
@@ -28,14 +26,9 @@ fn main() -> ExitCode {
 
 fn start() -> Result<DrainOutcome, EarlyExit> {
     match dispatch(&args_os().collect::<Vec<_>>())? {
-        Some(config) => run(config).map_err(|error| EarlyExit::failed(chain(&error))),
+        Some(config) => run_service(config).map_err(|error| EarlyExit::failed(chain(&error))),
         None => Ok(DrainOutcome::Clean),
     }
-}
-
-fn run(config: Config) -> Result<DrainOutcome, RunError> {
-    telemetry::start(config.log)?;
-    Sidecar::start(config)?.run()
 }
 
 /// An error and its causes in one line.

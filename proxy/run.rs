@@ -143,7 +143,13 @@ impl Sidecar {
     }
 
     /// Serves clients until a signal arrives and all connections have ended.
-    pub fn run(mut self) -> Result<DrainOutcome, RunError> {
+    pub fn run(self) -> Result<DrainOutcome, RunError> {
+        self.run_with(|| ())
+    }
+
+    /// Serves clients as [`Sidecar::run`] does. Calls `on_ready` once signals are handled, because a reload would end
+    /// the process before that.
+    pub(crate) fn run_with(mut self, on_ready: fn()) -> Result<DrainOutcome, RunError> {
         let first = self.threads.pop().unwrap_or_default();
         for sockets in std::mem::take(&mut self.threads) {
             let shared = Arc::clone(&self.shared);
@@ -158,7 +164,7 @@ impl Sidecar {
                 .map_err(RunError::Thread)?;
         }
         let runtime = runtime()?;
-        let outcome = runtime.block_on(self.run_first(first));
+        let outcome = runtime.block_on(self.run_first(first, on_ready));
         // A file on a slow disk may still be read.
         runtime.shutdown_background();
         telemetry::STDERR.wait_until_written();
@@ -166,7 +172,11 @@ impl Sidecar {
     }
 
     /// The first thread also serves the admin port and handles signals.
-    async fn run_first(self, sockets: ListeningSockets) -> Result<DrainOutcome, RunError> {
+    async fn run_first(
+        self,
+        sockets: ListeningSockets,
+        on_ready: fn(),
+    ) -> Result<DrainOutcome, RunError> {
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         spawn(
@@ -227,6 +237,7 @@ impl Sidecar {
             version = env!("CARGO_PKG_VERSION"),
             "listening"
         );
+        on_ready();
         select! {
             served = serve(sockets, shared, self.tcp_keepalive) => served?,
             () = signals.stop() => {}

@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use tracing::Level;
+
 use super::{counted, without_url_password};
 use crate::telemetry::STDERR;
 
@@ -68,7 +70,7 @@ impl EarlyExit {
         // There is no other stream for reporting this error.
         let _ = match self.stream {
             OutputStream::Out => io::stdout().write_all(text.as_bytes()),
-            OutputStream::Err => (&STDERR).write_all(text.as_bytes()),
+            OutputStream::Err => STDERR.writer(Level::ERROR).write_all(text.as_bytes()),
         };
         STDERR.wait_until_written();
         ExitCode::from(self.code)

@@ -8,6 +8,7 @@ mod deprecated;
 mod drain;
 mod expiry;
 mod notices;
+mod readiness;
 mod reload;
 mod signals;
 
@@ -25,6 +26,7 @@ use crate::lock::lock;
 pub use deprecated::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub(crate) use notices::Notices;
+pub(crate) use readiness::report_readiness;
 pub use reload::{FileReloader, LiveLimits};
 pub use signals::{ReloadSignal, Signals};
 

@@ -38,7 +38,7 @@ pub enum LogFormat {
 ///
 /// Fails if called twice.
 pub fn start(log: LogSettings) -> Result<(), TryInitError> {
-    subscriber(log, &CEILING, || &STDERR).try_init()?;
+    subscriber(log, &CEILING, &STDERR).try_init()?;
     FORMAT.get_or_init(|| log.format);
     if let Err(error) = STDERR.start() {
         warn!(%error, "log queue unavailable");

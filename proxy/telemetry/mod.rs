@@ -7,6 +7,7 @@ mod brokers;
 mod ceiling;
 mod deprecated;
 mod incident;
+mod journal;
 mod log;
 mod metrics;
 mod notices;

@@ -10,10 +10,14 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{mem, thread};
 
+use tracing::{Level, Metadata};
+use tracing_subscriber::fmt::MakeWriter;
+
+use super::journal;
 use super::metrics::DROPPED_LINES;
 use crate::lock::lock;
 
-/// Standard error that does not block once it is started. Each write is one line.
+/// Standard error that does not block once it is started.
 pub(crate) static STDERR: LogQueue = LogQueue::new();
 
 /// Lines that wait for their output.
@@ -57,6 +61,11 @@ impl LogQueue {
         Ok(())
     }
 
+    /// A writer for lines of this level.
+    pub(crate) fn writer(&self, level: Level) -> LineWriter<'_> {
+        LineWriter { queue: self, level }
+    }
+
     /// Waits until all lines are written, but no longer than [`MAX_WAIT`].
     pub(crate) fn wait_until_written(&self) {
         let is_pending = |backlog: &mut Backlog| backlog.bytes > 0;
@@ -89,31 +98,62 @@ impl LogQueue {
         }
     }
 
+    fn push(&self, line: Box<[u8]>) -> io::Result<()> {
+        let mut backlog = self.backlog();
+        if !backlog.has_thread {
+            drop(backlog);
+            return io::stderr().write_all(&line);
+        }
+        if backlog.bytes + line.len() > MAX_BYTES {
+            backlog.dropped += 1;
+            DROPPED_LINES.inc();
+            return Ok(());
+        }
+        let was_idle = backlog.bytes == 0;
+        backlog.bytes += line.len();
+        backlog.lines.push_back(line);
+        drop(backlog);
+        if was_idle {
+            self.filled.notify_one();
+        }
+        Ok(())
+    }
+
     fn backlog(&self) -> MutexGuard<'_, Backlog> {
         lock(&self.backlog)
     }
 }
 
-impl Write for &LogQueue {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let mut backlog = self.backlog();
-        if !backlog.has_thread {
-            drop(backlog);
-            return io::stderr().write(line);
+impl<'a> MakeWriter<'a> for &'static LogQueue {
+    type Writer = LineWriter<'a>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        self.writer(Level::INFO)
+    }
+
+    fn make_writer_for(&'a self, metadata: &Metadata<'_>) -> Self::Writer {
+        self.writer(*metadata.level())
+    }
+}
+
+/// Queues lines of one level. Each write consists of whole lines.
+#[derive(Debug)]
+pub(crate) struct LineWriter<'a> {
+    queue: &'a LogQueue,
+    level: Level,
+}
+
+impl Write for LineWriter<'_> {
+    fn write(&mut self, text: &[u8]) -> io::Result<usize> {
+        match journal::prefix(self.level) {
+            [] => self.queue.push(text.into())?,
+            prefix => {
+                for line in text.split_inclusive(|&byte| byte == b'\n') {
+                    self.queue.push([prefix, line].concat().into())?;
+                }
+            }
         }
-        if backlog.bytes + line.len() > MAX_BYTES {
-            backlog.dropped += 1;
-            DROPPED_LINES.inc();
-            return Ok(line.len());
-        }
-        let was_idle = backlog.bytes == 0;
-        backlog.bytes += line.len();
-        backlog.lines.push_back(line.into());
-        drop(backlog);
-        if was_idle {
-            self.filled.notify_one();
-        }
-        Ok(line.len())
+        Ok(text.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {

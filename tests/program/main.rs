@@ -38,6 +38,8 @@ mod quotas;
 mod recipes;
 mod released;
 mod rules;
+#[cfg(target_os = "linux")]
+mod service;
 mod tls;
 mod tokens;
 mod unread_log;
