@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::policy::Identity;
 
@@ -101,14 +101,14 @@ impl Repeats {
         last.is_some_and(|last| last.count >= Self::MOST && last.is_repeated_by(attempt))
     }
 
-    /// Records the time of a client's last refusal.
-    pub(crate) fn renew(&self, client: PublisherKey, now: Instant) {
+    /// Records the time of a client's last refusal, and when its count ends.
+    pub(crate) fn renew(&self, client: PublisherKey, now: Instant, expires: Instant) {
         if let Some(last) = self.lock().iter_mut().find(|it| it.client == client) {
             // An idle connection did not know the time when it counted the refusal.
             if last.has_expired(now) {
                 last.count = 1;
             }
-            last.expires = Some(now + MAX_PAUSE);
+            last.expires = Some(expires);
         }
     }
 
@@ -133,9 +133,6 @@ impl Repeat {
         self.expires.is_some_and(|end| end <= now)
     }
 }
-
-/// A publisher that pauses for this long between two refusals is not in a loop.
-pub(crate) const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {

@@ -1,9 +1,9 @@
 //! Counts the nacks of one connection, to find a publisher that resends several refused messages alternately.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::guard::Guard;
-use crate::settings::repeats::{Attempt, MAX_PAUSE, PublisherKey};
+use crate::settings::repeats::{Attempt, PublisherKey};
 
 /// The consecutive nacks of one connection.
 #[derive(Clone, Copy, Debug, Default)]
@@ -12,8 +12,8 @@ pub(super) struct Streak {
     count: u32,
     /// Whether the client was removed from `Repeats` since the last nack, so that no lock is needed.
     is_cleared: bool,
-    /// When the count ends; none before the end of the turn of the last nack.
-    expires: Option<Instant>,
+    /// The end of the turn of the last nack; none before that, and once both counts have ended.
+    last_nack: Option<Instant>,
     /// The end of the last turn.
     now: Option<Instant>,
 }
@@ -52,28 +52,54 @@ impl Streak {
 
     #[cold]
     fn clear(&mut self, guard: &Guard) {
-        (self.count, self.expires, self.is_cleared) = (0, None, true);
+        self.count = 0;
+        self.last_nack = None;
+        self.is_cleared = true;
         let client = PublisherKey::of(&guard.identity());
         guard.settings().amqp091.forget(client);
     }
 
-    /// When the count ends.
+    /// When the next of the two counts ends. Without a tick for the longer one, an idle connection would judge its next
+    /// publish by an old time.
     #[inline]
     pub(super) fn next_tick(&mut self, guard: &Guard, now: Instant) -> Option<Instant> {
         self.now = Some(now);
-        if self.count > 0 && self.expires.is_none() {
-            self.expires = Some(now + MAX_PAUSE);
-            let client = PublisherKey::of(&guard.identity());
-            guard.settings().amqp091.renew(client, now);
+        if self.count == 0 {
+            self.last_nack
+                .take_if(|at| *at + max_repeat_pause(guard) <= now);
+            return Some(self.last_nack? + max_repeat_pause(guard));
         }
-        self.expires
+        let last_nack = self.last_nack.get_or_insert_with(|| {
+            let client = PublisherKey::of(&guard.identity());
+            guard
+                .settings()
+                .amqp091
+                .renew(client, now, now + max_repeat_pause(guard));
+            now
+        });
+        Some(*last_nack + MAX_PAUSE)
     }
 
     /// Ends the count after a pause.
     pub(super) fn tick(&mut self, now: Instant) {
         self.now = Some(now);
-        if self.expires.take_if(|end| *end <= now).is_some() {
+        if self.last_nack.is_some_and(|at| at + MAX_PAUSE <= now) {
             self.count = 0;
         }
     }
 }
+
+/// The pause that ends the count for one size and address.
+fn max_repeat_pause(guard: &Guard) -> Duration {
+    // The operator knows that this client sends different messages of equal size.
+    if guard.insists_on_reject() {
+        MAX_PAUSE
+    } else {
+        MAX_REPEAT_PAUSE
+    }
+}
+
+/// A publisher that pauses for this long between the refusals of different messages is not in a loop.
+const MAX_PAUSE: Duration = Duration::from_secs(3);
+/// A publisher that retries one message may back off for minutes, and sends nothing else meanwhile.
+const MAX_REPEAT_PAUSE: Duration = Duration::from_secs(600);

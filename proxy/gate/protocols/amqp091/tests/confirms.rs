@@ -192,6 +192,25 @@ fn refusals_are_not_consecutive_across_a_pause_a_good_message_or_connections() {
     let mut gate = connect();
     for _ in 0..11 {
         (0..10).for_each(|_| is_nacked(&mut gate, 101));
-        gate.tick();
+        while gate.tick() {}
+    }
+}
+
+#[test]
+fn a_slow_publisher_loses_its_channel_only_for_equal_messages_without_an_explicit_reject() {
+    let explicit = Terms::DEFAULT.actions(&[("user:*", OnOversize::Reject)]);
+    for (terms, sizes, expected) in [
+        (Terms::DEFAULT, [101, 101], Some(10)),
+        (Terms::DEFAULT, [101, 102], None),
+        (explicit, [101, 101], None),
+    ] {
+        let mut gate = confirming(terms);
+        let first_without_nack = sizes.into_iter().cycle().take(120).position(|size| {
+            gate.tick();
+            gate.wait(std::time::Duration::from_secs(590));
+            gate.feed(Client, &publish(size));
+            gate.sent_to(Client).is_empty()
+        });
+        assert_eq!(first_without_nack, expected, "{sizes:?}");
     }
 }
