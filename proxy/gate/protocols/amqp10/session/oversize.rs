@@ -160,10 +160,14 @@ impl Session {
         if let Some(rejection) = delivery.rejection(from, &cause) {
             self.send(from, rejection, cx);
         }
-        if delivery.action() == Some(Action::Detach) {
-            self.detach_both(key, &cause, cx);
-        } else {
-            self.restore_credit(key, cx);
+        match delivery.action() {
+            Some(Action::Detach) => self.detach_both(key, &cause, cx),
+            // New credit would draw the next message into the close, and a broker counts that as a failed delivery.
+            // Only a client's transaction needs the credit, to reach the commit for which the close waits.
+            Some(Action::Close) if from == Side::Broker || delivery.txn_id().is_none() => {
+                self.keep_window_open(from, cx)
+            }
+            _ => self.restore_credit(key, cx),
         }
         cx.answered(key);
     }

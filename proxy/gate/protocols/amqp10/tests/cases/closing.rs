@@ -51,6 +51,30 @@ fn the_close_for_a_message_contains_size_limit_and_rule() {
 }
 
 #[test]
+fn only_a_refusal_that_keeps_the_link_restores_its_credit() {
+    for mode in [OnOversize::Reject, OnOversize::Detach, OnOversize::Close] {
+        for (from, refused) in [
+            (Side::Client, message(0, 101)),
+            (Side::Broker, brings(first(0), &data(101))),
+        ] {
+            let mut raw = Raw::start(Terms {
+                receive_limit: LIMIT,
+                ..Terms::with(mode)
+            });
+            raw.sends(from, &refused);
+            let is_credit = |unit| {
+                frame(unit)
+                    .flow()
+                    .is_ok_and(|flow| flow.link_credit.is_some())
+            };
+            let received = raw.received(from);
+            let has_credit = units(&received).into_iter().any(is_credit);
+            assert_eq!(has_credit, mode == OnOversize::Reject, "{mode:?}, {from:?}");
+        }
+    }
+}
+
+#[test]
 fn the_close_for_a_message_follows_the_outcomes_of_earlier_messages() {
     let mut raw = Raw::start(OnOversize::Close);
     raw.passes(Side::Client, &message(0, 100));
