@@ -129,9 +129,8 @@ fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
     ] {
         let conversation = Conversation::start(&[]);
         let (mut client, mut broker) = conversation.greeted(protocol);
-        let messages = [message(protocol, 0, 100_000), message(protocol, 1, 100)].concat();
-        client.send(&messages);
-        broker.expect(&messages, "the messages");
+        let messages = [message(protocol, 0, 800_000), message(protocol, 1, 100)].concat();
+        pass(&mut client, &mut broker, &messages, "the messages");
         for host in ["", "localhost", "tcp://127.0.0.1"] {
             let listen = format!("{host}:{}", conversation.sidecar.listen().port());
             let output = program().args(["suggest", &listen]).output().unwrap();
@@ -139,7 +138,7 @@ fn suggest_takes_addresses_as_listen_does_and_knows_each_protocol() {
             let flags: Vec<_> = file.lines().filter(|it| it.starts_with("--")).collect();
             assert_eq!(
                 flags,
-                ["--max-message-size 128Ki", &format!("--limit {rule}=256Ki")]
+                ["--max-message-size 1Mi", &format!("--limit {rule}=2Mi")]
             );
         }
     }
@@ -245,7 +244,7 @@ fn suggest_sums_up_the_wider_limits_and_names_those_that_rest_on_one_message() {
     let conversation = Conversation::start(&flags);
     for (user, sizes) in [
         ("cam", &[200_000, 200_000][..]),
-        ("backup", &[600_000, 100_000]),
+        ("backup", &[800_000, 100_000]),
         ("log", &[100_000]),
     ] {
         let connect = Connect {
@@ -263,9 +262,9 @@ fn suggest_sums_up_the_wider_limits_and_names_those_that_rest_on_one_message() {
     let output = program().args(["suggest", &listen]).output().unwrap();
     let expected = "\
 # suggest: 3 limits added or raised, the widest first:
-# suggest:   --limit user:backup=1Mi: new, rests on a single message of 586Ki
+# suggest:   --limit user:backup=2Mi: new, rests on a single message of 781.3Ki
+# suggest:   --max-message-size 1Mi: new
 # suggest:   --limit user:cam=512Ki: raised from 1Ki, for messages of up to 195.4Ki
-# suggest:   --max-message-size 128Ki: new
 # suggest: 1 limit lowered.
 ";
     assert_eq!(String::from_utf8(output.stderr).unwrap(), expected);
@@ -347,14 +346,13 @@ fn a_name_that_cannot_raise_a_limit_gets_a_rule_by_address() {
         ..Connect::new(Version::V5, "c")
     };
     let (mut client, mut broker) = conversation.client_with(&connect);
-    let messages = [100, 100_000]
+    let messages = [100, 800_000]
         .map(|size| sized_publish(Version::V5, 0, "t", size))
         .concat();
-    client.send(&messages);
-    broker.expect(&messages, "the messages");
+    pass(&mut client, &mut broker, &messages, "the messages");
     expect_quiet(&mut client, &mut broker);
     let report = top(&conversation.sidecar, "--json");
-    assert!(report.contains("--limit address:t=256Ki"), "{report}");
+    assert!(report.contains("--limit address:t=2Mi"), "{report}");
 }
 
 #[test]
@@ -552,4 +550,16 @@ fn the_live_page_answers_only_get_requests_to_an_address() {
         let (status, ..) = ask(page, method, path, host);
         assert_eq!(status, expected, "{method} {path} {host:?}");
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_foreign_socket_whose_name_is_not_utf_8_hides_no_sizegate() {
+    use std::os::unix::ffi::OsStrExt;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join(std::ffi::OsStr::from_bytes(b"caf\xE9"));
+    let _foreign = std::os::unix::net::UnixListener::bind(path).unwrap();
+    let conversation = Conversation::start(&[]);
+    let found = sizegate::live::socket::find().unwrap();
+    assert!(found.contains(&conversation.sidecar.listen().to_string()));
 }

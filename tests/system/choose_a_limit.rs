@@ -52,17 +52,16 @@ fn follow(protocol: &str, broker: SocketAddr) {
     assert_eq!(
         flags,
         [
-            "--max-message-size 128Ki",
+            "--max-message-size 1Mi",
             "--limit user:backup=8Mi",
-            "--limit user:bridge=256Ki",
-            "--limit user:camera=1Mi"
+            "--limit user:camera=2Mi"
         ]
     );
 
     std::fs::write(&file, suggested).unwrap();
     sidecar.signal("HUP");
     sidecar.nth_line("limits reloaded", 1);
-    assert_eq!(lost("faulty"), json!([["site/room1/climate", 400_000]]));
+    assert_eq!(lost("faulty"), json!([["site/room1/climate", 1_400_000]]));
 }
 
 #[test]
@@ -105,7 +104,7 @@ fn a_browser_shows_the_state_the_histogram_the_suggestion_and_names_as_text() {
         r#"<i title="up to 128 bytes: 1 message""#,
         r#"<i class="over" title="up to 128 KiB: 1 message""#,
         ">16 MiB</span>",
-        "--max-message-size 128Ki",
+        "--max-message-size 1Mi",
         "64.1 KiB",
         r#"data-heading="Msg/s""#,
         "1 in dry run",

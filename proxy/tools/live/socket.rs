@@ -5,7 +5,6 @@
 //!
 //! A caller may send one byte to omit the suggestion, and then ends its side. The answer is the facts as JSON.
 
-use std::fs::read_to_string;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::Shutdown;
 use std::os::linux::net::SocketAddrExt;
@@ -88,7 +87,9 @@ pub(super) fn ask_for(listen: &str, suggestion: Suggestion) -> io::Result<String
 
 /// The first listening address of each sizegate in this network namespace.
 pub fn find() -> io::Result<Vec<String>> {
-    let sockets = read_to_string("/proc/net/unix")?;
+    let sockets = std::fs::read("/proc/net/unix")?;
+    // The sockets of other programs may have any bytes in their names.
+    let sockets = String::from_utf8_lossy(&sockets);
     let found = sockets.lines().filter_map(|line| {
         // Num RefCount Protocol Flags Type St Inode Path
         let mut fields = line.split_whitespace().skip(3);

@@ -21,7 +21,7 @@ pub(super) struct Observation<'a> {
     pub(super) rule: Option<RuleId>,
     /// The rules for other readings of these names. RabbitMQ reads the MQTT user `shop:alice` as `alice` in `shop`.
     pub(super) other_rules: Vec<RuleId>,
-    /// Whether it needs more than the smallest default, and the plan has decided to permit it.
+    /// Whether it needs more than the smallest rule, and the plan has decided to permit it.
     pub(super) is_wanted: bool,
 }
 

@@ -48,7 +48,7 @@ pub(super) fn is_lone(class: &SizeClass, all: &[&SizeClass]) -> bool {
     class.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= MAX_LONE
 }
 
-/// Whether a class needs more than the smallest default.
+/// Whether a class needs more than the smallest rule.
 pub(super) fn is_large(class: &SizeClass) -> bool {
     with_room(class.largest.size) > MIN_SUGGESTED
 }
@@ -78,7 +78,7 @@ fn kind(note: &Note) -> Option<String> {
 
 /// The factor between an outlier and the largest message of the others. Healthy devices of one kind differ by less.
 pub(super) const FAR: u64 = 8;
-/// Below this size, a sender is not far above even the smallest default.
+/// Below this size, a sender is not far above even the smallest rule.
 pub(super) const MIN_OUTLIER: u64 = FAR * MIN_SUGGESTED;
 /// Two devices can be faulty at once. Three that agree show a need.
 const MAX_LONE: usize = 2;

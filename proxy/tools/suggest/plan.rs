@@ -7,11 +7,11 @@
 //!
 //! ```text
 //! in force   user:backup=64Mi
-//! seen       ten users send 200 kB to files/dN/upload, and backup sends 5 MB there
+//! seen       ten users send 900 kB to files/dN/upload, and backup sends 5 MB there
 //!
 //! resized    user:backup=8Mi                          need 5 MB
 //! keeper      user:backup,address:files/+/upload=8Mi   has the size of the rule that it keeps
-//! new        address:files/+/upload=512Ki             need 200 kB
+//! new        address:files/+/upload=2Mi               need 900 kB
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,7 @@ use gate::internal::{KeeperRule, RuleId, RulesInForce};
 use gate::policy::{Direction, Policy, Selector};
 
 use super::observations::{Observation, observe};
+use super::outliers::is_large;
 use super::selectors::{self, SYNTAXES, Selectors};
 use super::trial::Trial;
 use super::wishes::{LimitChange, Wish, wishes};
@@ -38,6 +39,8 @@ pub(super) struct Plan<'a> {
     pub(super) observations: Vec<Observation<'a>>,
     /// Whether any of it was sent by a client.
     has_seen_senders: bool,
+    /// The planned default is at least this.
+    min_default: u64,
     /// The new rules and the keepers, in the order of the file.
     pub(super) added: Vec<AddedRule>,
     /// The need of each limit that changes; 0 if all its messages are small. Other limits stay as they are.
@@ -76,11 +79,15 @@ impl<'a> Plan<'a> {
             in_force: RulesInForce::new(&configured.rules, &configured.groups),
             observations: observe(classes, policy),
             has_seen_senders: !classes.iter().all(SizeClass::is_job_copy),
+            min_default: MIN_DEFAULT,
             added: Vec::new(),
             needs: BTreeMap::new(),
             basis: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
+        if let Some(chosen) = plan.sufficient_small_default() {
+            plan.min_default = chosen;
+        }
         for wish in plan.choose_wishes(classes) {
             plan.grant(&wish);
         }
@@ -88,6 +95,21 @@ impl<'a> Plan<'a> {
         plan.raise_deciding_rules(&trial);
         plan.drop_shadowed_rules(&trial);
         plan
+    }
+
+    /// The operator's default, if it is below [`MIN_DEFAULT`] and permits the small messages, which get no rules.
+    fn sufficient_small_default(&self) -> Option<u64> {
+        let old = self.old_size(Target::Default);
+        let needs_more = |it: &Observation<'_>| {
+            let gets_no_rule = it.rule.is_none() && !is_large(it.class);
+            // A copy that was never sent is no reason to overrule the operator. It gets a proposal.
+            it.size() > old
+                && gets_no_rule
+                && it.is_evidence(self.policy)
+                && !it.class.is_job_copy()
+        };
+        ((1..MIN_DEFAULT).contains(&old) && !self.observations.iter().any(needs_more))
+            .then_some(old)
     }
 
     /// Step 1: chooses the messages to permit. They are sorted by their new rule, which orders the file.
@@ -111,6 +133,13 @@ impl<'a> Plan<'a> {
         let class = self.observation(wish).class;
         let target = match &wish.change {
             LimitChange::Resize(id) => Target::InForce(*id),
+            // The smallest default permits it anyway.
+            LimitChange::NewRule(_) | LimitChange::RaiseDefault
+                if with_room(class.largest.size) <= self.min_default =>
+            {
+                self.observation(wish).is_wanted = true;
+                return;
+            }
             LimitChange::RaiseDefault => Target::Default,
             LimitChange::NewRule(new) => {
                 // Within one vhost, a rule outranks fewer others, so it may be possible to find its keepers there.
@@ -223,16 +252,18 @@ impl<'a> Plan<'a> {
             return old;
         };
         match target {
+            Target::Default if self.min_default < MIN_DEFAULT && need <= old => old,
             // Deliveries alone do not show what the senders need.
-            Target::Default if !self.has_seen_senders => with_room(need).max(old),
-            Target::Default => with_room(need),
+            Target::Default if !self.has_seen_senders => with_room(need).max(MIN_DEFAULT).max(old),
+            Target::Default => with_room(need).max(MIN_DEFAULT),
             // The operator has exempted these messages.
             Target::InForce(_) if old == 0 => 0,
             // A class that has lost names hides which rules its messages had, so none is lowered.
             Target::InForce(_) if self.wanted().any(|it| it.class.is_shared()) => {
                 with_room(need).max(old)
             }
-            Target::InForce(_) => with_room(need),
+            // A rule that was written to permit more must not end up below the default.
+            Target::InForce(_) => with_room(need).max(old.min(self.min_default)),
             // A new rule below the default would refuse messages that nobody has seen yet.
             Target::Added(_) => with_room(need).max(self.size(Target::Default)),
         }
@@ -312,3 +343,7 @@ impl AddedRule {
         start.starts_with(&theirs) || theirs.starts_with(start)
     }
 }
+
+/// The smallest default that a suggestion sets. After an outage, a sender of batches needs many times its usual size,
+/// and such a message harms no broker.
+const MIN_DEFAULT: u64 = 1 << 20;

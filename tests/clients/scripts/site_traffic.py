@@ -1,6 +1,6 @@
 """Five users send to 30 topics: site_traffic.py mqtt|amqp SEND RECEIVE usual|faulty.
 
-A faulty sensor first sends 400 kB. Prints the messages that did not arrive.
+A faulty sensor first sends 1.4 MB. Prints the messages that did not arrive.
 """
 
 import json
@@ -13,9 +13,9 @@ import pika
 
 protocol, send, receive, sensor = sys.argv[1:]
 CONNECTIONS = [
-    ("sensor", [("site/room1/climate", 400_000)] * (sensor == "faulty")),
+    ("sensor", [("site/room1/climate", 1_400_000)] * (sensor == "faulty")),
     ("sensor", [(f"site/room{n}/climate", 40 + 30 * n) for n in range(18)] * 5),
-    *[("camera", [(f"site/cam{n % 3}/image", 300_000 + 9_000 * n)]) for n in range(40)],
+    *[("camera", [(f"site/cam{n % 3}/image", 500_000 + 9_000 * n)]) for n in range(40)],
     ("bridge", [("bridge/devices", 90_000)] + [(f"bridge/lamp{n}", 200) for n in range(4)]),
     ("backup", [("backup/full", 5_000_000)]),
     ("shop", [(f"orders/{state}", 2_500) for state in ("new", "paid", "sent")] + [("orders/new", 1)]),

@@ -38,7 +38,7 @@ fn day(site: u64, day: u64, syntax: AddressSyntax) -> Vec<Message> {
     )];
     for at in 0..[5, 9, 40, 400][pick("devices", 4)] + day {
         all.extend([
-            device(at, topic, 100_000 << pick("sizes", 4)),
+            device(at, topic, 700_000 << pick("sizes", 2)),
             device(at, "site/ID/state", 200),
         ]);
     }
@@ -62,7 +62,7 @@ fn the_file_of_one_day_refuses_only_the_abuser_on_the_next() {
         let (file, _) = run("", syntax, &first);
         assert_eq!(rules(&file).len(), 3, "{site}: {file}");
         assert_eq!(file.matches("\n# --limit ").count(), 1, "{site}: {file}");
-        second.push(message("stranger", "other/x", 200_000));
+        second.push(message("stranger", "other/x", 1_100_000));
         let (next, refused) = run(&file, syntax, &second);
         assert_eq!(refused, second[second.len() - 2..], "{site}: {file}");
         let (same, refused_again) = run(&next, syntax, &second);

@@ -155,10 +155,6 @@ fn a_second_round_changes_only_the_limits_with_permitted_traffic() {
     let messages = messages.map(|(user, address, size)| message(user, address, size));
     let expected = format!("# suggest: sizegate has watched for 3h 12m.\n\n{file}")
         .replace(
-            "--max-message-size=1Mi",
-            "# suggest: Changed from 1Mi.\n--max-message-size 128Ki",
-        )
-        .replace(
             "--limit user:free",
             "# Largest: 900000 bytes.\n--limit user:free",
         )
@@ -188,7 +184,7 @@ fn names_add_no_flag_and_no_wildcard() {
                 "{file}"
             );
             assert_eq!(file.contains("WARNING"), !is_covered, "{file}");
-            let others = ["s", "s/1", "/s"].map(|it| message("sensor", it, 400_000));
+            let others = ["s", "s/1", "/s"].map(|it| message("sensor", it, 1_100_000));
             for syntax in [Topic, Name] {
                 assert_eq!(run(&file, syntax, &others).1, others, "{file}");
             }
@@ -200,40 +196,40 @@ fn names_add_no_flag_and_no_wildcard() {
 fn one_device_with_huge_messages_raises_no_fleet() {
     let (file, _) = run("", Topic, &[message("cam3", "s/cam3/image", 50_000_000)]);
     assert_eq!(rules(&file), ["user:cam3=128Mi"]);
-    let narrow = ["user:u=512Ki", "'user:u,address:s/+/dump=128Mi'"];
+    let narrow = ["user:u=2Mi", "'user:u,address:s/+/dump=128Mi'"];
     for (user, to, expected) in [
         ("u", "s/c1/dump", &narrow[..]),
-        ("", "1 2 3", &["address:images=512Ki"]),
+        ("", "1 2 3", &["address:images=2Mi"]),
     ] {
         let from = |device, to: &str, size| message(format!("{user}@c{device}"), to, size);
-        let fleet = (0..5).map(|device| from(device, "images", 300_000));
+        let fleet = (0..5).map(|device| from(device, "images", 900_000));
         let huge = to.split(' ').map(|it| from(1, it, 50_000_000));
         let (file, _) = run("", Topic, &Vec::from_iter(huge.chain(fleet)));
         assert_eq!(rules(&file), expected, "{file}");
         // Also after the operator has accepted the rules in comments.
-        let (file, next) = (file.replace("# --", "--"), [from(2, "images", 600_000)]);
+        let (file, next) = (file.replace("# --", "--"), [from(2, "images", 2_400_000)]);
         assert_eq!(run(&file, Topic, &next).1, next, "{file}");
     }
 }
 
 #[test]
 fn no_rule_names_a_client_id_in_an_address() {
-    let (file, _) = run("", Topic, &[message("@qWxzT", "reply/qWxzT", 300_000)]);
-    assert_eq!(rules(&file), ["'address:reply/+=512Ki'"]);
+    let (file, _) = run("", Topic, &[message("@qWxzT", "reply/qWxzT", 900_000)]);
+    assert_eq!(rules(&file), ["'address:reply/+=2Mi'"]);
 }
 
 #[test]
 fn a_first_level_that_varies_becomes_a_wildcard_beside_a_date() {
     let image = |room, size| message(room, format!("{room}/2026-01-01/image"), size);
-    let usual = ["yard", "hall"].map(|room| image(room, 400_000));
-    let kitchen = [410_000, 50_000_000].map(|size| image("kitchen", size));
+    let usual = ["yard", "hall"].map(|room| image(room, 800_000));
+    let kitchen = [810_000, 50_000_000].map(|size| image("kitchen", size));
     let (file, _) = run("", Topic, &[usual, kitchen].concat());
-    assert_eq!(rules(&file), ["'address:+/+/image=1Mi'"]);
+    assert_eq!(rules(&file), ["'address:+/+/image=2Mi'"]);
 }
 
 #[test]
 fn keys_without_a_common_name_do_not_widen_to_their_exchange() {
-    let day = ["backup", "images", "logs"].map(|it| message("", format!("plant/{it}.17"), 400_000));
+    let day = ["backup", "images", "logs"].map(|it| message("", format!("plant/{it}.17"), 800_000));
     let (file, _) = run("", Name, &day);
     assert_eq!(rules(&file).len(), 3, "{file}");
 }
@@ -241,7 +237,7 @@ fn keys_without_a_common_name_do_not_widen_to_their_exchange() {
 #[test]
 fn a_rule_for_a_fleet_comes_with_a_guard_for_each_rule_that_it_would_outrank() {
     let file = "--limit user:backup=64Mi\n--limit user:trusted=0\n--limit address:other/#=1Ki";
-    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 200_000);
+    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 800_000);
     let mut day = Vec::from_iter((0..10).map(upload));
     day.push(message("backup", "files/d1/upload", 5_000_000));
     let (file, _) = run(file, Topic, &day);
@@ -251,7 +247,7 @@ fn a_rule_for_a_fleet_comes_with_a_guard_for_each_rule_that_it_would_outrank() {
         "address:other/#=1Ki",
         "'user:backup,address:files/+/upload=8Mi'",
         "'user:trusted,address:files/+/upload=0'",
-        "'address:files/+/upload=512Ki'",
+        "'address:files/+/upload=2Mi'",
     ];
     assert_eq!(rules(&file), expected);
     assert_eq!(rules(&run(&file, Topic, &day).0), expected);
@@ -260,14 +256,14 @@ fn a_rule_for_a_fleet_comes_with_a_guard_for_each_rule_that_it_would_outrank() {
     let (file, _) = run(&crowded, Topic, &day[..10]);
     assert_eq!(rules(&file).len(), 100);
     assert!(
-        file.contains("\n--max-message-size 512Ki\n") && file.contains("files/+/upload, which"),
+        file.contains("\n--max-message-size 2Mi\n") && file.contains("files/+/upload, which"),
         "{file}"
     );
 }
 
 #[test]
 fn a_user_whose_name_has_a_vhost_is_guarded_in_both_readings() {
-    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 200_000);
+    let upload = |at| message(format!("d{at}"), format!("files/d{at}/upload"), 800_000);
     let mut day = Vec::from_iter((0..10).map(upload));
     day.push(message("shop:backup", "files/d1/upload", 5_000_000));
     let (file, _) = run("--limit user:shop:backup=64Mi", Topic, &day);
@@ -275,14 +271,14 @@ fn a_user_whose_name_has_a_vhost_is_guarded_in_both_readings() {
         "user:shop:backup=8Mi",
         "'user:shop:backup,address:files/+/upload=8Mi'",
         "'vhost:shop,user:backup,address:files/+/upload=8Mi'",
-        "'address:files/+/upload=512Ki'",
+        "'address:files/+/upload=2Mi'",
     ];
     assert_eq!(rules(&file), expected);
 }
 
 #[test]
 fn no_guard_takes_a_server_name_out_of_the_default_vhost() {
-    let upload = |at| message(format!("t:d{at}"), format!("files/d{at}/upload"), 200_000);
+    let upload = |at| message(format!("t:d{at}"), format!("files/d{at}/upload"), 800_000);
     let day = Vec::from_iter((0..10).map(upload));
     for in_force in [
         "--limit user:*:backup=64Mi",
@@ -292,7 +288,7 @@ fn no_guard_takes_a_server_name_out_of_the_default_vhost() {
         assert!(!file.contains(",user:backup"), "{file}");
         let site = Site::new(&file, Topic);
         assert!(
-            site.limit("t:d1", "files/d1/upload").allows(200_000),
+            site.limit("t:d1", "files/d1/upload").allows(800_000),
             "{file}"
         );
     }
@@ -342,9 +338,9 @@ fn patterns_keep_words_that_never_vary_and_use_the_wildcards_of_mqtt() {
         let day = topics
             .split(' ')
             .zip(0..)
-            .map(|(it, at)| message(format!("@k{at}"), it, 200_000));
+            .map(|(it, at)| message(format!("@k{at}"), it, 800_000));
         let (file, _) = run("", Topic, &Vec::from_iter(day));
-        assert_eq!(rules(&file), [format!("'address:{expected}=512Ki'")]);
+        assert_eq!(rules(&file), [format!("'address:{expected}=2Mi'")]);
     }
 }
 
@@ -400,7 +396,12 @@ fn an_amqp_consumer_gets_room_for_three_times_its_largest_job() {
             let next = Site::new(&file, syntax);
             let limits = ["producer", "worker", "reader"]
                 .map(|user| next.limit(user, "/errors").size.0 >> 10);
-            assert_eq!(limits, [512, 2_048, 128], "{file}");
+            let default = if in_force.ends_with("512Ki") {
+                512
+            } else {
+                1_024
+            };
+            assert_eq!(limits, [default, 2_048, default], "{file}");
             assert_eq!(
                 file.matches("has received 280000 bytes").count(),
                 1,
@@ -412,7 +413,7 @@ fn an_amqp_consumer_gets_room_for_three_times_its_largest_job() {
             assert_eq!(again.matches("failed job").count(), 1, "{again}");
         }
     }
-    assert_eq!(rules(&run("", Topic, &day).0), ["user:producer=512Ki"]);
+    assert_eq!(rules(&run("", Topic, &day).0), [""; 0]);
 }
 
 #[test]
@@ -460,5 +461,29 @@ fn the_summary_tells_one_received_job_from_several() {
     ] {
         let summary = Site::new("", Name).suggest(&day).0.summary.concat();
         assert!(summary.contains(evidence), "{summary}");
+    }
+}
+
+#[test]
+fn only_the_operator_chooses_a_default_below_1_mi() {
+    for (in_force, size, expected_kib) in [
+        ("", 10_000, 1_024),
+        ("", 600_000, 1_024),
+        ("--max-message-size 64Mi", 10_000, 1_024),
+        ("--max-message-size 512Ki", 10_000, 512),
+        ("--max-message-size 16Ki", 10_000, 16),
+        ("--max-message-size 1Ki", 10_000, 1),
+        ("--max-message-size 1Ki\n--dry-run", 10_000, 1_024),
+        ("--limit user:telegraf=64Mi", 100_000, 1_024),
+    ] {
+        let (file, _) = run(in_force, Topic, &[message("telegraf", "metrics", size)]);
+        for user in ["telegraf", "other"] {
+            assert_eq!(
+                Site::new(&file, Topic).limit(user, "metrics").size.0 >> 10,
+                expected_kib,
+                "{file}"
+            );
+        }
+        assert_eq!(rules(&file).len(), rules(in_force).len(), "{file}");
     }
 }
