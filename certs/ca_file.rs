@@ -4,10 +4,12 @@
 //! This module adds what OpenSSL requires of the entry, and of the entries above it.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::SystemTime;
 
 use rustls::DistinguishedName;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
+use crate::lifetime::{CertificateRole, Lifetime};
 use crate::provider::{Fingerprint, may_have_signed};
 use crate::purpose::{CaFault, Purpose};
 use crate::revocation::RevocationLists;
@@ -201,6 +203,55 @@ impl CaFile {
             ))
         });
         sentences.collect()
+    }
+
+    /// Narrows the lifetime of this whole file to that of the chain that matters at `now`: the valid one that expires
+    /// first. A bundle keeps expired entries that no peer uses, so those count only if no chain is valid. The lifetimes
+    /// of other files stay as they are.
+    pub(crate) fn narrow(&self, lifetime: &mut Lifetime, now: SystemTime) {
+        if !matches!(
+            lifetime.role,
+            CertificateRole::ClientCa | CertificateRole::UpstreamCa
+        ) {
+            return;
+        }
+        // A root is of no use without the intermediate CA below it, so a chain begins at its lowest entry.
+        let cas = self
+            .entries
+            .iter()
+            .filter(|entry| entry.parsed().is_ca() == Some(true));
+        let issuers: HashSet<_> = cas
+            .flat_map(|ca| &ca.parents)
+            .map(|parent| parent.index)
+            .collect();
+        let lowest = self
+            .entries
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| !issuers.contains(index));
+        let mut chains = Vec::from_iter(lowest.filter_map(|(_, entry)| self.chain_dates(entry)));
+        chains.sort_by_key(|&(_, not_after)| not_after);
+        let valid = chains
+            .iter()
+            .find(|&&(not_before, not_after)| (not_before..=not_after).contains(&now));
+        let expired = chains.iter().rfind(|&&(_, not_after)| not_after < now);
+        if let Some(&dates) = valid.or(expired) {
+            (lifetime.not_before, lifetime.not_after) = dates;
+        }
+    }
+
+    /// The time in which an entry and those above it are all valid. Of a renewed CA, the latest entry counts.
+    fn chain_dates(&self, lowest: &Entry) -> Option<(SystemTime, SystemTime)> {
+        let dates = |entry: &Entry| entry.parsed().validity().ok();
+        let chain = std::iter::successors(Some(lowest), |entry| {
+            let parents = entry
+                .parents
+                .iter()
+                .filter_map(|parent| self.entries.get(parent.index));
+            parents.max_by_key(|parent| dates(parent).map(|(_, not_after)| not_after))
+        });
+        let all = chain.take(MAX_DEPTH + 1).filter_map(dates);
+        all.reduce(|(from, to), (not_before, not_after)| (from.max(not_before), to.min(not_after)))
     }
 
     /// The names by which a client chooses its certificate; none for a file with devices, whose names any

@@ -101,6 +101,15 @@ impl BrokerTls {
         self.0.current_config().config.caveat
     }
 
+    pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
+        let current = self.0.current_config();
+        let mut lifetimes = current.lifetimes.clone();
+        lifetimes
+            .iter_mut()
+            .for_each(|it| current.config.cas.narrow(it, now));
+        lifetimes
+    }
+
     /// A sentence for each CA that is not trusted to sign.
     pub(crate) fn distrusted(&self) -> Vec<String> {
         self.0

@@ -46,6 +46,8 @@ pub use {caveat::Caveat, explain::explain, server::ListenerTlsOptions, subject::
 /// For the program only; these items may change.
 #[doc(hidden)]
 pub mod internal {
+    use std::time::SystemTime;
+
     pub use crate::server::{ENCRYPTION, Tickets};
     pub use crate::verifier::ClientAuth;
     use crate::{
@@ -68,6 +70,16 @@ pub mod internal {
 
     pub fn distrusted_broker_cas(tls: &BrokerTls) -> Vec<String> {
         tls.distrusted()
+    }
+
+    /// The dates of a listener's files. A CA file has those of the valid CA that expires next.
+    pub fn listener_lifetimes(tls: &ListenerTls, now: SystemTime) -> Vec<Lifetime> {
+        tls.lifetimes_at(now)
+    }
+
+    /// The dates of the files for the broker. A CA file has those of the valid CA that expires next.
+    pub fn broker_lifetimes(tls: &BrokerTls, now: SystemTime) -> Vec<Lifetime> {
+        tls.lifetimes_at(now)
     }
 
     /// The dates of each revocation list in force.

@@ -129,6 +129,15 @@ impl ListenerTls {
             .collect()
     }
 
+    pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
+        let current = self.0.current_config();
+        let mut lifetimes = current.lifetimes.clone();
+        if let Some(cas) = &current.config.cas {
+            lifetimes.iter_mut().for_each(|it| cas.narrow(it, now));
+        }
+        lifetimes
+    }
+
     pub(crate) fn revocation_lists(&self) -> Vec<Lifetime> {
         self.0.current_config().config.lists.clone()
     }

@@ -3,60 +3,94 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use certs::internal::revocation_lists;
+use certs::internal::{broker_lifetimes, listener_lifetimes, revocation_lists};
 use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::telemetry::Metrics;
 
-/// The roles and dates of what has not expired yet, the first to expire last.
-pub(super) struct Expiries(Vec<(&'static str, Lifetime)>);
+/// The files in use, and their dates.
+pub(super) struct Expiries<'a> {
+    clients: &'a [Arc<ListenerTls>],
+    upstream: Option<&'a BrokerTls>,
+    metrics: &'a Metrics,
+    /// What has not expired yet, the first to expire last.
+    ahead: Vec<Dated>,
+}
 
-impl Expiries {
+/// A role, and the dates of its file.
+type Dated = (&'static str, Lifetime);
+
+impl<'a> Expiries<'a> {
     /// Logs the dates of the files in use, and updates the metric.
     pub(super) fn report(
-        clients: &[Arc<ListenerTls>],
-        upstream: Option<&BrokerTls>,
-        metrics: &Metrics,
+        clients: &'a [Arc<ListenerTls>],
+        upstream: Option<&'a BrokerTls>,
+        metrics: &'a Metrics,
     ) -> Self {
-        let lists = clients.iter().flat_map(|it| revocation_lists(it));
-        let clients = clients.iter().flat_map(|it| it.lifetimes());
-        let certificates = clients.chain(upstream.into_iter().flat_map(BrokerTls::lifetimes));
-        let certificates = certificates.map(|it| (it.role.as_str(), it));
-        let (mut all, now) = (Vec::new(), SystemTime::now());
-        for dated in certificates.chain(lists.map(|it| (LIST, it))) {
-            // Two listeners may use the same file.
-            if !all.contains(&dated) {
-                log(&dated, now);
-                all.push(dated);
-            }
+        let mut expiries = Self {
+            clients,
+            upstream,
+            metrics,
+            ahead: Vec::new(),
+        };
+        let now = SystemTime::now();
+        for dated in expiries.update(now) {
+            log(&dated, now);
         }
-        // Several files may have one role. The metric ends up with the first to expire.
-        all.sort_by_key(|(_, it)| std::cmp::Reverse(it.not_after));
-        for (role, lifetime) in &all {
-            metrics.certificate_expiry(role, lifetime.not_after);
-        }
-        all.retain(|(_, it)| it.not_after >= now);
-        Self(all)
+        expiries
     }
 
     /// Logs each expiry when it happens. Never returns, and may be cancelled.
     pub(super) async fn watch<T>(&mut self) -> T {
-        while let Some(next @ (_, lifetime)) = self.0.last() {
+        while let Some((_, next)) = self.ahead.last() {
             let now = SystemTime::now();
-            if let Ok(left) = lifetime.not_after.duration_since(now) {
+            if let Ok(left) = next.not_after.duration_since(now) {
                 sleep(left.min(MAX_SLEEP)).await;
-            } else {
-                log(next, now);
-                self.0.pop();
+                continue;
             }
+            for expired in self.ahead.iter().filter(|(_, it)| it.not_after < now) {
+                log(expired, now);
+            }
+            // In a bundle, another CA is now the next to expire.
+            self.update(now);
         }
         std::future::pending().await
     }
+
+    /// Sets the metric, and returns the dates of all files.
+    fn update(&mut self, now: SystemTime) -> Vec<Dated> {
+        let lists = self.clients.iter().flat_map(|tls| revocation_lists(tls));
+        let clients = self
+            .clients
+            .iter()
+            .flat_map(|tls| listener_lifetimes(tls, now));
+        let upstream = self
+            .upstream
+            .iter()
+            .flat_map(|tls| broker_lifetimes(tls, now));
+        let certificates = clients.chain(upstream).map(|it| (it.role.as_str(), it));
+        let mut all = Vec::new();
+        for dated in certificates.chain(lists.map(|it| (LIST, it))) {
+            // Two listeners may use the same file.
+            if !all.contains(&dated) {
+                all.push(dated);
+            }
+        }
+        self.ahead.clone_from(&all);
+        // Several files may have one role. The metric ends up with the first to expire.
+        self.ahead
+            .sort_by_key(|(_, it)| std::cmp::Reverse(it.not_after));
+        for (role, lifetime) in &self.ahead {
+            self.metrics.certificate_expiry(role, lifetime.not_after);
+        }
+        self.ahead.retain(|(_, it)| it.not_after >= now);
+        all
+    }
 }
 
-fn log((role, lifetime): &(&str, Lifetime), now: SystemTime) {
+fn log((role, lifetime): &Dated, now: SystemTime) {
     use CertificateValidity::{Expired, NotYetValid, Valid};
     let file = lifetime.file.display();
     let [not_before, not_after] =

@@ -210,3 +210,52 @@ fn a_revocation_list_that_expires_in_use_is_logged_and_a_replaced_one_is_not() {
     let line = sidecar.nth_line("revocation list expired", 1);
     assert!(field(&line, "not_after").starts_with('2'), "{line}");
 }
+
+#[test]
+fn an_expired_ca_counts_only_if_its_file_has_no_other_chain() {
+    use rcgen::{
+        BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd,
+    };
+    let params = |end: u64| {
+        let mut params = CertificateParams::default();
+        params
+            .distinguished_name
+            .push(DnType::CommonName, end.to_string());
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(end);
+        params
+    };
+    let key = || KeyPair::generate().unwrap();
+    let root = |end| CertifiedIssuer::self_signed(params(end), key()).unwrap();
+    let chain = |root_end, end| {
+        let root = root(root_end);
+        root.pem() + &params(end).signed_by(&key(), &root).unwrap().pem()
+    };
+    let [past, late, later] = [1_000_000_000, 4_000_000_000, 5_000_000_000];
+    let while_running = UNIX_EPOCH.elapsed().unwrap().as_secs() + 2;
+    for (bundle, expected) in [
+        (root(while_running).pem() + &root(late).pem(), late),
+        (
+            root(later).pem() + &root(past).pem() + &root(late).pem(),
+            late,
+        ),
+        (root(past).pem(), past),
+        (chain(late, past), past),
+        (chain(past, late), past),
+    ] {
+        let certificates = Certificates::new();
+        fs::write(certificates.file("bundle"), bundle).unwrap();
+        let cas = [
+            "--tls-client-ca",
+            "@bundle",
+            "--upstream-tls",
+            "--upstream-tls-ca",
+            "@bundle",
+        ];
+        let sidecar = start(&certificates, &[&SERVER[..], &cas].concat()).sidecar;
+        for role in ["client-ca", "upstream-ca"] {
+            let name = "sizegate_certificate_expiry_timestamp_seconds";
+            sidecar.metric_becomes(name, &[("role", role)], expected as f64);
+        }
+    }
+}
