@@ -25,7 +25,7 @@ pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
 pub(crate) use heap::return_freed_memory;
 pub(crate) use permits::{Permit, Permits, Precedence, WindowFit};
 pub(crate) use pressure::{Pressure, Rest, TurnMemory};
-pub(crate) use room::{ClientCost, FirstBuffers, Reservation, Room};
+pub(crate) use room::{ChargedBuffers, ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;
 pub(crate) use sizes::BufferSizes;
 pub(crate) use stalls::Stall;

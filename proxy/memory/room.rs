@@ -27,8 +27,12 @@ impl ClientCost {
     }
 
     /// The clients that can all send at once under a limit. This is the sizing rule of docs/guide/size-memory.md.
-    pub(crate) fn simultaneous_senders(self, limit: usize) -> usize {
-        let each = SENDING_CLIENT
+    pub(crate) fn simultaneous_senders(self, limit: usize, buffers: ChargedBuffers) -> usize {
+        let plain = match buffers {
+            ChargedBuffers::Chosen => SENDING_CLIENT,
+            ChargedBuffers::SystemDefault => SENDING_CLIENT_ON_OLD_LINUX,
+        };
+        let each = plain
             + SENDING_TLS * usize::from(self.has_client_tls)
             + IDLE_TLS * usize::from(self.has_broker_tls);
         limit.saturating_sub(PROGRAM) / each
@@ -39,6 +43,15 @@ impl ClientCost {
         let streams = usize::from(self.has_client_tls) + usize::from(self.has_broker_tls);
         IDLE_CLIENT + streams * IDLE_TLS + PAGE
     }
+}
+
+/// The first receive buffers that count against a memory limit.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ChargedBuffers {
+    /// At most those of [`FirstBuffers`].
+    Chosen,
+    /// 128 KiB, because Linux before 5.14 lets sizegate choose no other size.
+    SystemDefault,
 }
 
 /// The memory that is left for further clients.
@@ -139,7 +152,9 @@ const TLS_HANDSHAKE: usize = 20 << 10;
 /// The part of the limit for a client that has filled its first buffer. It uses about 85 KiB, and the rest keeps a
 /// whole fleet below the level at which connections rest.
 const SENDING_CLIENT: usize = 100 << 10;
-/// What TLS adds to that, mostly for an incomplete record.
+/// The part for such a client with [`ChargedBuffers::SystemDefault`].
+const SENDING_CLIENT_ON_OLD_LINUX: usize = 170 << 10;
+/// What TLS adds to either, mostly for an incomplete record.
 const SENDING_TLS: usize = 50 << 10;
 /// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
 /// connection ends the last one while that still sends.
@@ -159,6 +174,13 @@ const PROGRAM: usize = 4 << 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn fewer_clients_can_send_at_once_on_an_old_linux() {
+        let senders = |buffers| ClientCost::default().simultaneous_senders(64 << 20, buffers);
+        assert_eq!(senders(ChargedBuffers::Chosen), 614);
+        assert_eq!(senders(ChargedBuffers::SystemDefault), 361);
+    }
 
     #[test]
     fn each_client_keeps_a_free_page() {
@@ -181,7 +203,7 @@ mod tests {
     fn the_full_buffers_of_all_simultaneous_senders_leave_room_below_the_limit() {
         let (plain, linux_default) = (ClientCost::default(), 128 << 10);
         for limit in [16 << 20, 64 << 20, 1 << 30] {
-            let senders = 0..plain.simultaneous_senders(limit);
+            let senders = 0..plain.simultaneous_senders(limit, ChargedBuffers::Chosen);
             let buffers = senders.map(|it| FirstBuffers::new(Some(limit), it).from_client);
             let each = buffers.map(|it| it.min(linux_default) + plain.idle());
             let used = PROGRAM + each.sum::<usize>();

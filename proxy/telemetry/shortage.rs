@@ -8,7 +8,10 @@ use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
 use super::Metrics;
-use crate::memory::{CgroupLimit, ClientCost, Container, Gauge, Memory, Pressure, Room};
+use crate::memory::{
+    CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Memory, Pressure, Room,
+};
+use crate::transport::can_choose_first_buffer;
 
 /// The memory limit as the operator knows it.
 #[derive(Debug)]
@@ -33,7 +36,12 @@ impl MemoryLimit {
     pub(crate) fn forecast(&self) -> Option<String> {
         let limit = self.container.read_limit()?;
         let idle = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
-        let sending = self.cost.simultaneous_senders(limit.bytes) / 10 * 10;
+        let buffers = if self.container.counts_kernel_memory() && !can_choose_first_buffer() {
+            ChargedBuffers::SystemDefault
+        } else {
+            ChargedBuffers::Chosen
+        };
+        let sending = self.cost.simultaneous_senders(limit.bytes, buffers) / 10 * 10;
         Some(format!(
             "memory: about {idle} idle clients fit into the limit of {}; about {sending} clients can send at once",
             name(limit)

@@ -27,6 +27,7 @@ use tokio::net::TcpStream;
 pub use deprecated::*;
 pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
+pub(crate) use system::can_choose_first_buffer;
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub use tcp::{segment_len, tune};
 pub(crate) use tls::ClientTls;

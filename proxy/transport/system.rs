@@ -1,6 +1,6 @@
 //! The socket calls that only Linux has, and what other systems do instead.
 
-pub(super) use calls::*;
+pub(crate) use calls::*;
 
 #[cfg(all(target_os = "linux", not(portable)))]
 mod calls {
@@ -42,6 +42,11 @@ mod calls {
         if *CAN_UNLOCK && socket.set_recv_buffer_size(size / 2).is_ok() {
             let _ = setsockopt(&**socket, BufferLock, &0);
         }
+    }
+
+    /// Whether [`begin_with_receive_size`] has an effect.
+    pub(crate) fn can_choose_first_buffer() -> bool {
+        *CAN_UNLOCK
     }
 
     /// Call this right after that handshake. Linux 6.1 enlarges a small buffer tenfold with the first bytes.
@@ -237,6 +242,10 @@ mod calls {
     }
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
+
+    pub(crate) fn can_choose_first_buffer() -> bool {
+        false
+    }
 
     pub(crate) fn keep_receive_size(_: &TcpStream) {}
 

@@ -4,8 +4,10 @@
 //! slice must not lock clients out. Neither must a program in the same group, such as the broker, so its heap is told
 //! apart: no measure against clients would free it.
 
+use std::ffi::OsStr;
 use std::fmt::Debug;
-use std::fs::{File, read_to_string};
+use std::fs::File;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::{Path, PathBuf};
@@ -87,10 +89,12 @@ impl Container {
     }
 
     fn below(root: &Path) -> Option<Self> {
-        let lines = read_to_string(root.join("proc/self/cgroup")).ok()?;
-        lines.lines().find_map(|line| {
-            // A line reads `ID:CONTROLLERS:PATH` (cgroups(7)).
-            let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
+        let lines = std::fs::read(root.join("proc/self/cgroup")).ok()?;
+        lines.split(|&byte| byte == b'\n').find_map(|line| {
+            // A line reads `ID:CONTROLLERS:PATH` (cgroups(7)). The path need not be UTF-8.
+            let mut fields = line.splitn(3, |&byte| byte == b':').skip(1);
+            let controllers = std::str::from_utf8(fields.next()?).ok()?;
+            let group = OsStr::from_bytes(fields.next()?.strip_prefix(b"/")?);
             let is_named =
                 |version: &&Version| controllers.split(',').any(|it| it == version.controllers);
             Self::of_group(root, Path::new(group), VERSIONS.iter().find(is_named)?)

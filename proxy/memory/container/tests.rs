@@ -157,3 +157,14 @@ fn a_soft_limit_is_kept_apart() {
     let limits = [container.read_limit(), container.read_soft_limit()];
     assert_eq!(limits.map(|it| it.unwrap().bytes), [900, 500]);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_name_of_a_group_need_not_be_utf_8() {
+    let root = tree("", &[("a/memory.max", "9000"), ("a/memory.current", "1")]);
+    let mount = root.path().join("sys/fs/cgroup");
+    std::fs::rename(mount.join("a"), mount.join(OsStr::from_bytes(b"caf\xE9"))).unwrap();
+    std::fs::write(root.path().join("proc/self/cgroup"), b"0::/caf\xE9\n").unwrap();
+    let container = Container::below(root.path()).unwrap();
+    assert_eq!(container.read_limit().unwrap().bytes, 9_000);
+}
