@@ -22,7 +22,7 @@ use crate::lifecycle::{
 };
 use crate::listen::{self, ListenerSettings, PortSharing, Redirect};
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
-use crate::relay::{ClientCounts, ClientReception, RelayContext};
+use crate::relay::{ClientCounts, ClientReception, RelayContext, TimeShare};
 use crate::telemetry::{self, MemoryLimit, Metrics};
 use crate::tools::live;
 use crate::tools::live::report::LiveFacts;
@@ -205,6 +205,7 @@ impl Sidecar {
             .collect();
         let brokers =
             BrokerProbes::new(routes, Arc::clone(&shared.metrics), shared.connect_timeout);
+        spawn(shared, Arc::clone(&brokers).keep_current());
         if let Some(socket) = self.admin_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
             let admin = AdminPort {
@@ -264,7 +265,9 @@ async fn serve(
     keepalive: Option<Duration>,
 ) -> Result<(), RunError> {
     let lifecycle = &shared.lifecycle;
+    let time_share = Arc::new(TimeShare::default());
     for (socket, route, http_proxies) in sockets {
+        let has_tls = route.incoming.tls.is_some() || route.tls.is_some();
         let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
         let stop = lifecycle.draining.clone();
         let reception = ClientReception {
@@ -273,9 +276,16 @@ async fn serve(
             http_proxies,
             keepalive,
             run_queue: RunQueue::default(),
+            time_share: has_tls.then(|| Arc::clone(&time_share)),
         };
-        spawn(shared, listen::accept_for(listener, stop, reception));
+        let accepting = listen::accept_for(listener, stop, reception);
+        if has_tls {
+            spawn(shared, Arc::clone(&time_share).run_last(accepting));
+        } else {
+            spawn(shared, accepting);
+        }
     }
+    spawn(shared, time_share.run());
     spawn(shared, return_freed_memory());
     lifecycle.draining.cancelled().await;
     lifecycle.connections.wait().await;

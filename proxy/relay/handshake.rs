@@ -14,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
+use super::time_share::Ticket;
 use super::unidentified::UnidentifiedSlot;
 
 /// The time limit and the slot of a client that the broker has not accepted.
@@ -21,7 +22,7 @@ use super::unidentified::UnidentifiedSlot;
 pub(super) struct Handshake {
     /// Fires at the deadline.
     time: Pin<Box<Sleep>>,
-    /// When the timer was paused because the client waits for its broker; none while the timer runs.
+    /// When the timer was paused because the client waits for its broker or for a turn; none while the timer runs.
     paused_since: Option<Instant>,
     /// The slot among the clients that have not identified themselves.
     slot: Option<UnidentifiedSlot>,
@@ -64,7 +65,7 @@ impl Handshake {
         self.time.as_mut().reset(deadline);
     }
 
-    /// Pauses the timer while the client waits for its broker.
+    /// Pauses the timer while the client waits for its broker or for a turn.
     pub(super) fn pause(&mut self) {
         if self.paused_since.is_none() {
             self.paused_since = Some(Instant::now());
@@ -84,6 +85,32 @@ impl Handshake {
     /// The ceiling for which the slot was evicted.
     pub(super) fn exceeded(&self) -> Option<Ceiling> {
         self.exceeded
+    }
+
+    /// Polls a step of the handshake within its time. With a ticket, the step first waits for a turn. That wait is
+    /// sizegate's, so it neither counts against the time nor makes the client look silent.
+    pub(super) fn poll_within<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        step: Pin<&mut impl Future<Output = T>>,
+        ticket: Option<&mut Ticket>,
+    ) -> Poll<Result<T, Ending>> {
+        let (result, awaits_turn) = match ticket {
+            Some(ticket) => (ticket.poll(cx, |cx| step.poll(cx)), ticket.is_waiting()),
+            None => (step.poll(cx), false),
+        };
+        if !awaits_turn {
+            self.resume();
+        }
+        if result.is_ready() {
+            return result.map(Ok);
+        }
+        // This comes before the pause, which would forget an eviction.
+        let ending = self.poll(cx);
+        if awaits_turn {
+            self.pause();
+        }
+        ending.map(Err)
     }
 
     /// Ready when the time is over or the slot has been evicted.

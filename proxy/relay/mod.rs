@@ -9,6 +9,7 @@ mod buffers;
 mod closing;
 mod deprecated;
 mod detect;
+mod dial;
 mod directions;
 mod forwarder;
 mod handshake;
@@ -19,6 +20,7 @@ mod record;
 mod start;
 mod start_eviction;
 mod task;
+mod time_share;
 mod timers;
 mod unidentified;
 mod watch;
@@ -28,7 +30,6 @@ mod tests;
 
 use std::fmt::Display;
 use std::future::poll_fn;
-use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::pin::Pin;
@@ -42,21 +43,24 @@ use gate::{Ending, Reason, Side};
 use ipnet::IpNet;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::Instant;
 use tracing::warn;
 
+use self::dial::{BrokerConnection, DialFuture, broker_lost, record_attempt};
 use self::handshake::{Handshake, LARGE_BUFFERS};
 use self::pump::{Pump, PumpEvent};
 pub(crate) use self::reception::ClientReception;
 use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
 use self::task::run_relay;
+use self::time_share::Ticket;
+pub(crate) use self::time_share::TimeShare;
 use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 use crate::lifecycle::Lifecycle;
 use crate::memory::{FirstBuffers, Memory, Reservation, Room};
 use crate::telemetry::Metrics;
-use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, Socket, SocketStream};
-use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
+use crate::transport::Socket;
+use crate::upstream::{ConnectError, Route};
 pub use deprecated::*;
 
 /// State and settings that all connections share.
@@ -106,12 +110,20 @@ impl RelayContext {
     async fn within_handshake<T>(
         &self,
         handshake: &mut Handshake,
-        said: Pin<&mut impl Future<Output = T>>,
+        mut future: Pin<&mut impl Future<Output = T>>,
+    ) -> Result<T, Ending> {
+        let limited = poll_fn(|cx| handshake.poll_within(cx, future.as_mut(), None));
+        self.unless_draining(limited).await
+    }
+
+    /// Awaits a step of a connection's start until the program shuts down.
+    async fn unless_draining<T>(
+        &self,
+        step: impl Future<Output = Result<T, Ending>>,
     ) -> Result<T, Ending> {
         tokio::select! {
             biased;
-            said = said => Ok(said),
-            ending = poll_fn(|cx| handshake.poll(cx)) => Err(ending),
+            result = step => result,
             () = self.lifecycle.draining.cancelled() => Err(Ending::ours(Reason::Drain)),
         }
     }
@@ -183,7 +195,7 @@ impl ClientCounts {
 
 /// Serves one client in a task of its own on this thread. A panic ends only this connection.
 pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
-    serve_behind(shared, route, Arc::default(), client, peer);
+    serve_behind(shared, route, Arc::default(), None, client, peer);
 }
 
 /// Serves one client behind proxies whose `X-Forwarded-For` is trusted.
@@ -191,6 +203,7 @@ fn serve_behind(
     shared: &Arc<RelayContext>,
     route: &Arc<Route>,
     http_proxies: Arc<[IpNet]>,
+    ticket: Option<Ticket>,
     client: TcpStream,
     peer: SocketAddr,
 ) {
@@ -210,6 +223,7 @@ fn serve_behind(
     let (without_broker, _) = Counted::new(&shared.client_counts.without_broker);
     let (memory, cost) = (shared.memory(), route.client_cost());
     let needs = Needs {
+        ticket,
         handshake: memory.reserve(cost.of_handshake()),
         broker: BrokerNeeds {
             _descriptor: without_broker,
@@ -238,6 +252,8 @@ fn serve_behind(
 
 /// What a new client will need. The listener counts each part as taken, until it is dropped.
 struct Needs {
+    /// For the time that its TLS handshakes take; none without TLS.
+    ticket: Option<Ticket>,
     /// Until TLS and WebSocket have begun.
     handshake: Reservation,
     broker: BrokerNeeds,
@@ -247,73 +263,6 @@ struct Needs {
 struct BrokerNeeds {
     _descriptor: Counted,
     _memory: Reservation,
-}
-
-/// Connects to the broker when polled.
-type DialFuture<'a, B> =
-    Pin<Box<dyn Future<Output = Result<BrokerConnection<B>, ConnectError>> + Send + 'a>>;
-
-/// A connection to the broker.
-struct BrokerConnection<B> {
-    broker: B,
-    /// Registers the connection as one of sizegate's own.
-    entry: Option<Box<OwnConnectionEntry>>,
-}
-
-async fn dial(
-    shared: &RelayContext,
-    route: &Route,
-    origin: &ClientOrigin,
-    tls: &ClientTls,
-    sizes: BrokerSizes,
-    _needs: BrokerNeeds,
-) -> Result<BrokerConnection<SocketStream>, ConnectError> {
-    let broker = route.broker(&origin.hop).to_string();
-    let connected = dial_again(shared, &broker, || {
-        upstream::connect_as(route, origin, tls, sizes)
-    })
-    .await?;
-    Ok(BrokerConnection {
-        broker: connected.stream,
-        entry: connected.entry.map(Box::new),
-    })
-}
-
-/// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker
-/// restarts are over before clients notice.
-async fn dial_again<T, F>(
-    shared: &RelayContext,
-    broker: &str,
-    dial: impl Fn() -> F,
-) -> Result<T, ConnectError>
-where
-    F: Future<Output = Result<T, ConnectError>>,
-{
-    let deadline = Instant::now() + shared.connect_timeout;
-    let mut last = ConnectError::Timeout;
-    loop {
-        let result = timeout_at(deadline, dial()).await.unwrap_or(Err(last));
-        record_attempt(shared, broker, result.as_ref());
-        match result {
-            Ok(dialled) => return Ok(dialled),
-            Err(error) => last = error,
-        }
-        if !last.may_recover() || Instant::now() + REDIAL >= deadline {
-            shared.metrics.upstream_error(last.reason());
-            return Err(last);
-        }
-        sleep(REDIAL).await;
-    }
-}
-
-/// Records what an attempt has shown about a broker.
-fn record_attempt<T>(shared: &RelayContext, broker: &str, result: Result<&T, &ConnectError>) {
-    // With an issuer, a broker that refuses one client's lack of a certificate still serves the others.
-    let is_about_client =
-        |error: &ConnectError| shared.settings.policy.has_issuer() && error.may_lack_certificate();
-    if !result.is_err_and(|error| error.is_local() || is_about_client(error)) {
-        shared.metrics.brokers().dialled(broker, &result);
-    }
 }
 
 /// Carries bytes between a client and its broker until the broker has answered; `None` if the connection ended.
@@ -364,16 +313,6 @@ async fn establish<S: Socket>(
     None
 }
 
-/// Counts a broker that closed its connection before it sent anything as unreachable.
-fn broker_lost(shared: &RelayContext, fault: io::Error) -> ConnectError {
-    let error = match transport::fault(&fault) {
-        Some(_) => ConnectError::Tls(fault.into()),
-        None => ConnectError::Unreachable(fault),
-    };
-    shared.metrics.upstream_error(error.reason());
-    error
-}
-
 /// Counts a client until this is dropped.
 struct Counted(Arc<AtomicUsize>);
 
@@ -389,6 +328,3 @@ impl Drop for Counted {
         self.0.fetch_sub(1, Relaxed);
     }
 }
-
-/// The pause between two attempts to reach the broker.
-const REDIAL: Duration = Duration::from_millis(250);

@@ -9,6 +9,7 @@ use gate::{Ending, Reason};
 use ipnet::IpNet;
 use tokio::net::TcpStream;
 
+use super::time_share::{Ticket, TimeShare};
 use super::unidentified::Silence;
 use super::{RelayContext, serve_behind};
 use crate::listen::{self, Newcomer, Reception};
@@ -24,6 +25,8 @@ pub(crate) struct ClientReception {
     /// `--tcp-keepalive`.
     pub(crate) keepalive: Option<Duration>,
     pub(crate) run_queue: RunQueue,
+    /// The thread's time for handshakes; none if the route has no TLS.
+    pub(crate) time_share: Option<Arc<TimeShare>>,
 }
 
 impl ClientReception {
@@ -55,7 +58,15 @@ impl Reception for ClientReception {
             self.run_queue.prepare();
         }
         let http_proxies = Arc::clone(&self.http_proxies);
-        serve_behind(&self.shared, &self.route, http_proxies, client, peer);
+        let ticket = self.time_share.clone().map(Ticket::new);
+        serve_behind(
+            &self.shared,
+            &self.route,
+            http_proxies,
+            ticket,
+            client,
+            peer,
+        );
     }
 
     fn has_memory(&self) -> bool {

@@ -20,13 +20,16 @@ use super::detect::{
     Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, may_stay_unread,
     policy_address,
 };
+use super::dial::dial;
 use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
-use super::{BrokerConnection, DialFuture, Needs, RelayContext, broker_lost, dial};
+use super::time_share::Ticket;
+use super::{BrokerConnection, DialFuture, Needs, RelayContext, broker_lost};
 use crate::listen::{
-    Negotiation, Rejection, answer_http_check, is_http_check, looks_like, requests_websocket,
+    IncomingClient, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
+    requests_websocket,
 };
 use crate::telemetry::Incident;
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
@@ -52,13 +55,18 @@ pub(super) async fn start_client(
     mut handshake: Handshake,
     needs: Needs,
 ) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
-    let ((_, peer), large_buffers) = (record.client(), &shared.client_counts.large_buffers);
-    let mut negotiation = Negotiation::new(peer, http_proxies, large_buffers);
+    let (_, peer) = record.client();
+    let mut negotiation = Negotiation::new(peer, http_proxies, &shared.client_counts.large_buffers);
+    let mut ticket = needs.ticket;
+    let for_client = ticket.as_mut().filter(|_| route.incoming.tls.is_some());
     let negotiated = shared
-        .within_handshake(
+        .unless_draining(pin!(negotiate(
+            &mut negotiation,
+            route,
+            client,
             &mut handshake,
-            pin!(negotiation.run(&route.incoming, client)),
-        )
+            for_client
+        )))
         .await;
     drop(needs.handshake);
     record.set_peer(negotiation.peer);
@@ -91,11 +99,37 @@ pub(super) async fn start_client(
     };
     let buffer = shared.client_counts.first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
-    let (context, route, tls) = (Arc::clone(shared), Arc::clone(route), negotiation.tls);
-    let dial =
+    let for_broker = ticket.filter(|_| route.tls.is_some());
+    let context = Arc::clone(shared);
+    let route = Arc::clone(route);
+    let tls = negotiation.tls;
+    let mut dial: DialFuture<'_, _> =
         Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, needs.broker).await });
+    if let Some(ticket) = for_broker {
+        dial = Box::pin(ticket.run(dial));
+    }
     let started = start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
     Some((started, origin.hop))
+}
+
+/// Negotiates with a client until its handshake times out.
+async fn negotiate(
+    negotiation: &mut Negotiation<'_>,
+    route: &Route,
+    client: TcpStream,
+    handshake: &mut Handshake,
+    mut ticket: Option<&mut Ticket>,
+) -> Result<Result<IncomingClient, Rejection>, Ending> {
+    // Before the client's first bytes there is no work, and so no need for a turn.
+    let has_input = poll_fn(|cx| Poll::Ready(client.poll_read_ready(cx).is_ready()));
+    let mut needs_turn = ticket.is_some() && has_input.await;
+    let mut steps = pin!(negotiation.run(&route.incoming, client));
+    poll_fn(|cx| {
+        let ticket = ticket.as_deref_mut().filter(|_| needs_turn);
+        needs_turn = true;
+        handshake.poll_within(cx, steps.as_mut(), ticket)
+    })
+    .await
 }
 
 /// Logs a rejected client, counts it and closes its connection.

@@ -87,6 +87,15 @@ impl BrokerStates {
         states
     }
 
+    /// The unreachable brokers that may return. A destination that has never answered counts while clients ask for it.
+    pub(crate) fn expected_back(&self) -> BTreeMap<String, BrokerState> {
+        let mut states = lock(&self.states).clone();
+        states.retain(|_, state| {
+            state.is_up == Some(false) && (state.was_ever_up || !state.is_abandoned())
+        });
+        states
+    }
+
     /// The brokers that the latest attempt did not reach.
     pub(crate) fn unreachable(&self) -> Vec<String> {
         let states = lock(&self.states);

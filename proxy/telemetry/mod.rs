@@ -24,6 +24,7 @@ mod sizes;
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
 pub use crate::names::{ClientKey, ConnectionFields};
 pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
+pub(crate) use brokers::BrokerState;
 pub use deprecated::*;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};

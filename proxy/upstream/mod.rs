@@ -15,6 +15,7 @@ mod tls;
 
 use std::fmt;
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use certs::BrokerTls;
@@ -27,6 +28,7 @@ pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
 
+use self::resolve::BrokerName;
 use self::socket::{DialPurpose, NoLocalPort, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
@@ -58,6 +60,24 @@ impl Route {
             has_client_tls: self.incoming.tls.is_some(),
             has_broker_tls: self.tls.is_some(),
         }
+    }
+
+    /// The error of an attempt that has run out of time.
+    pub(crate) fn timeout_error(&self) -> ConnectError {
+        if self.name().is_some_and(|name| name.is_unanswered()) {
+            return ConnectError::Resolve(io::ErrorKind::TimedOut.into());
+        }
+        ConnectError::Timeout
+    }
+
+    /// The broker's name; none if it needs no look-up.
+    fn name(&self) -> Option<Arc<BrokerName>> {
+        let upstream = self.destination.upstream()?;
+        upstream
+            .host
+            .parse::<IpAddr>()
+            .is_err()
+            .then(|| BrokerName::of(upstream))
     }
 
     /// The broker's address for the log.
@@ -155,12 +175,13 @@ async fn connect_to_any(
     upstream: &Upstream,
     purpose: DialPurpose,
 ) -> Result<TcpStream, ConnectError> {
-    let addresses = resolve::resolve(upstream).await;
-    let addresses = addresses.map_err(ConnectError::Resolve)?;
-    match *addresses {
-        [only] => open(only, purpose).await,
-        _ => stagger::first_connected(addresses, |address| open(address, purpose)).await,
+    if let Ok(ip) = upstream.host.parse() {
+        return open(SocketAddr::new(ip, upstream.port), purpose).await;
     }
+    let open_any =
+        |addresses| stagger::first_connected(addresses, move |address| open(address, purpose));
+    // Boxed, so that a client of a broker without a name does not pay for this state.
+    Box::pin(BrokerName::of(upstream).connect(open_any)).await
 }
 
 /// The reason why a broker could not be reached.

@@ -1,4 +1,4 @@
-//! Probes of the brokers, on demand and without a client.
+//! Probes of the brokers, without a client: on demand, and regularly while a broker is unreachable.
 //!
 //! The usual probe is a port check, which a broker does not notice. Only a handshake shows that TLS
 //! works, but brokers log it, so handshakes are rare.
@@ -13,7 +13,7 @@ use certs::BrokerTls;
 use parsers::proxy_protocol::TlsFields;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::rustls::SignatureScheme;
 use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::sign::CertifiedKey;
@@ -23,7 +23,7 @@ use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
 use crate::config::Upstream;
 use crate::lock::lock;
-use crate::telemetry::Metrics;
+use crate::telemetry::{BrokerState, Metrics};
 use crate::transport::{ClientOrigin, HandshakeError, Hop, fault};
 
 /// Finds out whether the brokers of all listeners are reachable.
@@ -63,7 +63,7 @@ impl BrokerProbes {
 
     /// Whether all brokers are reachable. While a slow probe runs, the previous result holds.
     pub(crate) async fn are_reachable(self: &Arc<Self>) -> bool {
-        let histories = self.start_due_probes();
+        let histories = self.start_due_probes(self.metrics.brokers().required());
         let ended = async {
             for history in histories {
                 drop(history.lock().await);
@@ -74,19 +74,35 @@ impl BrokerProbes {
         states.values().all(|state| state.is_up == Some(true))
     }
 
-    fn start_due_probes(self: &Arc<Self>) -> Vec<Arc<tokio::sync::Mutex<ProbeHistory>>> {
-        let states = self.metrics.brokers().required();
+    /// Notices the return of a broker and renews the addresses of its name, even if no client connects.
+    pub(crate) async fn keep_current(self: Arc<Self>) {
+        loop {
+            sleep(RECHECK_PAUSE).await;
+            self.start_due_probes(self.metrics.brokers().expected_back());
+            for name in self.routes.iter().filter_map(|route| route.name()) {
+                name.refresh();
+            }
+        }
+    }
+
+    /// Returns the histories of these brokers.
+    fn start_due_probes(
+        self: &Arc<Self>,
+        brokers: BTreeMap<String, BrokerState>,
+    ) -> Vec<Arc<tokio::sync::Mutex<ProbeHistory>>> {
+        let required = self.metrics.brokers().required();
         let mut histories = lock(&self.histories);
-        histories.retain(|broker, _| states.contains_key(broker));
-        for (broker, state) in states {
-            let history = Arc::clone(histories.entry(broker.clone()).or_default());
-            if let Ok(history) = history.try_lock_owned()
+        histories.retain(|broker, _| required.contains_key(broker) || brokers.contains_key(broker));
+        let start = |(broker, state): (String, BrokerState)| {
+            let shared = histories.entry(broker.clone()).or_default();
+            if let Ok(history) = Arc::clone(shared).try_lock_owned()
                 && history.probed.is_none_or(|at| at.elapsed() >= PROBE_PAUSE)
             {
                 tokio::spawn(Arc::clone(self).probe(broker, state.is_up, history));
             }
-        }
-        histories.values().cloned().collect()
+            Arc::clone(shared)
+        };
+        brokers.into_iter().map(start).collect()
     }
 
     /// Probes one broker, records the result, and logs a change.
@@ -123,7 +139,9 @@ impl BrokerProbes {
     ) -> Option<Result<(), ConnectError>> {
         let port_check = connect_to_any(upstream, DialPurpose::PortCheck);
         let port = timeout(self.connect_timeout, port_check).await;
-        let port = port.unwrap_or(Err(ConnectError::Timeout)).map(drop);
+        let port = port
+            .unwrap_or_else(|_| Err(route.timeout_error()))
+            .map(drop);
         if port.is_err() || route.tls.is_none() {
             history.handshake = None;
             return Some(port);
@@ -224,6 +242,8 @@ async fn handshake(
 
 /// How long a request waits for probes. A kubelet's request times out after a second.
 const MAX_WAIT: Duration = Duration::from_millis(750);
+/// The time between two probes of an unreachable broker that no request asks about.
+const RECHECK_PAUSE: Duration = Duration::from_secs(5);
 /// The shortest time between two probes of a broker.
 const PROBE_PAUSE: Duration = Duration::from_millis(500);
 /// The shortest time between two TLS handshakes with a reachable broker.

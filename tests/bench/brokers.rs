@@ -1,7 +1,7 @@
 //! Real brokers with or without a limit of their own, and a publisher for each.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
@@ -92,6 +92,44 @@ pub(crate) struct Publisher {
 }
 
 impl Publisher {
+    /// Sends `count` messages in one write to mosquitto or RabbitMQ, and waits until all are acknowledged.
+    pub(crate) fn publish_batch(&mut self, batch: &[u8], count: u32) {
+        self.socket.write_all(batch).unwrap();
+        self.sent += count;
+        if self.broker == Broker::Mosquitto {
+            return self
+                .socket
+                .read_exact(&mut vec![0; 4 * count as usize])
+                .unwrap();
+        }
+        let mut reader = BufReader::new(&self.socket);
+        while Frame::expect(&mut reader, BASIC_ACK).payload[4..12]
+            != u64::from(self.sent).to_be_bytes()
+        {}
+    }
+
+    /// Makes RabbitMQ keep the latest messages for an address. It would otherwise drop them without any work.
+    pub(crate) fn declare(&mut self, queue: &str) {
+        if self.broker == Broker::RabbitMq {
+            let max_length = [
+                &amqp091::short("x-max-length")[..],
+                b"I",
+                &10_i32.to_be_bytes(),
+            ]
+            .concat();
+            let fields = [
+                &[0, 0][..],
+                &amqp091::short(queue),
+                &[0],
+                &amqp091::long(&max_length),
+            ];
+            self.socket
+                .write_all(&amqp091::method(1, QUEUE_DECLARE, &fields))
+                .unwrap();
+            Frame::expect(&mut self.socket, QUEUE_DECLARE_OK);
+        }
+    }
+
     /// Sends a message and waits for the answer; `false` if the connection or the channel was closed.
     pub(crate) fn publish(&mut self, message: &mut [u8]) -> bool {
         if self.broker == Broker::Artemis {
@@ -168,4 +206,7 @@ fn rabbitmq(folder: &Path, address: SocketAddr, setting: &str, names: SocketAddr
 /// The default of RabbitMQ and of Artemis.
 const FRAME_MAX: u32 = 128 << 10;
 const CONFIRM_SELECT_OK: (u16, u16) = (85, 11);
+const QUEUE_DECLARE: (u16, u16) = (50, 10);
+const QUEUE_DECLARE_OK: (u16, u16) = (50, 11);
+const BASIC_ACK: (u16, u16) = (60, 80);
 const CLASS_BASIC: &[u8] = &[0, 60];

@@ -33,7 +33,7 @@ const SPAN: Duration = Duration::from_secs(2);
 /// The number of small messages before a flood, so that Java has compiled their path.
 const WARM_UP: usize = 2_000;
 
-/// Prints the first table of docs/reference/performance.md.
+/// Prints the table for a flood in docs/reference/performance.md.
 pub(crate) fn print() {
     let round = |_| ROWS.map(|(_, kind, limit)| measure(kind, limit));
     let rounds: Vec<_> = (0..rounds()).map(round).collect();

@@ -3,6 +3,8 @@
 //! `sizegate-bench [TEXT]` prints the table of docs/reference/performance.md, or the rows that contain the text.
 //! `EARLIER` names another build of sizegate, to which each row is compared too.
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
+//! `sizegate-bench brokers` compares real brokers with and without sizegate.
+//! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
 //! `sizegate-bench rate` measures a rate that ten connections share.
 //! `sizegate-bench start` measures the start of the program.
@@ -22,10 +24,12 @@ mod floor;
 mod issuing;
 mod load;
 mod network;
+mod overhead;
 mod proxies;
 mod rate;
 mod sink;
 mod start;
+mod storm;
 mod table;
 mod traffic;
 
@@ -35,12 +39,15 @@ fn main() {
     match words[..] {
         ["start"] => start::measure(),
         ["issuing"] => issuing::print(),
+        ["storm"] => storm::print(""),
+        ["storm", text] => storm::print(text),
+        ["brokers"] => overhead::print(),
         ["flood"] => flood::print(),
         ["rate"] => rate::measure(),
         ["discard", address] => floor::discard(address),
         ["relay", address, broker] => floor::relay(address, broker.parse().unwrap()),
         [] => table::print(""),
         [text] => table::print(text),
-        _ => panic!("expected a text, `flood`, `rate`, `issuing` or `start`"),
+        _ => panic!("expected a text, `brokers`, `storm`, `flood`, `rate`, `issuing` or `start`"),
     }
 }

@@ -42,29 +42,7 @@ impl Proxy {
         let mut tls = None;
         let mut proxy = Self::spawn(|folder, address| {
             tls = uses_tls.then(|| certificate(folder));
-            match name {
-                "HAProxy" => haproxy(folder, address, broker, uses_tls, ""),
-                "HAProxy, splicing" => haproxy(folder, address, broker, uses_tls, SPLICING),
-                "nginx" => nginx(folder, address, broker, uses_tls),
-                DISCARDING => {
-                    let mut command = Command::new(std::env::current_exe().unwrap());
-                    command.args(["discard", &address.to_string()]);
-                    command
-                }
-                BARE => {
-                    let mut command = Command::new(std::env::current_exe().unwrap());
-                    command.args(["relay", &address.to_string(), &broker.to_string()]);
-                    command
-                }
-                EARLIER => sizegate(
-                    &std::env::var(EARLIER).unwrap(),
-                    folder,
-                    address,
-                    broker,
-                    uses_tls,
-                ),
-                _ => sizegate(&program(), folder, address, broker, uses_tls),
-            }
+            command(name, folder, address, broker, uses_tls)
         });
         proxy.tls = tls;
         proxy
@@ -131,6 +109,36 @@ impl Drop for Proxy {
     fn drop(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
+    }
+}
+
+/// The command that runs a proxy. For TLS, the folder needs a certificate and its key in `both.pem`.
+pub(crate) fn command(
+    name: &str,
+    folder: &Path,
+    address: SocketAddr,
+    broker: SocketAddr,
+    uses_tls: bool,
+) -> Command {
+    let own = |arguments: &[&str]| {
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args(arguments);
+        command
+    };
+    match name {
+        "HAProxy" => haproxy(folder, address, broker, uses_tls, ""),
+        "HAProxy, splicing" => haproxy(folder, address, broker, uses_tls, SPLICING),
+        "nginx" => nginx(folder, address, broker, uses_tls),
+        DISCARDING => own(&["discard", &address.to_string()]),
+        BARE => own(&["relay", &address.to_string(), &broker.to_string()]),
+        EARLIER => sizegate(
+            &std::env::var(EARLIER).unwrap(),
+            folder,
+            address,
+            broker,
+            uses_tls,
+        ),
+        _ => sizegate(&program(), folder, address, broker, uses_tls),
     }
 }
 
@@ -219,7 +227,7 @@ fn nginx(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) 
         "load_module /usr/lib/nginx/modules/ngx_stream_module.so;\n\
          daemon off;\nmaster_process off;\nerror_log stderr warn;\npid {folder}/nginx.pid;\n\
          events {{ worker_connections 19500; }}\n\
-         stream {{ {tls} proxy_timeout 1h; server {{ listen {listen}{ssl}; proxy_pass {broker}; }} }}\n"
+         stream {{ {tls} proxy_timeout 1h; server {{ listen {listen}{ssl} backlog=4096; proxy_pass {broker}; }} }}\n"
     );
     let file = format!("{folder}/nginx.conf");
     fs::write(&file, text).unwrap();

@@ -104,9 +104,7 @@ const ROWS: &[Row] = &[
 pub(crate) fn print(text: &str) {
     crate::network::create();
     let earlier = std::env::var_os(EARLIER).map(|_| EARLIER);
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let current = maximum;
-    setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
+    raise_descriptor_limit();
     println!(
         "| CPU of the proxy | {} | floor | ratio |",
         NAMES.join(" | ")
@@ -149,7 +147,7 @@ pub(crate) fn print(text: &str) {
 
 /// Measures a row once with one proxy.
 fn measure(row: &Row, name: &str) -> f64 {
-    let [for_proxy, for_load] = processors(row);
+    let [for_proxy, for_load] = processors(row.pattern);
     sched_setaffinity(None, &for_load).unwrap();
     // Otherwise, each pause of a paced load would take 50 µs longer.
     set_current_timer_slack(NonZeroU64::new(1)).unwrap();
@@ -206,13 +204,13 @@ fn measure(row: &Row, name: &str) -> f64 {
 /// Both use the same one where each waits for the other: the scheduler's choice would be measured
 /// otherwise. A flood comes from others, because it would be read in large pieces
 /// otherwise.
-fn processors(row: &Row) -> [CpuSet; 2] {
+pub(crate) fn processors(pattern: Pattern) -> [CpuSet; 2] {
     let all = sched_getaffinity(None).unwrap();
     let (mut one, mut others) = (CpuSet::new(), all);
     let first = (0..CpuSet::MAX_CPU).find(|&cpu| all.is_set(cpu)).unwrap();
     one.set(first);
     others.unset(first);
-    match row.pattern {
+    match pattern {
         Pattern::Paced | Pattern::RoundTrips | Pattern::Connections | Pattern::Deliver(_) => {
             [one; 2]
         }
@@ -225,12 +223,18 @@ fn processors(row: &Row) -> [CpuSet; 2] {
     }
 }
 
+pub(crate) fn raise_descriptor_limit() {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let current = maximum;
+    setrlimit(Resource::Nofile, Rlimit { current, maximum }).unwrap();
+}
+
 pub(crate) fn median(mut figures: Vec<f64>) -> f64 {
     figures.sort_by(f64::total_cmp);
     figures[figures.len() / 2]
 }
 
-fn three_digits(figure: f64) -> String {
+pub(crate) fn three_digits(figure: f64) -> String {
     let digits = (2.0 - figure.log10().floor()).clamp(0.0, 9.0) as usize;
     format!("{figure:.digits$}")
 }

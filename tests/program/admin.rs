@@ -123,6 +123,18 @@ fn brokerz_and_the_gauge_follow_the_worst_broker() {
 }
 
 #[test]
+fn the_gauge_shows_the_return_of_a_broker_without_a_client_or_a_health_check() {
+    let address = ([127, 0, 0, 1], free_port()).into();
+    let sidecar = Sidecar::start(address, &["--connect-timeout=100ms"]);
+    let mut client = Peer::connect(sidecar.listen());
+    client.send(Connect::new(Version::V5, "c").encode());
+    client.expect_eof("no broker");
+    sidecar.metric_becomes("sizegate_upstream_up", &[], 0.0);
+    let _broker = TcpListener::bind(address).unwrap();
+    sidecar.metric_becomes("sizegate_upstream_up", &[], 1.0);
+}
+
+#[test]
 fn brokerz_checks_tls_after_the_proxy_header() {
     let certificates = Certificates::new();
     let ca = certificates.file("ca.crt");

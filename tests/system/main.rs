@@ -26,6 +26,7 @@ mod java_and_go;
 mod limits;
 mod local_user;
 mod mistakes;
+mod name_service;
 mod network;
 mod pressure;
 mod quick_start;

@@ -11,6 +11,7 @@ mod relay;
 mod simulation;
 mod splice;
 mod stalls;
+mod storms;
 mod tls;
 mod turns;
 mod unidentified;
@@ -27,10 +28,12 @@ use gate::protocols::mqtt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
+use tokio::time::sleep;
 
 use self::relay::{dial_once, spawn_relay};
 use self::simulation::TestStream;
 use super::buffers::LARGE;
+use super::dial::REDIAL;
 use super::*;
 
 /// The smallest CONNECT of MQTT 3.1.1 and 5.0, and the answers of the broker.

@@ -8,9 +8,10 @@ use gate::protocols::Opening;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::relay::dial::dial_again;
 use crate::relay::handshake::Handshake;
 use crate::relay::start::start_relay;
-use crate::relay::{BrokerConnection, RelayContext, dial_again, establish, run_relay};
+use crate::relay::{BrokerConnection, RelayContext, establish, run_relay};
 use crate::transport::Socket;
 use crate::upstream::ConnectError;
 
@@ -54,7 +55,7 @@ where
     };
     let handshake = Handshake::until(Instant::now() + shared.handshake_timeout, None);
     let dial = Box::pin(async move {
-        let broker = dial_again(shared, "broker", dial).await?;
+        let broker = dial_again(shared, "broker", dial, || ConnectError::Timeout).await?;
         Ok(BrokerConnection {
             broker,
             entry: None,

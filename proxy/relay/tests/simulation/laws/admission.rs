@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::super::play::Played;
 use super::super::scene::{Dial, MAX_HOLD, SceneEnd};
 use super::SLACK;
-use crate::relay::REDIAL;
+use crate::relay::dial::REDIAL;
 
 pub(in super::super) fn a_client_waits_as_long_as_its_rules_and_its_broker_demand(
     played: &Played<'_>,

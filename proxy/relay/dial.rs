@@ -1,0 +1,96 @@
+//! Connects a client to its broker, tries again while the broker restarts, and records what each attempt has shown.
+
+use std::io;
+use std::pin::Pin;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::{BrokerNeeds, RelayContext};
+use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, SocketStream};
+use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
+
+/// Connects to the broker when polled.
+pub(super) type DialFuture<'a, B> =
+    Pin<Box<dyn Future<Output = Result<BrokerConnection<B>, ConnectError>> + Send + 'a>>;
+
+/// A connection to the broker.
+pub(super) struct BrokerConnection<B> {
+    pub(super) broker: B,
+    /// Registers the connection as one of sizegate's own.
+    pub(super) entry: Option<Box<OwnConnectionEntry>>,
+}
+
+pub(super) async fn dial(
+    shared: &RelayContext,
+    route: &Route,
+    origin: &ClientOrigin,
+    tls: &ClientTls,
+    sizes: BrokerSizes,
+    _needs: BrokerNeeds,
+) -> Result<BrokerConnection<SocketStream>, ConnectError> {
+    let broker = route.broker(&origin.hop).to_string();
+    let attempt = || upstream::connect_as(route, origin, tls, sizes);
+    let connected = dial_again(shared, &broker, attempt, || route.timeout_error()).await?;
+    Ok(BrokerConnection {
+        broker: connected.stream,
+        entry: connected.entry.map(Box::new),
+    })
+}
+
+/// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker
+/// restarts are over before clients notice.
+pub(super) async fn dial_again<T, F>(
+    shared: &RelayContext,
+    broker: &str,
+    dial: impl Fn() -> F,
+    timeout_error: impl Fn() -> ConnectError,
+) -> Result<T, ConnectError>
+where
+    F: Future<Output = Result<T, ConnectError>>,
+{
+    let deadline = Instant::now() + shared.connect_timeout;
+    let mut last_error = None;
+    loop {
+        let result = timeout_at(deadline, dial()).await;
+        let result = result.unwrap_or_else(|_| Err(last_error.unwrap_or_else(&timeout_error)));
+        record_attempt(shared, broker, result.as_ref());
+        let error = match result {
+            Ok(dialled) => return Ok(dialled),
+            Err(error) => error,
+        };
+        if !error.may_recover() || Instant::now() + REDIAL >= deadline {
+            shared.metrics.upstream_error(error.reason());
+            return Err(error);
+        }
+        last_error = Some(error);
+        sleep(REDIAL).await;
+    }
+}
+
+/// Records what an attempt has shown about a broker.
+pub(super) fn record_attempt<T>(
+    shared: &RelayContext,
+    broker: &str,
+    result: Result<&T, &ConnectError>,
+) {
+    // With an issuer, a broker that refuses one client's lack of a certificate still serves the others.
+    let is_about_client =
+        |error: &ConnectError| shared.settings.policy.has_issuer() && error.may_lack_certificate();
+    if !result.is_err_and(|error| error.is_local() || is_about_client(error)) {
+        shared.metrics.brokers().dialled(broker, &result);
+    }
+}
+
+/// Counts a broker that closed its connection before it sent anything as unreachable.
+pub(super) fn broker_lost(shared: &RelayContext, fault: io::Error) -> ConnectError {
+    let error = match transport::fault(&fault) {
+        Some(_) => ConnectError::Tls(fault.into()),
+        None => ConnectError::Unreachable(fault),
+    };
+    shared.metrics.upstream_error(error.reason());
+    error
+}
+
+/// The pause between two attempts to reach the broker.
+pub(super) const REDIAL: Duration = Duration::from_millis(250);

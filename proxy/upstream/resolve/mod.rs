@@ -1,0 +1,246 @@
+//! The addresses of a broker's name.
+//!
+//! Each client needs a fresh answer, because the address of a broker in a cluster can change. A look-up blocks a
+//! thread and cannot be cancelled, so the clients that wait for a name share one. Its failure must not become
+//! theirs:
+//!
+//! | the name service | the clients |
+//! | --- | --- |
+//! | is silent for [`REPEAT_AFTER`] | start a further look-up, because the C library repeats a lost query only after seconds |
+//! | is silent for [`PATIENCE`], or fails | use an answer of the last minute, until a fresh one arrives |
+//! | says that the name does not exist | get no address, because the old one may belong to another host by now |
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType, getaddrinfo};
+use tokio::select;
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep_until, timeout_at};
+use tracing::{info, warn};
+
+use super::ConnectError;
+use crate::config::Upstream;
+use crate::lock::lock;
+
+/// The name of one broker, for all threads.
+pub(super) struct BrokerName {
+    /// The name and the port, for the log.
+    broker: String,
+    look_up: Box<dyn Fn() -> Lookup + Send + Sync>,
+    state: Mutex<NameState>,
+    /// The result of the newest look-up that has ended.
+    answer: watch::Sender<Answer>,
+}
+
+type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
+
+/// The addresses in the order that the system prefers. The error is `NotFound` if the name has none.
+type Answer = Result<Vec<SocketAddr>, Arc<io::Error>>;
+
+#[derive(Debug, Default)]
+struct NameState {
+    /// The look-ups that have not ended; `running <= MAX_RUNNING`.
+    running: usize,
+    /// The number of the newest look-up.
+    started: u64,
+    /// The number of the newest one that has ended; `answered <= started`.
+    answered: u64,
+    /// The wait for the next answer, once a client has asked for one.
+    wait: Option<Wait>,
+    /// The last addresses, and when they arrived.
+    last_known: Option<(Vec<SocketAddr>, Instant)>,
+    /// Whether the log says that clients use these.
+    has_warned: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Wait {
+    since: Instant,
+    next_lookup: Instant,
+}
+
+impl BrokerName {
+    /// The shared state of a broker's name.
+    pub(super) fn of(upstream: &Upstream) -> Arc<Self> {
+        static NAMES: Mutex<BTreeMap<String, Arc<BrokerName>>> = Mutex::new(BTreeMap::new());
+        let mut names = lock(&NAMES);
+        let name = names
+            .entry(upstream.to_string())
+            .or_insert_with_key(|broker| {
+                let upstream = upstream.clone();
+                Self::new(broker, move || Box::pin(ask_system(upstream.clone())))
+            });
+        Arc::clone(name)
+    }
+
+    fn new(broker: &str, look_up: impl Fn() -> Lookup + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Self {
+            broker: broker.to_owned(),
+            look_up: Box::new(look_up),
+            state: Mutex::default(),
+            answer: watch::Sender::new(Ok(Vec::new())),
+        })
+    }
+
+    /// Finds the addresses, and connects to them with `open`.
+    pub(super) async fn connect<T, F: Future<Output = Result<T, ConnectError>>>(
+        self: &Arc<Self>,
+        open: impl Fn(Vec<SocketAddr>) -> F,
+    ) -> Result<T, ConnectError> {
+        let mut fresh = pin!(self.next_addresses());
+        let old = select! {
+            biased;
+            addresses = &mut fresh => return open(addresses?).await,
+            Some(old) = self.lose_patience() => old,
+        };
+        // The old address may be silent, so a fresh answer can still replace it.
+        let mut attempt = pin!(open(old.clone()));
+        let addresses = select! {
+            biased;
+            addresses = fresh => addresses?,
+            result = &mut attempt => return result,
+        };
+        if addresses == old {
+            attempt.await
+        } else {
+            open(addresses).await
+        }
+    }
+
+    /// Whether clients wait for the name service, and have no address to try meanwhile.
+    pub(super) fn is_unanswered(&self) -> bool {
+        let state = lock(&self.state);
+        state.wait.is_some() && state.recent().is_none()
+    }
+
+    /// Renews an answer before it is too old, so that the first client after a quiet time has one too.
+    pub(super) fn refresh(self: &Arc<Self>) {
+        let age = lock(&self.state)
+            .last_known
+            .as_ref()
+            .map(|(_, at)| at.elapsed());
+        if age.is_some_and(|age| age >= MAX_AGE / 2) {
+            self.start_if_due();
+        }
+    }
+
+    /// The addresses of the next answer, or recent ones if that is a failure.
+    async fn next_addresses(self: &Arc<Self>) -> Result<Vec<SocketAddr>, ConnectError> {
+        let mut answers = self.answer.subscribe();
+        while timeout_at(self.start_if_due(), answers.changed())
+            .await
+            .is_err()
+        {}
+        let answer = answers.borrow().clone();
+        answer.or_else(|error| {
+            let recent = self.fall_back(&error.to_string());
+            recent.ok_or_else(|| ConnectError::Resolve(io::Error::new(error.kind(), error)))
+        })
+    }
+
+    /// Recent addresses, once the name service has been silent for too long. Later clients do not wait again.
+    async fn lose_patience(&self) -> Option<Vec<SocketAddr>> {
+        let since = lock(&self.state).wait?.since;
+        sleep_until(since + PATIENCE).await;
+        self.fall_back("the name service does not answer")
+    }
+
+    /// Recent addresses, with one warning for each outage.
+    fn fall_back(&self, error: &str) -> Option<Vec<SocketAddr>> {
+        let mut state = lock(&self.state);
+        let recent = state.recent()?.to_vec();
+        if !std::mem::replace(&mut state.has_warned, true) {
+            warn!(broker = self.broker, error, "name service failing");
+        }
+        Some(recent)
+    }
+
+    /// Starts a look-up, unless a young one runs. Returns when the next one is due.
+    fn start_if_due(self: &Arc<Self>) -> Instant {
+        let now = Instant::now();
+        let state = &mut *lock(&self.state);
+        let wait = state.wait.get_or_insert(Wait {
+            since: now,
+            next_lookup: now,
+        });
+        if wait.next_lookup > now {
+            return wait.next_lookup;
+        }
+        wait.next_lookup = now + REPEAT_AFTER;
+        if state.running < MAX_RUNNING {
+            state.running += 1;
+            state.started += 1;
+            tokio::spawn(Arc::clone(self).run_lookup(state.started));
+        }
+        wait.next_lookup
+    }
+
+    async fn run_lookup(self: Arc<Self>, number: u64) {
+        let answer = (self.look_up)().await;
+        let mut state = lock(&self.state);
+        state.running -= 1;
+        if number < state.answered {
+            // A later look-up has overtaken this one.
+            return;
+        }
+        state.answered = number;
+        state.wait = None;
+        match &answer {
+            Ok(addresses) => {
+                state.last_known = Some((addresses.clone(), Instant::now()));
+                if std::mem::take(&mut state.has_warned) {
+                    info!(broker = self.broker, "name service working");
+                }
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => state.last_known = None,
+            Err(_) => {}
+        }
+        self.answer.send_modify(|latest| *latest = answer);
+    }
+}
+
+impl NameState {
+    fn recent(&self) -> Option<&[SocketAddr]> {
+        let (addresses, arrived) = self.last_known.as_ref()?;
+        (arrived.elapsed() < MAX_AGE).then_some(addresses)
+    }
+}
+
+async fn ask_system(Upstream { host, port }: Upstream) -> Answer {
+    let blocking = spawn_blocking(move || {
+        let hints = AddrInfoHints {
+            socktype: SockType::Stream.into(),
+            ..AddrInfoHints::default()
+        };
+        let found = getaddrinfo(Some(&host), Some(&port.to_string()), Some(hints));
+        let found = found.map_err(|error| match error.kind() {
+            LookupErrorKind::NoName | LookupErrorKind::NoData => {
+                io::Error::new(io::ErrorKind::NotFound, error)
+            }
+            _ => io::Error::other(error),
+        })?;
+        Ok(found.flatten().map(|entry| entry.sockaddr).collect())
+    });
+    blocking
+        .await
+        .map_err(io::Error::other)?
+        .map_err(Arc::<io::Error>::new)
+}
+
+/// A name service in the same data centre has answered long before.
+const REPEAT_AFTER: Duration = Duration::from_millis(300);
+/// This leaves time for the answer to the second look-up.
+const PATIENCE: Duration = Duration::from_millis(500);
+/// The longer an address is unconfirmed, the likelier another host has got it.
+const MAX_AGE: Duration = Duration::from_secs(60);
+/// Each look-up takes a thread.
+const MAX_RUNNING: usize = 8;

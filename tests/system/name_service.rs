@@ -1,0 +1,100 @@
+//! The C library's resolver, with a name server that loses queries or fails.
+
+use std::net::UdpSocket;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
+
+use crate::support::mqtt::{Connect, Version};
+use crate::support::{Conversation, FakeBroker, Sidecar, field, program};
+
+#[derive(Clone, Copy, Debug)]
+enum Server {
+    Answers,
+    LosesOneQuery,
+    Silent,
+    Fails,
+    KnowsNoSuchName,
+}
+
+#[test]
+fn a_failing_name_service_closes_no_client_while_an_address_is_known() {
+    let server = start_name_server();
+    let config = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &config,
+        format!("nameserver {ADDRESS}\noptions timeout:30\n"),
+    )
+    .unwrap();
+    let mut command = Command::new("unshare");
+    command.args([
+        "--mount",
+        "sh",
+        "-ec",
+        r#"mount --bind "$0" /etc/resolv.conf; exec "$@""#,
+    ]);
+    command.arg(config.path()).arg(program().get_program());
+    let broker = FakeBroker::start();
+    let upstream = format!("--upstream=broker.test:{}", broker.address.port());
+    let sidecar = Sidecar::start_by(command, &[&upstream]);
+    let conversation = Conversation { sidecar, broker };
+    for state in [
+        Server::LosesOneQuery,
+        Server::Fails,
+        Server::Silent,
+        Server::Answers,
+    ] {
+        *server.lock().unwrap() = state;
+        conversation.client(Version::V5, "c");
+    }
+    conversation.sidecar.nth_line("name service failing", 1);
+
+    *server.lock().unwrap() = Server::KnowsNoSuchName;
+    crate::support::wait_for("the end of the name", || {
+        (conversation.sidecar.get("/brokerz").0 == 503).then_some(())
+    });
+    *server.lock().unwrap() = Server::Silent;
+    let mut client = conversation.connect();
+    client.send(Connect::new(Version::V5, "c").encode());
+    client.expect_eof("no old address");
+    let of_client = |line: &serde_json::Value| {
+        field(line, "message") == "broker unreachable" && line.get("peer").is_some()
+    };
+    assert_eq!(
+        field(&conversation.sidecar.log_line(of_client), "reason"),
+        "resolve"
+    );
+}
+
+/// Resolves each name to 127.0.0.1 (RFC 1035 §4.1).
+fn start_name_server() -> Arc<Mutex<Server>> {
+    let socket = UdpSocket::bind((ADDRESS, 53)).unwrap();
+    let server = Arc::new(Mutex::new(Server::Answers));
+    let shared = Arc::clone(&server);
+    std::thread::spawn(move || {
+        let mut query = [0; 512];
+        while let Ok((len, peer)) = socket.recv_from(&mut query) {
+            let mut state = shared.lock().unwrap();
+            let code = match *state {
+                Server::Answers => 0,
+                Server::Fails => 2,
+                Server::KnowsNoSuchName => 3,
+                Server::Silent => continue,
+                Server::LosesOneQuery => {
+                    *state = Server::Answers;
+                    continue;
+                }
+            };
+            let mut answer = query[..len].to_vec();
+            answer[2..4].copy_from_slice(&[0x81, 0x80 | code]);
+            let asks_for_ipv4 = answer.ends_with(&[0, 1, 0, 1]);
+            if code == 0 && asks_for_ipv4 {
+                answer[7] = 1;
+                answer.extend([0xC0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 127, 0, 0, 1]);
+            }
+            socket.send_to(&answer, peer).unwrap();
+        }
+    });
+    server
+}
+
+const ADDRESS: &str = "127.153.0.2";
