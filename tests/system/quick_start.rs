@@ -15,6 +15,35 @@ fn mosquitto() {
 }
 
 #[test]
+fn the_example_of_the_readme_also_refuses_200_mb_and_needs_no_rule() {
+    let lines = include_str!("../../README.md")
+        .lines()
+        .filter_map(|line| line.strip_prefix("    "));
+    let example = Vec::from_iter(
+        lines
+            .skip_while(|line| !line.starts_with("sizegate "))
+            .take(5),
+    );
+    let commands = [
+        "mosquitto -p 1884 &",
+        &format!("{} &", example[0]),
+        &example[1]["$ ".len()..],
+    ];
+    let commands = commands
+        .map(|command| format!("```sh\n{command}\n```\n"))
+        .concat();
+    let page = format!("{commands}```text\n{}\n```", example[2..].join("\n"));
+    let larger = page
+        .replace("2000000", "200000000")
+        .replace("2000019", "200000020");
+    let without_rule = page.replace("--limit 'address:backup/#=8Mi'", "");
+    assert!(larger != page && without_rule != page);
+    for page in [page, larger, without_rule] {
+        follow(&page, [1884, 1883]);
+    }
+}
+
+#[test]
 fn rabbitmq() {
     follow(trial("Try it with RabbitMQ"), [5672, 5680]);
 }
