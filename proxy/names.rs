@@ -1,11 +1,12 @@
 //! How the log and the traffic tables name a connection and its client.
 //!
 //! Names from peers are limited in length and logged as strings, which the formatter escapes, so that a client cannot
-//! forge a log line.
+//! forge a log line. A token in a name loses its signature, so that a reader cannot log in with it.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 
+use gate::internal::find_signature;
 use gate::policy::Identity;
 
 /// The fields that identify a connection.
@@ -78,8 +79,17 @@ pub(crate) fn bounded(text: &str) -> Cow<'_, str> {
     cut(text, LONGEST)
 }
 
-/// Limits the length of a text and replaces characters that change how a line looks.
+/// A peer's text as the operator may see it.
 fn cut(text: &str, longest: usize) -> Cow<'_, str> {
+    let mut shown = printable_start(text, longest);
+    while let Some(signature) = find_signature(&shown) {
+        shown.to_mut().replace_range(signature, MARK);
+    }
+    shown
+}
+
+/// Limits the length of a text and replaces characters that change how a line looks.
+fn printable_start(text: &str, longest: usize) -> Cow<'_, str> {
     if text.len() <= longest && !text.contains(is_deceptive) {
         return Cow::Borrowed(text);
     }
@@ -93,7 +103,7 @@ fn cut(text: &str, longest: usize) -> Cow<'_, str> {
         }
         if shown.len() > longest {
             shown.truncate(end);
-            shown.push(MARK);
+            shown.push_str(MARK);
             break;
         }
     }
@@ -117,4 +127,4 @@ pub(crate) const LONGEST: usize = 256;
 /// The maximum length of an unconfirmed name, in bytes.
 const LONGEST_CLAIM: usize = 64;
 /// Marks a text that was shortened.
-const MARK: char = '\u{2026}';
+const MARK: &str = "\u{2026}";

@@ -337,7 +337,8 @@ pub struct Args {
     )]
     pub live: AdminAddress,
 
-    /// the least important messages to log [default: info]
+    /// the least important lines to log; debug adds the steps of each connection, and trace each message
+    /// [default: info]
     #[argh(
         option,
         arg_name = "error|warn|info|debug|trace",

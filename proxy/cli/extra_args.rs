@@ -30,6 +30,10 @@ pub(crate) struct ExtraArgs {
     #[argh(option, arg_name = "SELECTORS=MODE")]
     pub(crate) on_oversize_for: Vec<String>,
 
+    /// log each step and each message of certain clients at any --log-level, such as client:cam7. Repeatable
+    #[argh(option, arg_name = "SELECTORS")]
+    pub(crate) debug_for: Vec<String>,
+
     /// send a TCP keepalive probe to each client that has been idle for this time, so that load balancers keep
     /// its connection
     #[argh(option, arg_name = "DURATION", from_str_fn(values::keepalive))]
@@ -51,9 +55,10 @@ pub(crate) struct ExtraArgs {
 }
 
 /// Each extra flag, and the flag that it follows in the help. It belongs to the section of that flag.
-pub(super) const FOLLOWS: [(&str, &str); 5] = [
+pub(super) const FOLLOWS: [(&str, &str); 6] = [
     ("--amqp-size", "--mqtt-size"),
     (ON_OVERSIZE_FOR, "--on-oversize"),
+    ("--debug-for", "--no-advertise-to"),
     ("--tcp-keepalive", "--drain-timeout"),
     (TLS_CLIENT_AUTH, "--tls-client-ca"),
     ("--no-tls-tickets", "--tls-max-record"),

@@ -1,7 +1,7 @@
-//! Reads the rules that choose the action for certain clients, and those that advertise no limit to them.
+//! Reads the rules that choose the action for certain clients, and those that only select clients.
 
-use gate::internal::ClientRule;
-use gate::policy::{ByteSize, Group, OnOversize, Selector, unadvertised_spec};
+use gate::internal::{ClientRule, clients_spec};
+use gate::policy::{ByteSize, Group, OnOversize, Selector};
 
 use super::limits::parse_each;
 use super::quotas::for_clients;
@@ -34,19 +34,20 @@ pub(super) fn read(
     })
 }
 
-/// All valid rules of `--no-advertise-to`. Adds the problems with the others to `problems`.
-pub(super) fn read_unadvertised(
+/// All valid rules of `--no-advertise-to` or `--debug-for`. Adds the problems with the others to `problems`.
+pub(super) fn read_clients(
     line: &CommandLine,
+    flag: &'static str,
+    texts: &[String],
     groups: &[Group],
     problems: &mut Vec<Problem>,
     warnings: &mut Vec<Warning>,
 ) -> Vec<ClientRule<()>> {
-    let texts = &line.args.no_advertise_to;
-    parse_each(line, NO_ADVERTISE_TO, texts, problems, |text| {
-        let rule = unadvertised_spec(text)?;
+    parse_each(line, flag, texts, problems, |text| {
+        let rule = clients_spec(flag, text)?;
         if let Some(expected) = rule.selectors().iter().find_map(|it| expected(it, groups)) {
             return Err(Problem::Setting {
-                flag: NO_ADVERTISE_TO,
+                flag,
                 value: text.to_owned(),
                 expected: expected.to_owned(),
             });
@@ -59,7 +60,7 @@ pub(super) fn read_unadvertised(
     })
 }
 
-/// What is expected instead of a selector that `--no-advertise-to` cannot have.
+/// What is expected instead of a selector that these flags cannot have.
 fn expected(selector: &Selector, groups: &[Group]) -> Option<&'static str> {
     match selector {
         Selector::Address(_) => {
@@ -78,5 +79,3 @@ fn ends_with_size(text: &str) -> bool {
         !start.ends_with(char::is_uppercase) && size.parse::<ByteSize>().is_ok()
     })
 }
-
-const NO_ADVERTISE_TO: &str = "--no-advertise-to";

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use certs::internal::ClientAuth;
 use gate::internal::{
-    ClientRule, tolerating_unknown, with_actions, with_amqp_size, with_optional_certificates,
-    with_source_path, with_unadvertised,
+    ClientRule, debugging_all, tolerating_unknown, with_actions, with_amqp_size, with_debugged,
+    with_optional_certificates, with_source_path, with_unadvertised,
 };
 use gate::policy::{
     Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
@@ -25,6 +25,7 @@ pub(crate) struct Rules {
     pub(crate) quotas: Vec<Quota>,
     pub(crate) actions: Vec<ClientRule<OnOversize>>,
     pub(crate) unadvertised: Vec<ClientRule<()>>,
+    pub(crate) debugged: Vec<ClientRule<()>>,
     /// The values that may not mean what they look like.
     pub(crate) ambiguous: Vec<Warning>,
 }
@@ -33,8 +34,12 @@ pub(crate) struct Rules {
 pub(super) fn read(line: &CommandLine, problems: &mut Vec<Problem>) -> Rules {
     let spec = policy_spec(line, problems);
     let mut ambiguous = Vec::new();
+    let mut clients = |flag, texts: &[String]| {
+        actions::read_clients(line, flag, texts, &spec.groups, problems, &mut ambiguous)
+    };
     Rules {
-        unadvertised: actions::read_unadvertised(line, &spec.groups, problems, &mut ambiguous),
+        unadvertised: clients("--no-advertise-to", &line.args.no_advertise_to),
+        debugged: clients("--debug-for", &line.extra_args().debug_for),
         quotas: quotas::read(line, &spec.groups, problems, &mut ambiguous),
         actions: actions::read(line, &spec.groups, problems),
         ambiguous,
@@ -104,6 +109,10 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
     }
     policy = with_actions(policy, &rules.actions, groups);
     policy = with_unadvertised(policy, &rules.unadvertised, groups);
+    policy = with_debugged(policy, &rules.debugged, groups);
+    if args.log_level == tracing::Level::TRACE {
+        policy = debugging_all(policy);
+    }
     if args.mqtt_vhost == VhostSource::ServerName {
         policy = policy.with_server_names();
     }

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use gate::internal::tolerates_unknown;
 use gate::policy::Mode;
 
 use super::Config;
@@ -18,6 +19,9 @@ impl Config {
         let is_of_file: HashSet<_> = of_file.iter().collect();
         let mut flags = in_effect(&self.typed);
         flags.retain(|flag| flag != "--check" && !is_of_file.contains(flag));
+        // No value of the flag means this. If it were typed, `close` would apply at once, and `forward` under a limit too.
+        let forwards_unknown = tolerates_unknown(&self.settings.policy);
+        flags.retain(|flag| !(forwards_unknown && flag.starts_with("--on-unknown ")));
         let mut lines = vec!["flags in effect:".to_owned()];
         lines.extend(flags.iter().map(|flag| format!("  {flag}")));
         if let Some(file) = &self.limits_file {
@@ -30,6 +34,11 @@ impl Config {
         ]);
         let listing = self.limits.listing();
         lines.extend(listing.lines().map(|line| format!("  {line}")));
+        if forwards_unknown || self.limits.mode == Mode::DryRun {
+            let note =
+                "clients with an unknown protocol are forwarded, because no limit is enforced";
+            lines.extend([String::new(), note.to_owned()]);
+        }
         let mut warnings = Vec::from_iter(self.warnings().iter().map(ToString::to_string));
         let deprecated = self.deprecated_flags();
         warnings.extend(

@@ -5,7 +5,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 
-use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules};
+use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules, syntaxes_of};
 use gate::policy::{
     AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
 };
@@ -97,17 +97,13 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
     }
-    let syntaxes = Vec::from_iter(
-        SYNTAXES
-            .iter()
-            .filter(|(name, _)| review.allows(name))
-            .map(|&(_, it)| it),
-    );
+    let syntaxes = syntaxes_of(args.protocol);
     warnings.extend(review.mistakes(&limits.send_rules, &syntaxes));
     warnings.extend(review.mistakes(&limits.receive_rules, &syntaxes));
     warnings.extend(review.mistakes(&rules.quotas, &syntaxes));
     warnings.extend(review.mistakes(&rules.actions, &syntaxes));
     warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
+    warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
     let sizes = policy.shadowed(limits, &syntaxes).into_iter();
     let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
     let shadowed = Vec::from_iter(sizes.chain(shadowed_client_rules(policy, &syntaxes)));
@@ -279,12 +275,6 @@ fn limits<'a>(default: &'a Limit, rules: &'a [Rule]) -> impl Iterator<Item = &'a
     all.filter(|limit| limit.size.0 > 0)
 }
 
-/// How each protocol writes addresses.
-const SYNTAXES: [(&str, AddressSyntax); 3] = [
-    ("mqtt", AddressSyntax::Topic),
-    ("amqp091", AddressSyntax::Name),
-    ("amqp10", AddressSyntax::Node),
-];
 const SIDE_EFFECTS: &str = "setting has side effects";
 const NO_EFFECT: &str = "rule may not apply";
 /// The most warnings in the log for one configuration.

@@ -23,8 +23,19 @@ pub mod internal {
     pub use crate::contract::notice::Notice;
     pub use crate::contract::recorder::{Observer, Recorder};
     pub use crate::contract::relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
+    pub use crate::guard::token::find_signature;
+    use crate::policy::AddressSyntax;
     pub use crate::policy::internal::*;
-    use crate::protocols::{Opening, Protocol};
+    use crate::protocols::{Opening, Protocol, ProtocolChoice};
+
+    /// The address syntaxes of the chosen protocols.
+    pub fn syntaxes_of(choice: ProtocolChoice) -> Vec<AddressSyntax> {
+        let is_chosen = |name| [ProtocolChoice::Auto, ProtocolChoice::Only(name)].contains(&choice);
+        let chosen = PROTOCOL_SYNTAXES
+            .into_iter()
+            .filter(|&(name, _)| is_chosen(name));
+        chosen.map(|(_, syntax)| syntax).collect()
+    }
 
     /// Makes the gate of a connection for the relay, with a protocol from [`PROTOCOLS`](crate::protocols::PROTOCOLS).
     pub fn open_gate(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayGate> {

@@ -11,6 +11,7 @@ mod deprecated;
 mod detect;
 mod dial;
 mod directions;
+mod follower;
 mod forwarder;
 mod handshake;
 mod pump;
@@ -58,7 +59,7 @@ pub(crate) use self::time_share::TimeShare;
 use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 use crate::lifecycle::Lifecycle;
 use crate::memory::{FirstBuffers, Memory, Reservation, Room};
-use crate::telemetry::Metrics;
+use crate::telemetry::{Metrics, Milestone};
 use crate::transport::Socket;
 use crate::upstream::{ConnectError, Route};
 pub use deprecated::*;
@@ -208,6 +209,7 @@ fn serve_behind(
     peer: SocketAddr,
 ) {
     let record = shared.new_record(peer);
+    record.reached(Milestone::Accepted, None);
     let (connection, _) = record.client();
     let (slot, others) = Counted::new(&shared.client_counts.connected);
     let unidentified = &shared.client_counts.unidentified;
@@ -280,6 +282,7 @@ async fn establish<S: Socket>(
                 (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     pump.pause_handshake();
+                    pump.reached(Milestone::Dialling(broker));
                     tokio::select! {
                         biased;
                         result = dial => result,
@@ -294,7 +297,10 @@ async fn establish<S: Socket>(
             },
         };
         match result {
-            Ok(dialled) => pump.attach(dialled),
+            Ok(dialled) => {
+                pump.attach(dialled);
+                pump.reached(Milestone::Dialled(broker));
+            }
             Err(error) => {
                 let (connection, peer) = pump.client();
                 record_attempt::<()>(shared, &broker.to_string(), Err(&error));

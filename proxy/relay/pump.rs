@@ -25,7 +25,7 @@ use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, RelayContext};
 use crate::lifecycle::{Notices, ShutdownStage};
 use crate::memory::Rest;
-use crate::telemetry::Incident;
+use crate::telemetry::{Incident, Milestone};
 use crate::transport::{self, Socket, SocketOption};
 use crate::upstream::OwnConnectionEntry;
 
@@ -116,6 +116,11 @@ impl<S: Socket> Pump<S> {
         self.record.client()
     }
 
+    /// Logs a step of the connection if it is followed.
+    pub(super) fn reached(&self, milestone: Milestone<'_>) {
+        self.record.reached(milestone, Some(&*self.gate));
+    }
+
     /// Ends a connection without its broker. The client sees the end of the stream, without an error message.
     pub(super) fn end_without_broker(&mut self, ending: Ending) {
         self._entry = None;
@@ -147,6 +152,9 @@ impl<S: Socket> Pump<S> {
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.take(&mut meter, carried, &*self.gate);
         self.record.take_notice(&mut *self.gate);
+        if self.record.is_followed() {
+            self.follow(cx);
+        }
         // The failure of TLS is logged even if it has ended the connection.
         if event.is_ready() || !self.closing.is_over() {
             return event;
@@ -189,6 +197,20 @@ impl<S: Socket> Pump<S> {
             .check_answer(&PerSide { client, broker }, ending, &*self.gate);
         self.record
             .close(ending, Some(&*self.gate), [lost, lost_received]);
+    }
+
+    /// Logs what has changed on a followed connection.
+    #[cold]
+    fn follow(&mut self, cx: &mut Context<'_>) {
+        let streams = self.directions.both().map(Forwarder::in_flight);
+        let due = self
+            .record
+            .follow_streams(streams, &self.closing, &*self.gate);
+        if due.is_some() && self.timers.get(Deadline::Follow).is_none() {
+            self.timers.set(Deadline::Follow, due);
+            // Only a turn waits for the timers.
+            cx.waker().wake_by_ref();
+        }
     }
 
     /// Resets the connection if it holds too much during an emergency. It may do nothing else, because any allocation
@@ -263,6 +285,7 @@ impl<S: Socket> Pump<S> {
             ShutdownStage::Running => {
                 // A silent connection would otherwise keep the old rules in memory.
                 self.gate.refresh(meter);
+                self.record.limits_reloaded(meter);
                 let ((connection, _), pacer) = (self.record.client(), self.directions.pacer());
                 Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
             }
@@ -463,7 +486,7 @@ impl<S: Socket> Pump<S> {
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
-            Deadline::Quota | Deadline::Rest | Deadline::Unsent => {}
+            Deadline::Quota | Deadline::Rest | Deadline::Unsent | Deadline::Follow => {}
             Deadline::DrainReached => self.drain(now),
             Deadline::Batch => self.directions.end_batches(),
         }

@@ -5,16 +5,18 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
-use gate::internal::{Facts, Hints, JudgedMessage, Observer};
+use gate::internal::{Facts, Hints, JudgedMessage, Observer, is_debugged};
 use gate::{
     Direction, Ending, Limits, Meter, OwnChanges, PerSide, Reason, Refusal, Report, Side,
     VerdictKind,
 };
 use tokio::time::Instant;
 
+use super::closing::Closing;
+use super::follower::{Follower, InFlight};
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    Metrics, ProtocolMetrics, QuotaEvent, RefusalRemarks,
+    MessageLine, Metrics, Milestone, ProtocolMetrics, QuotaEvent, RefusalRemarks,
 };
 use crate::transport;
 use crate::upstream::BrokerLeg;
@@ -36,8 +38,9 @@ pub(super) struct ConnectionRecord {
     own: Option<Box<OwnChanges>>,
     /// What is known about the traffic of the client.
     traffic: ConnectionTraffic,
-    /// The messages over their limit in the current turn. Their lines need the names that the gate has after it.
-    refusals: Vec<(Refusal, Hints)>,
+    /// The messages of the current turn that get a line. It needs the names that the gate has after the turn.
+    unlogged: Vec<Unlogged>,
+    follower: Follower,
     /// Whether the client is remote, but its broker sees a loopback address.
     seems_local: bool,
     /// Whether the outcome of the login has been handled.
@@ -45,6 +48,14 @@ pub(super) struct ConnectionRecord {
     /// Whether the end of the connection has been counted.
     is_closed: bool,
     answer: BrokerAnswer,
+}
+
+/// A message that waits for its line.
+#[derive(Debug)]
+enum Unlogged {
+    OverLimit(Refusal, Hints),
+    /// Only a followed client has these.
+    Permitted(MessageLine),
 }
 
 /// What the broker has made of the client's first bytes.
@@ -106,7 +117,8 @@ impl ConnectionRecord {
             carried: [0; 2],
             own: None,
             traffic: ConnectionTraffic::default(),
-            refusals: Vec::new(),
+            unlogged: Vec::new(),
+            follower: Follower::new(),
             seems_local: false,
             has_login_outcome: false,
             is_closed: false,
@@ -119,12 +131,47 @@ impl ConnectionRecord {
         self.protocol = self.metrics.protocol(protocol);
         self._active = Some(self.protocol.opened());
         self.details.protocol = Some(protocol);
+        self.reached(Milestone::ProtocolDetected, None);
     }
 
     /// The meter for the next turn.
     #[inline]
     pub(super) fn meter(&mut self) -> Meter {
-        self.metrics.traffic().meter(&mut self.traffic)
+        let mut meter = self.metrics.traffic().meter(&mut self.traffic);
+        if !self.follower.is_off() {
+            meter.noted_from = [EVERY_MESSAGE; 2];
+        }
+        meter
+    }
+
+    /// Lets new limits select the connection for `--debug-for`, from the current turn on.
+    pub(super) fn limits_reloaded(&mut self, meter: &mut Meter) {
+        self.follower.limits_reloaded();
+        meter.noted_from = [EVERY_MESSAGE; 2];
+    }
+
+    #[inline]
+    pub(super) fn is_followed(&self) -> bool {
+        self.follower.is_on()
+    }
+
+    /// Logs a step of the connection if it is followed.
+    pub(super) fn reached(&self, milestone: Milestone<'_>, gate: Option<&dyn Facts>) {
+        if self.is_followed() {
+            milestone.log(&self.details.fields(gate));
+        }
+    }
+
+    /// See [`Follower::follow_streams`].
+    pub(super) fn follow_streams(
+        &mut self,
+        streams: [Option<InFlight>; 2],
+        closing: &Closing,
+        gate: &dyn Facts,
+    ) -> Option<Instant> {
+        let fields = self.details.fields(Some(gate));
+        self.follower
+            .follow_streams(streams, closing, gate, &fields)
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
@@ -137,6 +184,9 @@ impl ConnectionRecord {
         }
         self.protocol.add_turn(meter);
         let fields = || self.details.fields(Some(gate));
+        if !self.follower.is_off() {
+            self.follower.follow_login(gate, fields);
+        }
         let traffic = self.metrics.traffic();
         traffic.add(&mut self.traffic, meter, fields);
         traffic.add_samples(&mut self.traffic, fields);
@@ -152,11 +202,8 @@ impl ConnectionRecord {
                 *sum += bytes;
             }
         }
-        if !self.refusals.is_empty() {
-            // Taking the list also frees it, so that an idle connection keeps no memory.
-            for (refusal, hints) in std::mem::take(&mut self.refusals) {
-                self.log_refusal(refusal, hints, gate);
-            }
+        if !self.unlogged.is_empty() {
+            self.log_messages(gate);
         }
         for report in meter.reports.drain(..) {
             self.report(report, gate);
@@ -311,7 +358,11 @@ impl ConnectionRecord {
             ..self.end(ending)
         };
         let fields = self.details.fields(gate);
-        telemetry::closed_with_loss(&fields, ending, closed, lost);
+        if tracing::enabled!(tracing::Level::INFO) {
+            telemetry::closed_with_loss(&fields, ending, closed, lost);
+        } else {
+            self.reached(Milestone::Closed(ending), gate);
+        }
     }
 
     /// Counts the end of the connection.
@@ -327,6 +378,17 @@ impl ConnectionRecord {
             lasted: self.since.elapsed(),
             lost,
             ..ConnectionSummary::default()
+        }
+    }
+
+    #[cold]
+    fn log_messages(&mut self, gate: &dyn Facts) {
+        // Taking the list also frees it, so that an idle connection keeps no memory.
+        for message in std::mem::take(&mut self.unlogged) {
+            match message {
+                Unlogged::OverLimit(refusal, hints) => self.log_refusal(refusal, hints, gate),
+                Unlogged::Permitted(line) => line.log(&self.details.fields(Some(gate))),
+            }
         }
     }
 
@@ -357,9 +419,15 @@ impl ConnectionRecord {
             library: gate.library(),
             hint: hint.as_deref(),
         };
-        self.metrics
-            .refusals()
-            .refused_with(Instant::now(), &fields, refusal, remarks);
+        let followed = limits.is_some_and(is_debugged).then(|| refusal.clone());
+        let is_logged =
+            self.metrics
+                .refusals()
+                .refused_with(Instant::now(), &fields, refusal, remarks);
+        // Repeated refusals share a later warning, but a followed client needs a line for each message now.
+        if !is_logged && let Some(line) = followed.and_then(MessageLine::over_limit) {
+            line.log(&fields);
+        }
     }
 
     #[cold]
@@ -387,11 +455,19 @@ impl ConnectionRecord {
 
 impl Observer for ConnectionRecord {
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
-        self.metrics.traffic().observe(&mut self.traffic, message)
+        let noted_from = self.metrics.traffic().observe(&mut self.traffic, message);
+        if !is_debugged(message.limits) {
+            return noted_from;
+        }
+        if message.verdict == VerdictKind::Allowed {
+            self.unlogged
+                .extend(MessageLine::permitted(message).map(Unlogged::Permitted));
+        }
+        EVERY_MESSAGE
     }
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
-        self.refusals.push((refusal, hints));
+        self.unlogged.push(Unlogged::OverLimit(refusal, hints));
     }
 }
 
@@ -411,6 +487,8 @@ impl Drop for ConnectionRecord {
     }
 }
 
+/// The [`Meter::noted_from`] with which the gate shows all messages.
+const EVERY_MESSAGE: u64 = 1;
 /// The protocol label while the protocol is unknown.
 const UNKNOWN: &str = "unknown";
 /// The label for vhosts and groups that are not configured.

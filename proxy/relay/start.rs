@@ -31,7 +31,7 @@ use crate::listen::{
     IncomingClient, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
     requests_websocket,
 };
-use crate::telemetry::Incident;
+use crate::telemetry::{Incident, Milestone};
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
 use crate::upstream::{BrokerLeg, ConnectError, Route};
 
@@ -97,6 +97,23 @@ pub(super) async fn start_client(
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
+    if route.incoming.tls.is_some() {
+        let Opening {
+            server_name,
+            subject,
+            ..
+        } = opening;
+        record.reached(
+            Milestone::Tls {
+                server_name,
+                subject,
+            },
+            None,
+        );
+    }
+    if route.incoming.websocket.is_some() {
+        record.reached(Milestone::WebSocket, None);
+    }
     let buffer = shared.client_counts.first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
     let for_broker = ticket.filter(|_| route.tls.is_some());

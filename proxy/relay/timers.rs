@@ -30,6 +30,8 @@ pub(super) enum Deadline {
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
     DrainTimedOut,
+    /// A direction of a followed connection may have stalled.
+    Follow,
 }
 
 /// The running timers.
@@ -94,7 +96,7 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 9] = [
+const ALL: [Deadline; 10] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
@@ -104,6 +106,7 @@ const ALL: [Deadline; 9] = [
     Deadline::Unsent,
     Deadline::Linger,
     Deadline::DrainTimedOut,
+    Deadline::Follow,
 ];
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //!
 //! It applies to lines with the field `connection`. All connections together may write [`AT_ONCE`]
 //! lines at once and [`A_SECOND`] lines each second. Warnings and errors have a limit of their own, so
-//! that many closed connections do not hide a refusal. The number of dropped lines is logged.
+//! that many closed connections do not hide a refusal. The number of dropped lines is logged. The lines of
+//! [`debug`] have been counted there.
 
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -11,6 +12,7 @@ use tracing::{Event, Level, Subscriber, warn};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
+use super::debug;
 use super::metrics::DROPPED_LINES;
 
 /// The numbers of lines that may still be written; a negative number counts dropped lines.
@@ -60,7 +62,7 @@ impl<S: Subscriber> Layer<S> for &'static LineCeiling {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let metadata = event.metadata();
         let is_of_client = metadata.fields().field("connection").is_some();
-        !is_of_client || self.allows(*metadata.level())
+        !is_of_client || metadata.target() == debug::TARGET || self.allows(*metadata.level())
     }
 }
 

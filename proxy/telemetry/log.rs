@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tracing::{Level, Subscriber, warn};
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 use super::ceiling::LineCeiling;
-use super::{Flush, Metrics, STDERR, panics};
+use super::queue::Urgency;
+use super::{Flush, Metrics, STDERR, debug, panics};
 
 /// The settings of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,9 +70,10 @@ pub fn log_remaining(metrics: &Metrics) {
     log_dropped();
 }
 
-/// Logs how many lines did not fit into the queue.
+/// Logs how many lines were left out.
 fn log_dropped() {
-    if let Some(lines) = STDERR.take_dropped() {
+    debug::begin_second(STDERR.take_dropped(Urgency::Debug).unwrap_or(0));
+    if let Some(lines) = STDERR.take_dropped(Urgency::Usual) {
         warn!(
             lines,
             error = "standard error is read too slowly",
@@ -100,14 +103,24 @@ where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let builder = tracing_subscriber::fmt()
-        .with_max_level(log.level)
+        .with_max_level(Level::TRACE)
         .with_target(false)
         .with_ansi(false)
         // An internal error would be written to standard error as well, and panic if that has failed.
         .log_internal_errors(false)
         .with_writer(writer);
+    let levels = Targets::new()
+        .with_default(log.level)
+        .with_target(debug::TARGET, Level::TRACE);
     match log.format {
-        LogFormat::Text => Box::new(builder.finish().with(ceiling)),
-        LogFormat::Json => Box::new(builder.json().flatten_event(true).finish().with(ceiling)),
+        LogFormat::Text => Box::new(builder.finish().with(ceiling).with(levels)),
+        LogFormat::Json => Box::new(
+            builder
+                .json()
+                .flatten_event(true)
+                .finish()
+                .with(ceiling)
+                .with(levels),
+        ),
     }
 }

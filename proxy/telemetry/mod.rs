@@ -1,10 +1,11 @@
 //! Log lines on standard error, and metrics for Prometheus.
 //!
 //! `metrics.rs` defines all metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
-//! connections.
+//! connections, and `debug.rs` the lines that follow one of them.
 
 mod brokers;
 mod ceiling;
+mod debug;
 mod deprecated;
 mod incident;
 mod journal;
@@ -25,6 +26,7 @@ pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, sta
 pub use crate::names::{ClientKey, ConnectionFields};
 pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 pub(crate) use brokers::BrokerState;
+pub(crate) use debug::{MessageLine, Milestone};
 pub use deprecated::*;
 pub(crate) use incident::Incident;
 pub use incident::{control_oversize, malformed, tls_failed};

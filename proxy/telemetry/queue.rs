@@ -32,11 +32,48 @@ pub(crate) struct LogQueue {
 struct Backlog {
     /// Without the thread, lines are written directly.
     has_thread: bool,
-    lines: VecDeque<Box<[u8]>>,
-    /// The size of `lines` and of the line that is being written; `bytes <= MAX_BYTES`.
+    lines: VecDeque<(Urgency, Box<[u8]>)>,
+    usual: Share,
+    debug: Share,
+}
+
+/// Each kind of line has a share of its own, so that following a client displaces no warning.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Urgency {
+    Usual,
+    Debug,
+}
+
+#[derive(Debug)]
+struct Share {
+    /// The size of its lines that are not written yet; `bytes <= max_bytes`.
     bytes: usize,
+    max_bytes: usize,
     /// Dropped lines that the log has not reported yet.
     dropped: u64,
+}
+
+impl Share {
+    const fn new(max_bytes: usize) -> Self {
+        Self {
+            bytes: 0,
+            max_bytes,
+            dropped: 0,
+        }
+    }
+}
+
+impl Backlog {
+    fn share(&mut self, urgency: Urgency) -> &mut Share {
+        match urgency {
+            Urgency::Usual => &mut self.usual,
+            Urgency::Debug => &mut self.debug,
+        }
+    }
+
+    fn is_written(&self) -> bool {
+        self.usual.bytes + self.debug.bytes == 0
+    }
 }
 
 impl LogQueue {
@@ -45,8 +82,8 @@ impl LogQueue {
             backlog: Mutex::new(Backlog {
                 has_thread: false,
                 lines: VecDeque::new(),
-                bytes: 0,
-                dropped: 0,
+                usual: Share::new(MAX_BYTES),
+                debug: Share::new(MAX_DEBUG_BYTES),
             }),
             filled: Condvar::new(),
             emptied: Condvar::new(),
@@ -68,29 +105,30 @@ impl LogQueue {
 
     /// Waits until all lines are written, but no longer than [`MAX_WAIT`].
     pub(crate) fn wait_until_written(&self) {
-        let is_pending = |backlog: &mut Backlog| backlog.bytes > 0;
+        let is_pending = |backlog: &mut Backlog| !backlog.is_written();
         let emptied = &self.emptied;
         drop(emptied.wait_timeout_while(self.backlog(), MAX_WAIT, is_pending));
     }
 
     /// The number of newly dropped lines, once there is room to report them.
-    pub(super) fn take_dropped(&self) -> Option<u64> {
+    pub(super) fn take_dropped(&self, urgency: Urgency) -> Option<u64> {
         let mut backlog = self.backlog();
-        let is_due = backlog.dropped > 0 && backlog.bytes <= MAX_BYTES / 2;
-        is_due.then(|| mem::take(&mut backlog.dropped))
+        let share = backlog.share(urgency);
+        let is_due = share.dropped > 0 && share.bytes <= share.max_bytes / 2;
+        is_due.then(|| mem::take(&mut share.dropped))
     }
 
     fn write_lines(&self) {
         let mut backlog = self.backlog();
         loop {
-            while let Some(line) = backlog.lines.pop_front() {
+            while let Some((urgency, line)) = backlog.lines.pop_front() {
                 drop(backlog);
                 // One call for each line, so that other writers to the same pipe cannot split it.
                 if io::stderr().write_all(&line).is_err() {
                     DROPPED_LINES.inc();
                 }
                 backlog = self.backlog();
-                backlog.bytes -= line.len();
+                backlog.share(urgency).bytes -= line.len();
             }
             self.emptied.notify_all();
             let woken = self.filled.wait(backlog);
@@ -98,20 +136,21 @@ impl LogQueue {
         }
     }
 
-    fn push(&self, line: Box<[u8]>) -> io::Result<()> {
+    fn push(&self, urgency: Urgency, line: Box<[u8]>) -> io::Result<()> {
         let mut backlog = self.backlog();
         if !backlog.has_thread {
             drop(backlog);
             return io::stderr().write_all(&line);
         }
-        if backlog.bytes + line.len() > MAX_BYTES {
-            backlog.dropped += 1;
+        let was_idle = backlog.is_written();
+        let share = backlog.share(urgency);
+        if share.bytes + line.len() > share.max_bytes {
+            share.dropped += 1;
             DROPPED_LINES.inc();
             return Ok(());
         }
-        let was_idle = backlog.bytes == 0;
-        backlog.bytes += line.len();
-        backlog.lines.push_back(line);
+        share.bytes += line.len();
+        backlog.lines.push_back((urgency, line));
         drop(backlog);
         if was_idle {
             self.filled.notify_one();
@@ -145,11 +184,15 @@ pub(crate) struct LineWriter<'a> {
 
 impl Write for LineWriter<'_> {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
+        let urgency = match self.level {
+            Level::DEBUG | Level::TRACE => Urgency::Debug,
+            _ => Urgency::Usual,
+        };
         match journal::prefix(self.level) {
-            [] => self.queue.push(text.into())?,
+            [] => self.queue.push(urgency, text.into())?,
             prefix => {
                 for line in text.split_inclusive(|&byte| byte == b'\n') {
-                    self.queue.push([prefix, line].concat().into())?;
+                    self.queue.push(urgency, [prefix, line].concat().into())?;
                 }
             }
         }
@@ -163,5 +206,7 @@ impl Write for LineWriter<'_> {
 
 /// Holds the 5,000 lines that the rate limit allows at once, at 400 bytes each.
 const MAX_BYTES: usize = 2 << 20;
+/// Holds the debug lines of one second.
+const MAX_DEBUG_BYTES: usize = 1 << 20;
 /// How long the end of the program waits for a reader.
 const MAX_WAIT: Duration = Duration::from_secs(2);

@@ -91,20 +91,20 @@ impl RefusalLog {
         self.refused_with(now, fields, refusal, RefusalRemarks::default());
     }
 
-    /// Logs a refused message with further fields, or counts it for a later line.
+    /// Logs a refused message with further fields, or counts it for a later line. Returns whether it has logged it.
     pub(crate) fn refused_with(
         &self,
         now: Instant,
         fields: &ConnectionFields<'_>,
         refusal: Refusal,
         remarks: RefusalRemarks<&str>,
-    ) {
+    ) -> bool {
         let remarks = RefusalRemarks {
             is_lower_bound: remarks.is_lower_bound,
             library: remarks.library.map(|name| bounded(name).into_owned()),
             hint: remarks.hint.map(str::to_owned),
         };
-        self.count_or_log(now, fields, RefusalEvent::Refused(refusal, remarks));
+        self.count_or_log(now, fields, RefusalEvent::Refused(refusal, remarks))
     }
 
     /// Logs pre-settled messages that the broker did not accept, or counts them for a later line.
@@ -118,13 +118,19 @@ impl RefusalLog {
         lines.iter().for_each(RefusalLine::write);
     }
 
-    fn count_or_log(&self, now: Instant, fields: &ConnectionFields<'_>, event: RefusalEvent) {
+    fn count_or_log(
+        &self,
+        now: Instant,
+        fields: &ConnectionFields<'_>,
+        event: RefusalEvent,
+    ) -> bool {
         let line = RefusalLine::new(fields, event);
         let at_once = lock(&self.0).count_or_log(now, ClientKey::new(fields), line);
         // The lock has been released, because standard error may be slow.
-        if let Some(line) = at_once {
+        if let Some(line) = &at_once {
             line.write();
         }
+        at_once.is_some() && tracing::enabled!(tracing::Level::WARN)
     }
 
     /// The number of entries in the table.

@@ -1,6 +1,6 @@
 //! Names a client in a hint that an operator may paste into a shell or a limits file.
 
-use crate::names::ConnectionFields;
+use crate::names::{ConnectionFields, bounded};
 
 /// A selector for the client's user, or else its id, or else its address.
 ///
@@ -30,7 +30,7 @@ pub(crate) fn verified_selector_for(fields: &ConnectionFields<'_>) -> String {
 
 fn is_plain(name: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./@=".contains(c);
-    (1..=MAX_NAME).contains(&name.len()) && name.chars().all(is_plain)
+    (1..=MAX_NAME).contains(&name.len()) && name.chars().all(is_plain) && bounded(name) == name
 }
 
 /// With a longer name, `sizegate top` would cut the hint.
@@ -48,6 +48,7 @@ mod tests {
             ("O=Acme,CN=cam7", None, "user:CN=cam7"),
             ("a*", Some("c"), "client:c"),
             ("", Some("c,peer:::/0"), "peer:10.0.0.1"),
+            ("eyJhbGciOiJIUzI1NiJ9.e30.secret", Some("c"), "client:c"),
             ("$(id)", None, "peer:10.0.0.1"),
         ] {
             let mut fields = fields_of(user);

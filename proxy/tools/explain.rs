@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use gate::internal::{AnyRule, Choice, Relevance, explain_action, explain_quotas};
+use gate::internal::{AnyRule, Choice, Relevance, explain_action, explain_quotas, syntaxes_of};
 use gate::policy::{
     AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
 };
 use gate::protocols::mqtt::VhostSource;
 
 use crate::cli::{self, EarlyExit, counted};
+use crate::config::Config;
 use crate::config::report::LIMITS;
-use crate::config::{Config, ProtocolChoice};
 
 /// The output for the words after `explain`.
 pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
@@ -116,29 +116,24 @@ impl Config {
         ];
         let mut paragraphs = Vec::new();
         for (direction, rules) in directions.into_iter().flatten() {
-            let [mqtt, amqp] = [AddressSyntax::Topic, AddressSyntax::Node]
-                .map(|it| self.answer(message, direction, it));
+            let mut answers = self.answers(message, direction);
             let names_address = |limit: &Limit| {
                 rules
                     .iter()
                     .any(|it| it.limit() == limit && it.address().is_some())
             };
-            match self.protocol {
-                ProtocolChoice::Only("mqtt") => paragraphs.push(paragraph(&mqtt, "")),
-                ProtocolChoice::Auto if mqtt.limit != amqp.limit => {
-                    let mut both = [paragraph(&mqtt, " (MQTT)"), paragraph(&amqp, " (AMQP)")];
-                    if names_address(amqp.limit) && !names_address(mqtt.limit) {
-                        both.reverse();
-                    }
-                    paragraphs.extend(both);
-                }
-                _ => paragraphs.push(paragraph(&amqp, "")),
-            }
+            // A rule that matches the address shows which protocol is meant.
+            answers.sort_by_key(|(answer, _)| !names_address(answer.limit));
+            paragraphs.extend(
+                answers
+                    .iter()
+                    .map(|(answer, protocol)| paragraph(answer, protocol)),
+            );
         }
-        let syntax = match self.protocol {
-            ProtocolChoice::Only(name) if name != "mqtt" => AddressSyntax::Node,
-            _ => AddressSyntax::Topic,
-        };
+        let syntax = syntaxes_of(self.protocol)
+            .first()
+            .copied()
+            .unwrap_or(AddressSyntax::Topic);
         let question = self.question(message, Direction::ToBroker, syntax);
         for (kind, choice) in explain_quotas(&self.settings.policy, &question) {
             let rule = match choice.rule {
@@ -177,15 +172,35 @@ impl Config {
         first.chain(rest).collect()
     }
 
-    fn answer(
+    /// The answer for each protocol with its label. Protocols with the same limit share one.
+    fn answers(
         &self,
         message: &Message,
         direction: Direction,
-        syntax: AddressSyntax,
-    ) -> Explanation<'_> {
-        self.settings
-            .policy
-            .explain(&self.limits, &self.question(message, direction, syntax))
+    ) -> Vec<(Explanation<'_>, &'static str)> {
+        let answer = |syntax| {
+            let label = match syntax {
+                AddressSyntax::Topic => " (MQTT)",
+                AddressSyntax::Name => " (AMQP 0-9-1)",
+                AddressSyntax::Node => " (AMQP 1.0)",
+            };
+            let question = self.question(message, direction, syntax);
+            (self.settings.policy.explain(&self.limits, &question), label)
+        };
+        let mut answers = Vec::from_iter(syntaxes_of(self.protocol).into_iter().map(answer));
+        if let [_, (amqp091, _), (amqp10, label)] = &mut answers[..]
+            && amqp091.limit == amqp10.limit
+        {
+            *label = " (AMQP)";
+            answers.remove(1);
+        }
+        if matches!(&answers[..], [(mqtt, _), (amqp, _)] if mqtt.limit == amqp.limit) {
+            answers.remove(0);
+        }
+        if let [(_, label)] = &mut answers[..] {
+            *label = "";
+        }
+        answers
     }
 
     fn question<'a>(

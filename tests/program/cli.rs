@@ -62,6 +62,8 @@ fn the_help_and_a_bare_sizegate_propose_the_command_of_the_readme() {
             assert!(text.contains(flag), "{flag}: {text}");
         }
     }
+    let limits = "--max-message-size 1Mi --limit 'address:backup/#=8Mi' --no-advertise";
+    assert!(readme.contains(limits) && first_screen.contains(limits));
     for command in ["sizegate top", "sizegate suggest", "sizegate explain"] {
         assert!(first_screen.contains(command), "{first_screen}");
     }
@@ -95,5 +97,23 @@ fn a_check_warns_of_addresses_that_match_no_mqtt_topic() {
             .lines()
             .filter(|line| line.starts_with("warning: --") && line.contains("MQTT topic"));
         assert_eq!(warnings.count(), expected, "{protocol}: {report}");
+    }
+}
+
+#[test]
+fn check_shows_that_unknown_protocols_are_closed_only_if_they_are() {
+    for (flag, closes) in [
+        ("--no-advertise", false),
+        ("--dry-run", false),
+        ("--on-unknown=close", true),
+        ("--max-message-size=1Mi", true),
+    ] {
+        let report = String::from_utf8(run(&["--check", flag]).stdout).unwrap();
+        assert_eq!(report.contains("--on-unknown close"), closes, "{report}");
+        assert_eq!(
+            report.contains("unknown protocol are forwarded"),
+            !closes,
+            "{report}"
+        );
     }
 }

@@ -20,8 +20,10 @@ mod admin;
 mod bulk;
 mod cli;
 mod connection;
+mod debug;
 mod docs;
 mod drain;
+mod explain;
 #[cfg(target_os = "linux")]
 mod faults;
 mod hints;

@@ -46,6 +46,11 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("address:^a\\..*", "write a.*"),
         ("address:d/%u/#", "write address:d/+/#"),
         ("address:$queue/a", "write address:a"),
+        (
+            "address:$queue/team/jobs/#",
+            "address:team/jobs/# for EMQX 5, or address:jobs/# if team names a queue of EMQX 6",
+        ),
+        ("address:$stream/team/jobs/#", "write address:jobs/#"),
         ("address:orders.*", "write address:orders.+"),
         ("address:/topic/#", "all AMQP messages to amq.topic"),
         ("address:/topic/*", "also matches the MQTT topics *"),

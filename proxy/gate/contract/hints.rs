@@ -25,6 +25,8 @@ pub enum Remedy {
     StopResending,
     /// The sender is a mirror of Artemis, and was sent `accepted`.
     ExemptMirror,
+    /// A rule for the user would raise the limit, but the token in the password does not prove that user.
+    ProveUser,
 }
 
 /// Why the sender of a refused message may believe that it has arrived.
@@ -57,6 +59,9 @@ impl Remedy {
             Self::StopResending => {
                 "the client has sent a returned message again, without its body; do not resend after the code 311".into()
             }
+            Self::ProveUser => "the rule for this user cannot raise the limit, because the password is a token that does not \
+                prove the user name; give the token a claim sub that equals the name, or write a rule for the address"
+                .into(),
             Self::ExemptMirror => format!("the mirror now lacks this message; --limit {selector}=0 would exempt it"),
         }
     }

@@ -19,7 +19,7 @@ mod keep_alive;
 mod login;
 mod names;
 mod open_numbers;
-mod token;
+pub(crate) mod token;
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
 use crate::contract::notice::Notice;
 use crate::contract::{
     Ceiling, Ending, Hints, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason,
-    Recorder, Refusal, Report, Side, Standing, VerdictKind,
+    Recorder, Refusal, Remedy, Report, Side, Standing, VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::quirks::amqp10_brokers::BrokerKind;
@@ -298,7 +298,22 @@ impl Guard {
     ) {
         // An operator who has chosen a mode for this client needs no advice on modes.
         if self.chosen_action.is_some() {
-            (hints.missed_answer, hints.is_job_at_risk) = (None, false);
+            hints.missed_answer = None;
+            hints.is_job_at_risk = false;
+        }
+        if let Some(claimed) = self.names.unproven() {
+            let limits = self
+                .settings
+                .policy
+                .identify(&claimed, self.grammar.addresses);
+            let address = refusal.address.as_deref().unwrap_or_default();
+            if limits
+                .limit(refusal.direction, address.as_bytes())
+                .ceiling()
+                > refusal.limit
+            {
+                hints.remedy.get_or_insert(Remedy::ProveUser);
+            }
         }
         recorder.over_limit(self.limits(), size, refusal, hints);
     }

@@ -146,11 +146,29 @@ impl Names {
 
     /// The limits for these names.
     pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
-        let names = self.all(syntax);
+        let mut names = self.all(syntax);
         let mut limits = policy.identify(&names.own, syntax);
         if self.is_unverified {
             limits = limits.with_unverified_user();
         }
+        // The operator takes the id from the log, which also shows one that the broker has assigned.
+        names.own.client = self.client.as_deref();
+        if policy.is_debugged(&names) {
+            limits = limits.debugged();
+        }
         names.others.iter().fold(limits, Limits::or_known_as)
+    }
+
+    /// The names with the user that a token has left unproven; none if there is no such user.
+    pub(super) fn unproven(&self) -> Option<Identity<'_>> {
+        let subject = self.token.as_ref()?.subject.as_deref();
+        let user = match self.user.as_deref() {
+            None | Some("") => subject?,
+            Some(user) => self.is_unverified.then_some(user)?,
+        };
+        Some(Identity {
+            user: Some(user),
+            ..self.verified().0
+        })
     }
 }

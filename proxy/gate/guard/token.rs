@@ -4,6 +4,7 @@
 //! broker can verify the signature, and it does not show whether it has. This module only reads.
 
 use std::hash::{DefaultHasher, Hasher};
+use std::ops::Range;
 
 use data_encoding::BASE64URL_NOPAD;
 use serde_json::Value;
@@ -62,6 +63,23 @@ pub(super) fn proves(password: &[u8], user: &str) -> bool {
             .is_some_and(|it| it.get("sub").is_some_and(|it| it == user)),
         _ => false,
     }
+}
+
+/// The position of the first signature of a token within a short text, such as a user name. A token is of no use
+/// without it.
+pub fn find_signature(text: &str) -> Option<Range<usize>> {
+    // A header is a JSON object, and any text may precede it. In Base64, `{` and a further character begin like this.
+    let pairs = text.as_bytes().windows(2).enumerate();
+    let mut starts = pairs.filter(|(_, pair)| matches!(pair, [b'e', b'y' | b'w']));
+    starts.find_map(|(start, _)| {
+        let (header, rest) = text.get(start..)?.split_once('.')?;
+        let (_claims, signature) = rest.split_once('.')?;
+        json(header)?.get("alg")?;
+        let after = signature
+            .trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_+/=.%".contains(c));
+        (after.len() < signature.len())
+            .then(|| text.len() - signature.len()..text.len() - after.len())
+    })
 }
 
 fn has_header(text: &str) -> bool {

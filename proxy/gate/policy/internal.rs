@@ -14,7 +14,7 @@ pub use super::decide::usage::{JudgedMessage, SetBy, count_message, may_reveal_r
 use super::matcher::clients::Reading;
 pub use super::matcher::rule_set::RuleId;
 use super::matcher::rule_set::RuleSet;
-pub use super::rules::limit_spec::selectors;
+pub use super::rules::limit_spec::{clients_spec, selectors};
 pub use super::rules::rule::AnyRule;
 pub use super::rules::subject::{AmqpSize, split_user};
 use super::{AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy};
@@ -34,6 +34,28 @@ pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Gro
         unadvertised: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
         ..policy
     }
+}
+
+/// Returns the policy with the rules of `--debug-for`.
+pub fn with_debugged(policy: Policy, rules: &[ClientRule<()>], groups: &[Group]) -> Policy {
+    Policy {
+        debugged: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
+        ..policy
+    }
+}
+
+/// Returns the policy for `--log-level trace`.
+pub fn debugging_all(policy: Policy) -> Policy {
+    Policy {
+        debugs_all: true,
+        ..policy
+    }
+}
+
+/// Whether each message of a client is to be logged.
+#[inline]
+pub fn is_debugged(limits: &Limits) -> bool {
+    limits.is_debugged()
 }
 
 /// Returns the policy for `--tls-client-auth optional`.
@@ -122,6 +144,18 @@ pub fn deciding_rules(limits: &Limits, address: &[u8]) -> (Option<RuleId>, Vec<R
     let addresses = [address];
     let (own, others) = limits.rules(Direction::ToBroker, &addresses);
     (own, others.collect())
+}
+
+/// How each protocol writes addresses, by its name in [`PROTOCOLS`](crate::protocols::PROTOCOLS).
+pub const PROTOCOL_SYNTAXES: [(&str, AddressSyntax); 3] = [
+    ("mqtt", AddressSyntax::Topic),
+    ("amqp091", AddressSyntax::Name),
+    ("amqp10", AddressSyntax::Node),
+];
+
+/// The syntaxes of all protocols.
+pub fn all_syntaxes() -> [AddressSyntax; PROTOCOL_SYNTAXES.len()] {
+    PROTOCOL_SYNTAXES.map(|(_, syntax)| syntax)
 }
 
 #[allow(missing_docs, reason = "it names its successor")]

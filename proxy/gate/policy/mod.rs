@@ -77,6 +77,10 @@ pub struct Policy {
     has_optional_certificates: bool,
     /// The rules for the clients to which no limit is advertised.
     unadvertised: Option<RuleSet<ClientRule<()>>>,
+    /// The rules for the clients whose messages are all logged.
+    debugged: Option<RuleSet<ClientRule<()>>>,
+    /// Whether the messages of all clients are.
+    debugs_all: bool,
     /// The rules that choose the action for certain clients.
     actions: Option<RuleSet<ClientRule<OnOversize>>>,
     /// Only for `deprecated`.
@@ -124,6 +128,8 @@ impl Policy {
             has_issuer: false,
             has_optional_certificates: false,
             unadvertised: None,
+            debugged: None,
+            debugs_all: false,
             actions: None,
             actions_as_sizes: OnceLock::new(),
             management: None,

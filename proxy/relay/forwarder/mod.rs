@@ -44,6 +44,7 @@ pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
 use super::closing::{ClosingEvent, StreamState};
+use super::follower::InFlight;
 use crate::memory::Memory;
 use crate::transport::Socket;
 
@@ -439,6 +440,15 @@ impl<S: Socket> Forwarder<S> {
     /// Whether no frame is in flight.
     pub(super) fn is_quiet(&self) -> bool {
         self.is_between_steps() && self.source.held() == 0
+    }
+
+    /// What it waits for, if a frame is in flight.
+    pub(super) fn in_flight(&self) -> Option<InFlight> {
+        let is_idle = self.is_quiet() && self.awaits != Awaited::Sink;
+        (!is_idle).then_some(InFlight {
+            awaits: self.awaits,
+            received: self.source.received(),
+        })
     }
 
     /// Whether a delayed sender has bytes on their way, or has sent some since the last call.

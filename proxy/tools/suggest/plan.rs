@@ -17,12 +17,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gate::internal::{KeeperRule, RuleId, RulesInForce};
+use gate::internal::{KeeperRule, RuleId, RulesInForce, all_syntaxes};
 use gate::policy::{Direction, Policy, Selector};
 
 use super::observations::{Observation, observe};
 use super::outliers::is_large;
-use super::selectors::{self, SYNTAXES, Selectors};
+use super::selectors::{self, Selectors};
 use super::trial::Trial;
 use super::wishes::{LimitChange, Wish, wishes};
 use crate::tools::draft::{SendRules, selectors_text};
@@ -179,7 +179,7 @@ impl<'a> Plan<'a> {
     /// Step 4: drops the changes to rules that never apply in the protocols of the wanted messages. sizegate would
     /// warn about such a new rule.
     fn drop_shadowed_rules(&mut self, trial: &Trial<Target>) {
-        let mut syntaxes = SYNTAXES.to_vec();
+        let mut syntaxes = all_syntaxes().to_vec();
         syntaxes.retain(|&syntax| self.wanted().any(|it| it.class.largest.syntax == syntax));
         for target in trial.shadowed(&syntaxes) {
             self.needs.remove(&target);

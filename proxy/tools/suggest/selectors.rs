@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use gate::internal::{mistake, selectors};
+use gate::internal::{all_syntaxes, mistake, selectors};
 use gate::policy::{AddressSyntax, Selector};
 
 use super::outliers::{FAR, MIN_OUTLIER, is_large, is_lone, senders};
@@ -133,15 +133,10 @@ fn user_selector(class: &SizeClass) -> Option<Selector> {
 fn checked(text: &str) -> Option<Selector> {
     let mut parsed = selectors(text)
         .ok()
-        .filter(|it| mistake(it, &SYNTAXES).is_none())?;
+        .filter(|it| mistake(it, &all_syntaxes()).is_none())?;
     parsed.pop().filter(|it| it.to_string() == text)
 }
 
-pub(super) const SYNTAXES: [AddressSyntax; 3] = [
-    AddressSyntax::Topic,
-    AddressSyntax::Name,
-    AddressSyntax::Node,
-];
 /// Fewer users or clients are few enough for a rule each.
 const MIN_FLEET: usize = 5;
 /// A user name within an address is a sign of a device. So fewer such users are enough to count as a fleet.

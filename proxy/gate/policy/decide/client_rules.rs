@@ -1,5 +1,5 @@
-//! Rules that choose something for a whole client: its action on oversized messages (`--on-oversize-for`), and
-//! whether its limit is advertised (`--no-advertise-to`).
+//! Rules that choose something for a whole client: its action on oversized messages (`--on-oversize-for`),
+//! whether its limit is advertised (`--no-advertise-to`), and whether the log follows it (`--debug-for`).
 //!
 //! Rates and connections also concern whole clients, and are in `quota`.
 
@@ -74,6 +74,12 @@ impl Policy {
     pub(crate) fn is_unadvertised(&self, names: &ClientNames<'_>) -> bool {
         let rules = self.unadvertised.as_ref();
         rules.is_some_and(|rules| self.rules_for(rules, names).next().is_some())
+    }
+
+    /// Whether each message of a client is to be logged.
+    pub(crate) fn is_debugged(&self, names: &ClientNames<'_>) -> bool {
+        let rules = self.debugged.as_ref();
+        self.debugs_all || rules.is_some_and(|rules| self.rules_for(rules, names).next().is_some())
     }
 
     /// The first rule for each reading of a client's names.

@@ -26,6 +26,8 @@ pub struct Limits {
     /// The labels under which the client is counted.
     labels: Labels,
     has_unverified_user: bool,
+    /// It travels with the limits, because the observer gets these with each message.
+    is_debugged: bool,
     management_nodes: ManagementNodes,
 }
 
@@ -48,6 +50,7 @@ impl Limits {
             others: Box::default(),
             labels: client.labels(),
             has_unverified_user: false,
+            is_debugged: false,
             management_nodes: ManagementNodes::OfAnyBroker,
         }
     }
@@ -71,6 +74,19 @@ impl Limits {
             has_unverified_user: true,
             ..self
         }
+    }
+
+    pub(crate) fn debugged(self) -> Self {
+        Self {
+            is_debugged: true,
+            ..self
+        }
+    }
+
+    /// Whether each message of the client is to be logged.
+    #[inline]
+    pub(crate) fn is_debugged(&self) -> bool {
+        self.is_debugged
     }
 
     /// These limits in front of RabbitMQ, which has only one management address.

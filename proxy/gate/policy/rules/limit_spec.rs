@@ -24,8 +24,13 @@ pub fn limit_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError
 /// Parses the value of `--no-advertise-to`: a rule of which only the selectors matter.
 #[doc(hidden)]
 pub fn unadvertised_spec(text: &str) -> Result<Rule, LimitSpecError> {
-    let rule = Rule::new(ByteSize::LEAST_LIMIT, format!("{NO_ADVERTISE_TO} {text}"));
-    narrowed(rule, text).map_err(|fault| LimitSpecError::new(NO_ADVERTISE_TO, text, fault))
+    clients_spec(NO_ADVERTISE_TO, text)
+}
+
+/// Parses the value of a flag that only selects clients.
+pub fn clients_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError> {
+    let rule = Rule::new(ByteSize::LEAST_LIMIT, format!("{flag} {text}"));
+    narrowed(rule, text).map_err(|fault| LimitSpecError::new(flag, text, fault))
 }
 
 /// Parses the selectors of any kind of rule. They are sorted from the highest rank to the lowest.
@@ -129,7 +134,9 @@ impl LimitSpecError {
             _ => None,
         };
         let value = match (&self.fault, error) {
-            _ if self.flag == NO_ADVERTISE_TO => "user:shovel,peer:10.8.0.0/16",
+            _ if [NO_ADVERTISE_TO, "--debug-for"].contains(&self.flag) => {
+                "user:shovel,peer:10.8.0.0/16"
+            }
             (Fault::Network(_) | Fault::HostBits { .. }, _) => "peer:10.8.0.0/16=0",
             _ if self.flag == "--group" => "prod/devs=alice,bob",
             (Fault::Group(_), _) => "group:prod/devs=64Ki",

@@ -1,7 +1,7 @@
 //! A PUBLISH of either side is judged by its topic and length, then forwarded, or dropped and answered.
 //!
 //! The topic alias is only read if it matters: if there is a limit, now or later, because the topic counts
-//! towards the size; if the PUBLISH is refused; and after a refused PUBLISH set an alias.
+//! towards the size; if the log follows the client; and after a refused PUBLISH set an alias.
 
 use std::num::NonZeroU16;
 
@@ -41,9 +41,11 @@ impl Connection {
         let (direction, stream) = (from.direction(), self.sides.of(from));
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
-        let is_unlimited =
-            || !self.guard.settings().may_change && limits.allow_anywhere(direction, u64::MAX);
-        if may_have_alias && !(stream.aliases.is_none() && is_unlimited()) {
+        let needs_topic = || {
+            let has_limit = !limits.allow_anywhere(direction, u64::MAX);
+            has_limit || self.guard.settings().may_change || limits.is_debugged()
+        };
+        if may_have_alias && (stream.aliases.is_some() || needs_topic()) {
             return self.publish_in_full(head, recorder);
         }
         let counts = self.guard.settings().mqtt.message_size;

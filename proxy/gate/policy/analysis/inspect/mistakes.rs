@@ -138,9 +138,21 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
             text.replace(word, "+")
         ));
     }
-    if let Some(filter) = text.strip_prefix("$queue/") {
+    if let Some(rest) = text.strip_prefix("$queue/") {
+        let shared = format!("a rule cannot match a shared subscription; write address:{rest}");
+        return Some(match rest.split_once('/') {
+            Some((name, filter)) => format!(
+                "{shared} for EMQX 5, or address:{filter} if {name} names a queue of EMQX 6"
+            ),
+            None => shared,
+        });
+    }
+    if let Some(rest) = text.strip_prefix("$stream/") {
+        let filter = rest
+            .split_once('/')
+            .map_or("FILTER", |(_name, filter)| filter);
         return Some(format!(
-            "a rule cannot match a shared subscription; write address:{filter}"
+            "a rule cannot match $stream/ or the name of a stream of EMQX; write address:{filter}"
         ));
     }
     // EMQX removes these prefixes from a subscription, so no message has them.

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use ipnet::{IpAdd, IpNet};
 
 use super::examples::{example_addresses, example_names, example_vhosts};
+use crate::policy::internal::all_syntaxes;
 use crate::policy::{AddressSyntax, Group, Identity, Selector};
 
 /// The examples for each kind of selector. A client may also lack each of its names.
@@ -41,7 +42,7 @@ impl Messages {
         }
         // Even a group without a rule takes the MQTT clients of its vhost out of the vhost `/`.
         vhosts.extend(groups.iter().filter_map(|it| it.name.vhost()));
-        let addresses = SYNTAXES.map(|syntax| {
+        let addresses = all_syntaxes().map(|syntax| {
             let mut examples = example_addresses(&patterns, syntax)?;
             // Without patterns, all addresses are alike, but a message still needs one.
             if examples.is_empty() {
@@ -118,12 +119,6 @@ fn boundaries(network: &IpNet) -> [IpAddr; 2] {
     };
     [network.network(), after]
 }
-
-pub(super) const SYNTAXES: [AddressSyntax; 3] = [
-    AddressSyntax::Topic,
-    AddressSyntax::Name,
-    AddressSyntax::Node,
-];
 
 /// Tenants times users can be millions of names. These take about a megabyte.
 const MAX_USERS: usize = 20_000;

@@ -5,12 +5,12 @@
 
 use std::collections::HashSet;
 
-use super::messages::SYNTAXES;
 use super::union::UnitedRule;
 use crate::policy::Rule;
 use crate::policy::analysis::inspect::shadows::{self, Shadow};
 use crate::policy::analysis::overlap::extent::Members;
 use crate::policy::analysis::overlap::list::Entry;
+use crate::policy::internal::all_syntaxes;
 use crate::policy::matcher::rule_set::{RuleId, RuleSet};
 use crate::policy::pattern::Fit;
 
@@ -61,7 +61,7 @@ pub(super) fn without_shadowed(mut all: Vec<UnitedRule<'_>>) -> Vec<UnitedRule<'
                 .is_none_or(|it| it.text().starts_with(['$', '*']))
     };
     let rules = Vec::from_iter(all.iter().map(|it| it.rule.clone()));
-    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &SYNTAXES).into_iter();
+    let shadowed = shadows::find(&RuleSet::of(&rules, &[]), &rules, &all_syntaxes()).into_iter();
     let shadowed = shadowed.filter(|it| matches!(it.why, Shadow::Behind { is_tie: true, .. }));
     let shadowed = shadowed.filter(|it| !is_still_needed(it.rule));
     let shadowed: HashSet<_> = shadowed.map(|it| it.rule.selectors()).collect();

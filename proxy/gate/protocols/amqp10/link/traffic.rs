@@ -31,6 +31,10 @@ impl Link {
         let direction = self.sender.direction();
         // The address of a large message is shown to the observer.
         let most = limit.ceiling().min(meter.largest_small(direction));
+        if most == 0 {
+            // The observer asks for all messages, also for empty ones.
+            return (0, 0);
+        }
         let (mut rest, mut frames, carries_jobs) = (input, 0, self.carries_jobs());
         let mut next = Some(first);
         while let Some(delivery) = next

@@ -1,0 +1,105 @@
+//! `sizegate explain` names the limit and the rule that the gate applies.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+
+use crate::support::amqp10::{self, Link};
+use crate::support::mqtt::{Version, publish};
+use crate::support::{Conversation, PROTOCOLS, amqp091, field, greeting, pass, program};
+
+const PATTERNS: [&str; 12] = [
+    "/jobs",
+    "jobs",
+    "/queue/jobs",
+    "/queues/jobs",
+    "shop/Mail",
+    "shop/*",
+    "shop/#",
+    "+/jobs",
+    "shop/a.*",
+    "/exchanges/shop/a.b",
+    "*jobs",
+    "shop/a/b",
+];
+const ADDRESSES: [&str; 8] = [
+    "/jobs",
+    "/queue/jobs",
+    "/queues/jobs",
+    "shop/Mail::Job",
+    "shop/Mail",
+    "shop/a.b",
+    "shop/a/b",
+    "/exchanges/shop/a.b",
+];
+
+fn random(seed: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(seed)
+}
+
+fn explain(rules: &[&str], further: &[&str]) -> String {
+    let output = program().arg("explain").args(rules).args(further).output();
+    String::from_utf8(output.unwrap().stdout).unwrap()
+}
+
+fn send(conversation: &Conversation, protocol: &str, address: &'static str) {
+    let mut steps = greeting(protocol);
+    let message = match protocol {
+        "mqtt" => publish(Version::V5, 0, 0, address, b""),
+        "amqp091" => {
+            let (exchange, key) = address.split_once('/').unwrap();
+            amqp091::publish_head_to(exchange, key, 0)
+        }
+        _ => {
+            let link = Link { handle: 0, address };
+            steps[6].1 = amqp10::attach_sender(link);
+            steps[7].1 = [amqp10::attach_receiver(link), amqp10::flow(link, 1)].concat();
+            amqp10::transfer(link, 0, true, &amqp10::message(20))
+        }
+    };
+    let (mut client, broker) = conversation.play(&steps);
+    pass(&mut client, &mut broker.unwrap(), &message, "a message");
+}
+
+#[test]
+fn explain_agrees_with_the_gate_under_random_rules() {
+    for seed in 0..10 {
+        let mut patterns = PATTERNS;
+        patterns.sort_by_key(|pattern| random((seed, pattern)));
+        let rules = Vec::from_iter(
+            (1_000..1_004)
+                .zip(patterns)
+                .map(|(size, pattern)| format!("--limit=address:{pattern}={size}")),
+        );
+        let rules = Vec::from_iter(
+            rules
+                .iter()
+                .map(String::as_str)
+                .chain(["--max-message-size=5000", "--log-level=trace"]),
+        );
+        let conversation = Conversation::start(&rules);
+        let mut count = 0;
+        for address in ADDRESSES {
+            let selector = format!("address:{address}");
+            let for_all = explain(&rules, &[&selector]);
+            for protocol in PROTOCOLS {
+                send(&conversation, protocol, address);
+                count += 1;
+                let line = conversation.sidecar.nth_line("message permitted", count);
+                let applied = format!(
+                    "{} bytes, set by {}",
+                    field(&line, "limit"),
+                    field(&line, "rule")
+                );
+                let answer = explain(&rules, &["--protocol", protocol, &selector]);
+                assert_eq!(
+                    answer.lines().next(),
+                    Some(&*applied),
+                    "{protocol}, {address}: {rules:?}"
+                );
+                assert!(
+                    for_all.contains(&applied),
+                    "{protocol}, {address}: {for_all}"
+                );
+            }
+        }
+    }
+}
