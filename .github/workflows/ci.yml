@@ -1,4 +1,4 @@
-# Tests every change. For a tag, also publishes binaries and an image. tests/run has the checks that need Debian.
+# Tests every change. For a tag, also publishes programs, Debian packages and an image. .ci/run has the checks that need Debian.
 name: CI
 
 on:
@@ -12,18 +12,34 @@ permissions:
 
 jobs:
   test:
-    strategy:
-      fail-fast: false
-      matrix:
-        os: [ubuntu-24.04, macos-15]
-    runs-on: ${{ matrix.os }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup update stable --no-self-update
+      - run: cargo test --locked --workspace
+      - run: tests/run demo
+
+  # Nothing ships for macOS, so a release does not wait for this job.
+  macos:
+    runs-on: macos-15
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - run: rustup update stable --no-self-update
       # The benchmark uses system calls that only Linux has.
-      - run: cargo test --locked --workspace ${{ runner.os != 'Linux' && '--exclude sizegate-bench' || '' }}
+      - run: cargo test --locked --workspace --exclude sizegate-bench
       - run: cargo run --locked --example demo
+
+  lints:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      # A new lint in a newer Rust must not stop a release.
+      - run: rustup default 1.95.0 && rustup component add clippy rustfmt
+      - run: cargo install --locked --debug cargo-deny@0.19.0
+      - run: tests/run format lints licences advisories
 
   semver:
     runs-on: ubuntu-24.04
@@ -38,41 +54,40 @@ jobs:
 
   build:
     if: github.ref_type == 'tag'
-    needs: [test, semver]
+    needs: [test, lints, semver]
     strategy:
       matrix:
         include:
           - {arch: amd64, os: ubuntu-24.04}
           - {arch: arm64, os: ubuntu-24.04-arm}
     runs-on: ${{ matrix.os }}
-    permissions:
-      contents: read
-      packages: write
+    timeout-minutes: 60
     env:
       ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v5
+      - run: sudo apt-get update && sudo apt-get install --yes mosquitto mosquitto-clients
       - name: Build the image and extract its static program
         run: |
-          docker build --build-arg "SIZEGATE_COMMIT=${GITHUB_SHA:0:7}" --tag sizegate .
-          container=$(docker create sizegate)
-          docker cp "$container:/sizegate" sizegate
-          docker cp "$container:/licenses" licenses
-          test "$(./sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v} (${GITHUB_SHA:0:7})"
-          tar -czf "sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" sizegate LICENSE licenses
-      - name: Push the image
-        env:
-          GH_TOKEN: ${{ github.token }}
+          mkdir -p target/image target/publish
+          docker build --build-arg "SIZEGATE_COMMIT=${GITHUB_SHA:0:7}" --tag "sizegate:$ARCH" .
+          docker save --output "target/publish/image-$ARCH.tar" "sizegate:$ARCH"
+          container=$(docker create "sizegate:$ARCH")
+          docker cp "$container:/sizegate" target/image
+          docker cp "$container:/licenses" target/image
+      - name: Compare the version with the tag
+        run: test "$(target/image/sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v} (${GITHUB_SHA:0:7})"
+      - name: Package the program, and try it in front of mosquitto
         run: |
-          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCH
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker tag sizegate "$image"
-          docker push "$image"
+          tests/run package
+          cp target/debian/sizegate_*.deb target/publish
+          tar -czf "target/publish/sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" LICENSE -C target/image sizegate licenses
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.arch }}
-          path: sizegate-*.tar.gz
+          path: target/publish
 
+  # Only this job publishes, so nothing is pushed unless both architectures have passed.
   release:
     needs: build
     runs-on: ubuntu-24.04
@@ -89,7 +104,12 @@ jobs:
         run: |
           image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for arch in amd64 arm64; do
+            docker load --input "image-$arch.tar"
+            docker tag "sizegate:$arch" "$image-$arch"
+            docker push "$image-$arch"
+          done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-          sha256sum sizegate-*.tar.gz >SHA256SUMS
+          sha256sum sizegate-*.tar.gz sizegate_*.deb >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes "See CHANGELOG.md." \
-            sizegate-*.tar.gz SHA256SUMS
+            sizegate-*.tar.gz sizegate_*.deb SHA256SUMS
