@@ -1,7 +1,6 @@
 //! The instructions of the gates for each message, counted by valgrind.
 //!
-//! Unlike a time, the count is the same on a busy machine, so it can have a ceiling. Each case runs twice,
-//! the second time with more messages: the difference is the cost of these messages. Only the gate is
+//! Each case runs twice, the second time with more messages: the difference is the cost of these messages. Only the gate is
 //! counted, without sockets and without a runtime.
 //!
 //! `instructions` compares the counts with `ceilings.txt`, and `instructions --renew` writes new ceilings.
@@ -13,10 +12,10 @@
     reason = "a measurement must fail on unexpected results, and prints its figures"
 )]
 
+mod ceilings;
 #[allow(dead_code, reason = "the comparison with other proxies uses the rest")]
 mod traffic;
 
-use std::fmt::Write;
 use std::hint::black_box;
 use std::net::{IpAddr, Ipv4Addr};
 use std::process::Command;
@@ -29,6 +28,7 @@ use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
 use gate::{Meter, Refusal, Side, Step};
 use wire::mqtt::Version::{V5, V311};
 
+use crate::ceilings::{Ceilings, collected};
 use crate::traffic::{Kind, Traffic};
 
 /// The name of each case, its messages, and how many of them arrive together.
@@ -41,60 +41,21 @@ const CASES: [(&str, Kind, usize, u64); 6] = [
     ("amqp-0-9-1-confirmed", Kind::Amqp091, 100, 100),
 ];
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ceilings.txt");
-
-const HEAD: &str = "\
-# Instructions of a gate for each message. A case that grows by more than 5 % fails (15 % with
-# another toolchain). Written by:
-#   cargo run --release -p sizegate-bench --example instructions -- --renew
-";
+const CEILINGS: Ceilings = Ceilings {
+    file: concat!(env!("CARGO_MANIFEST_DIR"), "/ceilings.txt"),
+    tolerance: 1.05,
+};
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let counts = || CASES.map(|(name, ..)| (name, count(name)));
     match words[..] {
-        [] => compare(),
-        ["--renew"] => renew(),
+        [] => CEILINGS.compare(&counts()),
+        ["--renew"] => CEILINGS.renew(&counts()),
         ["case", name, messages] => run(name, messages.parse().unwrap()),
         _ => panic!("expected nothing or `--renew`"),
     }
-}
-
-/// Fails if a case needs more instructions than its ceiling allows.
-fn compare() {
-    let ceilings = std::fs::read_to_string(FILE).unwrap();
-    let toolchain = toolchain();
-    // Two releases of rustc differed by 4 %.
-    let tolerance = if ceilings.contains(&toolchain) {
-        1.05
-    } else {
-        1.15
-    };
-    println!("{toolchain}; a case may be {tolerance} times as expensive as its ceiling");
-    let mut is_over = false;
-    for (name, ..) in CASES {
-        let ceiling = ceilings
-            .lines()
-            .find_map(|line| line.strip_prefix(&format!("{name}: ")));
-        let ceiling: f64 = ceiling.expect("a ceiling for each case").parse().unwrap();
-        let counted = count(name);
-        is_over |= counted > ceiling * tolerance;
-        println!("{name:24} {counted:8.1} a message, ceiling {ceiling:8.1}");
-    }
-    assert!(
-        !is_over,
-        "a case is over its ceiling; if this is intended, renew the ceilings"
-    );
-}
-
-/// Writes new ceilings.
-fn renew() {
-    let mut text = format!("{HEAD}{}\n", toolchain());
-    for (name, ..) in CASES {
-        writeln!(text, "{name}: {:.1}", count(name)).unwrap();
-    }
-    std::fs::write(FILE, &text).unwrap();
-    print!("{text}");
 }
 
 /// Instructions for each message of a case.
@@ -108,29 +69,9 @@ fn count(name: &str) -> f64 {
             .expect("valgrind is installed");
         let text = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{text}");
-        // ==123== Collected : 456
-        let line = text
-            .lines()
-            .find(|line| line.contains("Collected"))
-            .unwrap();
-        line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()
+        collected(&text)
     });
     (more - fewer) / 10_000.0
-}
-
-fn toolchain() -> String {
-    let output = Command::new("rustc").arg("-vV").output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    let value = |key| {
-        text.lines()
-            .find_map(|line| line.strip_prefix(key))
-            .unwrap()
-    };
-    format!(
-        "toolchain: rustc {} {}",
-        value("release: "),
-        value("host: ")
-    )
 }
 
 /// Passes messages and their acknowledgements through a gate. Called under valgrind.

@@ -162,7 +162,7 @@ impl<'a> Load<'a> {
 
 impl Client<'_> {
     /// Sends a batch, waits until at most `most` messages are unacknowledged, and returns their number.
-    fn send(&mut self, most: u64) -> u64 {
+    pub(crate) fn send(&mut self, most: u64) -> u64 {
         self.traffic.number(&mut self.batch, self.sent);
         self.stream
             .write_all(&self.batch)

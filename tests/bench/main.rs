@@ -5,6 +5,7 @@
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench brokers` compares real brokers with and without sizegate.
 //! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
+//! `sizegate-bench instructions [--renew|--peers]` counts the instructions of the whole program.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
 //! `sizegate-bench rate` measures a rate that ten connections share.
 //! `sizegate-bench start` measures the start of the program.
@@ -18,6 +19,7 @@
 )]
 
 mod brokers;
+mod ceilings;
 mod deliver;
 mod flood;
 mod floor;
@@ -25,6 +27,7 @@ mod issuing;
 mod load;
 mod network;
 mod overhead;
+mod process;
 mod proxies;
 mod rate;
 mod sink;
@@ -42,12 +45,17 @@ fn main() {
         ["storm"] => storm::print(""),
         ["storm", text] => storm::print(text),
         ["brokers"] => overhead::print(),
+        ["instructions"] => process::CEILINGS.compare(&process::counts()),
+        ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts()),
+        ["instructions", "--peers"] => process::print_beside_peers(),
         ["flood"] => flood::print(),
         ["rate"] => rate::measure(),
         ["discard", address] => floor::discard(address),
         ["relay", address, broker] => floor::relay(address, broker.parse().unwrap()),
         [] => table::print(""),
         [text] => table::print(text),
-        _ => panic!("expected a text, `brokers`, `storm`, `flood`, `rate`, `issuing` or `start`"),
+        _ => panic!(
+            "expected a text, `brokers`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
+        ),
     }
 }

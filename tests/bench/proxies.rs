@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rustix::process::{Pid, Signal, kill_process};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::{ClientConfig, RootCertStore};
 use tempfile::TempDir;
@@ -24,6 +25,9 @@ pub(crate) const BARE: &str = "bare relay";
 
 /// The name of another build of sizegate, and of the variable with its path.
 pub(crate) const EARLIER: &str = "EARLIER";
+
+/// The flag that keeps sizegate from logging each connection.
+pub(crate) const QUIET: &str = "--log-level=error";
 
 const SPLICING: &str = " option splice-request\n option splice-response\n";
 
@@ -72,6 +76,12 @@ impl Proxy {
             tls: None,
             _folder: folder,
         }
+    }
+
+    /// Ends the proxy with SIGTERM, and waits for that.
+    pub(crate) fn stop(mut self) {
+        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+        self.child.wait().unwrap();
     }
 
     /// The processor time that the proxy has used.
@@ -142,11 +152,12 @@ pub(crate) fn command(
     }
 }
 
-/// The release build of sizegate, one folder above this program.
+/// The release build of sizegate, in the same target folder as this program. `SIZEGATE_TEST_PROGRAM` names another.
 pub(crate) fn program() -> PathBuf {
-    let path = std::env::current_exe()
+    let release = std::env::current_exe()
         .unwrap()
-        .with_file_name("../sizegate");
+        .with_file_name("../../release/sizegate");
+    let path = std::env::var_os("SIZEGATE_TEST_PROGRAM").map_or(release, PathBuf::from);
     assert!(
         path.exists(),
         "{} is missing: cargo build --release",
@@ -179,7 +190,7 @@ fn sizegate(
             "2Mi",
             "--no-advertise",
         ])
-        .args(["--admin", "off", "--log-level", "error"]);
+        .args(["--admin", "off", QUIET]);
     if uses_tls {
         command.arg("--tls-cert").arg(folder.join("both.pem"));
         command.arg("--tls-key").arg(folder.join("both.pem"));
@@ -201,7 +212,7 @@ fn haproxy(
         String::new()
     };
     let text = format!(
-        "global\n nbthread 1\n maxconn 9100\n maxpipes 500\n tune.pipesize 1048576\n\
+        "global\n nbthread 1\n no strict-limits\n maxconn 9100\n maxpipes 500\n tune.pipesize 1048576\n\
          defaults\n mode tcp\n timeout connect 5s\n timeout client 1h\n timeout server 1h\n\
          listen relay\n bind {listen} {tls}\n server broker {broker}\n{options}"
     );
@@ -238,7 +249,7 @@ fn nginx(folder: &Path, listen: SocketAddr, broker: SocketAddr, uses_tls: bool) 
 
 /// Writes a certificate with its key, and returns a configuration that trusts it. All proxies use the same
 /// cipher suite.
-fn certificate(folder: &Path) -> Arc<ClientConfig> {
+pub(crate) fn certificate(folder: &Path) -> Arc<ClientConfig> {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let both = cert.pem() + &signing_key.serialize_pem();

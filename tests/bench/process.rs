@@ -1,0 +1,156 @@
+//! The instructions of a whole proxy in user space, for a round trip and for a connection.
+//!
+//! Each case runs twice, and the difference is the cost of the further repetitions. `PROFILES` names a folder for
+//! callgrind's files.
+
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use wire::mqtt::{Connect, DISCONNECT, Version::V311};
+
+use crate::ceilings::{Ceilings, collected};
+use crate::load::{Load, Pattern};
+use crate::proxies::{BARE, EARLIER, Proxy, QUIET, certificate, command};
+use crate::sink::Sink;
+use crate::traffic::{Kind, Traffic};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Case {
+    /// A message of 1 KiB and its acknowledgement.
+    RoundTrip(Kind),
+    TlsRoundTrip,
+    /// CONNECT, CONNACK and DISCONNECT.
+    Connection,
+    LoggedConnection,
+}
+
+const MQTT: Kind = Kind::Mqtt(V311, 1);
+const CASES: [(&str, Case); 6] = [
+    ("round-trip-mqtt", Case::RoundTrip(MQTT)),
+    ("round-trip-amqp-0-9-1", Case::RoundTrip(Kind::Amqp091)),
+    ("round-trip-amqp-1.0", Case::RoundTrip(Kind::Amqp10(false))),
+    ("round-trip-tls", Case::TlsRoundTrip),
+    ("connection", Case::Connection),
+    ("connection-logged", Case::LoggedConnection),
+];
+
+/// The number of turns and of samples depends a little on timing, and the C library differs between systems.
+pub(crate) const CEILINGS: Ceilings = Ceilings {
+    file: concat!(env!("CARGO_MANIFEST_DIR"), "/process-ceilings.txt"),
+    tolerance: 1.1,
+};
+
+/// The counts of sizegate.
+pub(crate) fn counts() -> [(&'static str, f64); CASES.len()] {
+    CASES.map(|(title, case)| (title, count("sizegate", title, case)))
+}
+
+/// Prints the counts beside those of the peers, which write no log.
+pub(crate) fn print_beside_peers() {
+    let mut names = vec!["sizegate", "HAProxy", "nginx", BARE];
+    names.extend(std::env::var_os(EARLIER).map(|_| EARLIER));
+    println!(
+        "| instructions | {} |\n| --- |{}",
+        names.join(" | "),
+        " ---: |".repeat(names.len())
+    );
+    for (title, case) in CASES {
+        let cell = |&name| match (case, name) {
+            (Case::LoggedConnection, "HAProxy" | "nginx" | BARE) | (Case::TlsRoundTrip, BARE) => {
+                String::new()
+            }
+            _ => format!("{:.0}", count(name, title, case)),
+        };
+        println!(
+            "| {title} | {} |",
+            Vec::from_iter(names.iter().map(cell)).join(" | ")
+        );
+    }
+}
+
+fn count(name: &str, title: &str, case: Case) -> f64 {
+    let [fewer, more] = match case {
+        Case::RoundTrip(_) | Case::TlsRoundTrip => [1_000, 5_000],
+        Case::Connection | Case::LoggedConnection => [500, 1_500],
+    };
+    let run = |repetitions| {
+        let folder = std::env::var("PROFILES");
+        let profile = folder.map_or("/dev/null".into(), |folder| {
+            format!("{folder}/{name}.{title}.{repetitions}")
+        });
+        run(name, case, repetitions, &profile)
+    };
+    (run(more) - run(fewer)) / f64::from(more - fewer)
+}
+
+/// All instructions from the start of a proxy to its end.
+fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut tls = None;
+    let mut start = |broker| {
+        Proxy::spawn(|folder, address| {
+            tls = (case == Case::TlsRoundTrip).then(|| certificate(folder));
+            let proxy = command(name, folder, address, broker, tls.is_some());
+            let mut valgrind = Command::new("valgrind");
+            valgrind.args([
+                "--tool=callgrind",
+                &format!("--callgrind-out-file={profile}"),
+            ]);
+            valgrind.arg(format!("--log-file={}", log.path().display()));
+            valgrind.arg(proxy.get_program()).stderr(Stdio::null());
+            valgrind.args(
+                proxy
+                    .get_args()
+                    .filter(|&flag| case != Case::LoggedConnection || flag != QUIET),
+            );
+            valgrind
+        })
+    };
+    if let Case::Connection | Case::LoggedConnection = case {
+        let broker = TcpListener::bind("127.0.0.1:0").unwrap();
+        let proxy = start(broker.local_addr().unwrap());
+        (0..repetitions).for_each(|_| connect_and_leave(proxy.address, &broker));
+        proxy.stop();
+    } else {
+        let kind = if let Case::RoundTrip(kind) = case {
+            kind
+        } else {
+            MQTT
+        };
+        let traffic = Arc::new(Traffic::new(kind, 1 << 10));
+        let sink = Sink::start(&traffic);
+        let proxy = start(sink.address);
+        let load = Load {
+            pattern: Pattern::RoundTrips,
+            traffic: &traffic,
+            proxy: proxy.address,
+            tls,
+        };
+        for mut client in load.connect() {
+            (0..repetitions).for_each(|_| _ = client.send(0));
+        }
+        proxy.stop();
+    }
+    collected(&std::fs::read_to_string(log).unwrap())
+}
+
+/// Plays both peers of a connection. Each step waits for the last, so that the number of turns does not depend on timing.
+fn connect_and_leave(proxy: SocketAddr, broker: &TcpListener) {
+    let mut connect = Connect::new(V311, "device").encode();
+    let mut client = TcpStream::connect(proxy).unwrap();
+    client.write_all(&connect).unwrap();
+    // The peers also pass on the empty connection that has shown that they listen.
+    let mut connections = broker.incoming().map(Result::unwrap);
+    let mut broker = connections
+        .find(|mut socket: &TcpStream| socket.read_exact(&mut connect).is_ok())
+        .unwrap();
+    broker.write_all(V311.connack()).unwrap();
+    client.read_exact(&mut [0; 4]).unwrap();
+    client.write_all(&DISCONNECT).unwrap();
+    broker.read_exact(&mut [0; DISCONNECT.len()]).unwrap();
+    drop(client);
+    // Some peers end with a reset.
+    _ = broker.read(&mut [0]);
+}
