@@ -70,14 +70,17 @@ impl<S: Socket> Directions<S> {
     /// Runs the forwarders alternately, until both have to wait.
     #[inline]
     pub(super) fn run(&mut self, round: &mut Round<'_, '_, '_>) {
-        let (mut from, mut is_first_run, mut idle_runs) = (Side::Client, true, 0);
+        let mut from = Side::Client;
+        let mut is_first_run = true;
+        let mut idle_runs = 0;
         loop {
             let (forwarder, sockets) = self.split(from);
             let has_moved = forwarder.run(round, sockets);
             from = from.other();
             // The other forwarder has not run yet, or this move may have unblocked it.
             if is_first_run || has_moved {
-                (is_first_run, idle_runs) = (false, 0);
+                is_first_run = false;
+                idle_runs = 0;
                 continue;
             }
             // Even without a step, the gate may have written frames for the other direction.
@@ -196,7 +199,8 @@ impl<S: Socket> Directions<S> {
     /// Returns the memory that a direction no longer needs. If it is held up, returns whether its sender has disconnected.
     pub(super) fn look_after(&mut self, from: Side, budget: &Budget) -> Option<Reason> {
         let (forwarder, sockets) = self.split(from);
-        let (sender, receiver) = (sockets.sender?, sockets.receiver?);
+        let sender = sockets.sender?;
+        let receiver = sockets.receiver?;
         if forwarder.awaits() == Awaited::Input {
             forwarder.source().sizes().repay(receiver);
             return None;
@@ -219,7 +223,8 @@ impl<S: Socket> Directions<S> {
     /// A forwarder with the sockets of its sender and its receiver.
     #[inline]
     fn split(&mut self, from: Side) -> (&mut Forwarder<S>, Sockets<'_, S>) {
-        let (client, broker) = (self.sockets.client.as_mut(), self.sockets.broker.as_mut());
+        let client = self.sockets.client.as_mut();
+        let broker = self.sockets.broker.as_mut();
         let (sender, receiver) = match from {
             Side::Client => (client, broker),
             Side::Broker => (broker, client),

@@ -223,7 +223,8 @@ fn serve_behind(
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
     let (without_broker, _) = Counted::new(&shared.client_counts.without_broker);
-    let (memory, cost) = (shared.memory(), route.client_cost());
+    let memory = shared.memory();
+    let cost = route.client_cost();
     let needs = Needs {
         ticket,
         handshake: memory.reserve(cost.of_handshake()),
@@ -232,7 +233,8 @@ fn serve_behind(
             _memory: memory.reserve(cost.of_dial()),
         },
     };
-    let (context, route) = (Arc::clone(shared), Arc::clone(route));
+    let context = Arc::clone(shared);
+    let route = Arc::clone(route);
     let starting = async move {
         let (started, hop) = start_client(
             &context,
@@ -273,7 +275,9 @@ async fn establish<S: Socket>(
     started: StartedRelay<'_, S>,
     broker: &(dyn Display + Sync),
 ) -> Option<Box<Pump<S>>> {
-    let (mut pump, mut dial, mut dialled) = (started.pump, started.dial, started.dialled);
+    let mut pump = started.pump;
+    let mut dial = started.dial;
+    let mut dialled = started.dialled;
     loop {
         let result = match dialled.take() {
             Some(result) => *result,

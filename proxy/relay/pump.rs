@@ -150,8 +150,8 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
-        self.record.take(&mut meter, carried, &*self.gate);
-        self.record.take_notice(&mut *self.gate);
+        self.record.add_turn(&mut meter, carried, &*self.gate);
+        self.record.log_notice(&mut *self.gate);
         if self.record.is_followed() {
             self.follow(cx);
         }
@@ -187,11 +187,11 @@ impl<S: Socket> Pump<S> {
             self.shared.lifecycle.record_cut();
         }
         self.gate.ended(ending);
-        self.record.take_notice(&mut *self.gate);
+        self.record.log_notice(&mut *self.gate);
         let mut meter = self.record.meter();
         self.gate
             .finish(&mut Recorder::new(&mut meter, &mut self.record));
-        self.record.take(&mut meter, [0; 2], &*self.gate);
+        self.record.add_turn(&mut meter, [0; 2], &*self.gate);
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_answer(&PerSide { client, broker }, ending, &*self.gate);
@@ -245,7 +245,7 @@ impl<S: Socket> Pump<S> {
         while !self.closing.is_over()
             && let Poll::Ready(stage) = self.notices.poll_next(cx, &self.shared.lifecycle)
         {
-            self.take_notice(stage, meter);
+            self.reload_or_shut_down(stage, meter);
         }
         if self.closing.is_over() {
             return Poll::Pending;
@@ -280,13 +280,14 @@ impl<S: Socket> Pump<S> {
 
     /// Handles new limits, or the next stage of the shutdown.
     #[cold]
-    fn take_notice(&mut self, stage: ShutdownStage, meter: &mut Meter) {
+    fn reload_or_shut_down(&mut self, stage: ShutdownStage, meter: &mut Meter) {
         match stage {
             ShutdownStage::Running => {
                 // A silent connection would otherwise keep the old rules in memory.
                 self.gate.refresh(meter);
                 self.record.limits_reloaded(meter);
-                let ((connection, _), pacer) = (self.record.client(), self.directions.pacer());
+                let (connection, _) = self.record.client();
+                let pacer = self.directions.pacer();
                 Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
             }
             // New limits no longer matter.
@@ -306,7 +307,8 @@ impl<S: Socket> Pump<S> {
     #[inline]
     fn move_bytes(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> io::Result<()> {
         loop {
-            let (gate, closing) = (&mut *self.gate, &mut self.closing);
+            let gate = &mut *self.gate;
+            let closing = &mut self.closing;
             self.directions.run(&mut Round {
                 cx,
                 gate,
@@ -522,7 +524,8 @@ impl<S: Socket> Pump<S> {
 
     /// Begins the shutdown of this connection, once the backlog of a delayed client has stopped arriving.
     fn drain(&mut self, now: Instant) {
-        let (last_end, linger) = (self.shared.lifecycle.last_end(), self.shared.linger);
+        let last_end = self.shared.lifecycle.last_end();
+        let linger = self.shared.linger;
         if self.directions.of(Side::Client).has_backlog()
             && now + BACKLOG_WAIT < last_end + linger / 2
         {

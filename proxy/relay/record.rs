@@ -175,12 +175,12 @@ impl ConnectionRecord {
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
-    pub(super) fn take(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Facts) {
+    pub(super) fn add_turn(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Facts) {
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
         if !self.has_login_outcome
             && let Some(outcome) = gate.login_outcome()
         {
-            self.take_login(outcome, gate);
+            self.record_login(outcome, gate);
         }
         self.protocol.add_turn(meter);
         let fields = || self.details.fields(Some(gate));
@@ -191,7 +191,7 @@ impl ConnectionRecord {
         traffic.add(&mut self.traffic, meter, fields);
         traffic.add_samples(&mut self.traffic, fields);
         if meter.own != OwnChanges::default() {
-            self.take_own(&meter.own);
+            self.add_own_metrics(&meter.own);
         }
         let forwarded = carried.into_iter().zip(meter.released);
         let forwarded = forwarded.map(|(carried, released)| carried + released);
@@ -212,7 +212,7 @@ impl ConnectionRecord {
 
     /// Logs the gate's notice, if it has one.
     #[inline]
-    pub(super) fn take_notice(&self, gate: &mut dyn Facts) {
+    pub(super) fn log_notice(&self, gate: &mut dyn Facts) {
         if let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
         }
@@ -266,7 +266,7 @@ impl ConnectionRecord {
     }
 
     #[cold]
-    fn take_login(&mut self, outcome: LoginOutcome, gate: &dyn Facts) {
+    fn record_login(&mut self, outcome: LoginOutcome, gate: &dyn Facts) {
         self.has_login_outcome = true;
         // The connection may have ended in the turn in which it was accepted. An AMQP 1.0 broker refuses
         // a client with an open and a close.
@@ -291,7 +291,7 @@ impl ConnectionRecord {
     }
 
     #[cold]
-    fn take_own(&mut self, changes: &OwnChanges) {
+    fn add_own_metrics(&mut self, changes: &OwnChanges) {
         self.protocol.add_own(changes);
         let sums = self.own.get_or_insert_default().iter_mut();
         sums.zip(changes).for_each(|(sum, change)| *sum += change);
@@ -395,7 +395,8 @@ impl ConnectionRecord {
     /// Counts and logs a message over its limit.
     #[cold]
     fn log_refusal(&self, refusal: Refusal, hints: Hints, gate: &dyn Facts) {
-        let (fields, limits) = (self.details.fields(Some(gate)), gate.limits());
+        let fields = self.details.fields(Some(gate));
+        let limits = gate.limits();
         if refusal.verdict == VerdictKind::Denied {
             let vhost = limits.map_or(OTHER, Limits::vhost_label);
             let group = limits.map_or(OTHER, Limits::group_label);
@@ -432,7 +433,8 @@ impl ConnectionRecord {
 
     #[cold]
     fn report(&mut self, report: Report, gate: &dyn Facts) {
-        let (fields, log) = (self.details.fields(Some(gate)), self.metrics.refusals());
+        let fields = self.details.fields(Some(gate));
+        let log = self.metrics.refusals();
         match report {
             // The gate shows messages to its observer instead.
             Report::Refused(_) | Report::Large(_) => {}

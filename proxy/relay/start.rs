@@ -198,7 +198,8 @@ pub(super) async fn start_relay<'a, S: Socket>(
 ) -> Option<StartedRelay<'a, S>> {
     let mut source = Source::with_memory(HandshakeMemory::new(&shared.client_counts.large_buffers));
     let mut greeting = Source::default();
-    let (mut dial, mut dialled) = (Some(dial), None);
+    let mut dial = Some(dial);
+    let mut dialled = None;
     let first_bytes = async {
         tokio::select! {
             biased;

@@ -2,8 +2,14 @@
 
 #![allow(missing_docs, reason = "each item names its successor")]
 
-use super::{Metrics, ProtocolMetrics};
-pub use super::{current_panic as ending, tls_failed as broke};
+use std::io;
+
+use gate::{Side, VerdictKind};
+
+#[allow(deprecated, reason = "an even earlier name")]
+pub use self::tls_failed as broke;
+pub use super::current_panic as ending;
+use super::{ConnectionFields, Incident, Metrics, ProtocolMetrics};
 
 #[deprecated = "use `ActiveConnection`"]
 pub type Active = super::ActiveConnection;
@@ -14,7 +20,7 @@ pub type Log = super::LogSettings;
 #[deprecated = "use `ConnectionSummary`"]
 pub type Closed<'a> = super::ConnectionSummary<'a>;
 #[deprecated = "use `ConnectionFields`"]
-pub type Who<'a> = super::ConnectionFields<'a>;
+pub type Who<'a> = ConnectionFields<'a>;
 
 impl Metrics {
     #[deprecated = "use `upstream_reached` or `upstream_unreachable`"]
@@ -39,4 +45,28 @@ impl ProtocolMetrics {
     pub fn absorb(&self, meter: &gate::Meter) {
         self.add_turn(meter);
     }
+}
+
+/// Logs an oversized packet or frame that is not a message.
+#[deprecated = "the relay logs this itself"]
+pub fn control_oversize(
+    fields: &ConnectionFields<'_>,
+    side: Side,
+    verdict: VerdictKind,
+    size: u64,
+    limit: u64,
+) {
+    Incident::ControlOversize(side, verdict, size, limit).log(fields);
+}
+
+/// Logs malformed data from a side.
+#[deprecated = "the relay logs this itself"]
+pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
+    Incident::Malformed(side, error).log(fields);
+}
+
+/// Logs the TLS error of a side.
+#[deprecated = "the relay logs this itself"]
+pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
+    Incident::Tls(side, fault).log(fields);
 }

@@ -57,7 +57,7 @@ impl Incident<'_> {
     }
 
     /// Returns the message of the line and its main detail.
-    fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
+    pub(super) fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
         let fault = |kind, side: Side, error: &str| {
             let (side, error) = (side.as_str(), &*bounded(error));
             connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");
@@ -115,25 +115,4 @@ impl Incident<'_> {
             }
         }
     }
-}
-
-/// Logs an oversized packet or frame that is not a message.
-pub fn control_oversize(
-    fields: &ConnectionFields<'_>,
-    side: Side,
-    verdict: VerdictKind,
-    size: u64,
-    limit: u64,
-) {
-    Incident::ControlOversize(side, verdict, size, limit).log(fields);
-}
-
-/// Logs malformed data from a side.
-pub fn malformed(fields: &ConnectionFields<'_>, side: Side, error: &str) {
-    Incident::Malformed(side, error).log(fields);
-}
-
-/// Logs the TLS error of a side.
-pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
-    Incident::Tls(side, fault).log(fields);
 }

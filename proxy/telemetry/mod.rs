@@ -29,7 +29,6 @@ pub(crate) use brokers::BrokerState;
 pub(crate) use debug::{MessageLine, Milestone};
 pub use deprecated::*;
 pub(crate) use incident::Incident;
-pub use incident::{control_oversize, malformed, tls_failed};
 pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub(crate) use notices::report_notice;
 pub(crate) use panics::contain_turn;

@@ -17,6 +17,7 @@
 
 mod classes;
 mod clients;
+mod deprecated;
 mod histogram;
 mod history;
 mod intake;
@@ -261,11 +262,6 @@ impl Traffic {
     /// The largest copy of a failed job that each AMQP consumer may send.
     pub(crate) fn job_copies(&self) -> Vec<SizeClass> {
         lock(&self.copies).seen()
-    }
-
-    /// The messages that were refused in the last hour, the newest first.
-    pub fn latest_refused(&self) -> Vec<NotedMessage> {
-        Vec::from_iter(self.latest_oversized().into_iter().map(|it| it.0))
     }
 
     /// The oversized messages of the last hour with their verdicts, the newest first.

@@ -244,7 +244,7 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     for size in [200, 300, 300] {
         refuse("again", size);
     }
-    let refused = traffic.latest_refused();
+    let (refused, _): (Vec<_>, Vec<_>) = traffic.latest_oversized().into_iter().unzip();
     let [entry] = &refused[..] else {
         panic!("{refused:?}")
     };
@@ -252,7 +252,7 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     for address in 0..MOST_MESSAGES {
         refuse(&format!("{address}"), 200);
     }
-    let refused = traffic.latest_refused();
+    let (refused, _): (Vec<_>, Vec<_>) = traffic.latest_oversized().into_iter().unzip();
     assert_eq!(refused.len(), MOST_MESSAGES);
     assert_eq!(refused[0].address, format!("{}", MOST_MESSAGES - 1));
     assert!(refused.iter().all(|it| it.address != "again"));

@@ -104,7 +104,7 @@ fn each_message_has_a_line_in_both_directions_even_without_a_limit() {
             let (sent, received) = match protocol {
                 "mqtt" => ("28 t", "50 in"),
                 "amqp10" => ("20 orders", "50 in"),
-                _ => ("20 /t", "50 /in"),
+                _ => ("21 /t", "50 /in"),
             };
             let expected = [
                 vec![format!("{sent} send 0 --max-message-size"); 140],
@@ -152,6 +152,7 @@ fn a_reload_switches_the_lines_of_one_connected_client_on_and_off() {
             "--limits-file",
             file.path().to_str().unwrap(),
             "--mqtt-size=payload",
+            "--amqp-size=body",
         ]);
         let (mut client, mut broker) = conversation.greeted(protocol);
         let (mut other, mut others_broker) = conversation.client(V5, "other");

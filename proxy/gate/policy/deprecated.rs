@@ -122,3 +122,12 @@ impl Limits {
     #[deprecated = "pass large messages to `Traffic::note`"]
     pub fn renew_samples(&self, _second: impl Fn() -> u64) {}
 }
+
+/// Unites lists of rules, each with its default if it has one. The result needs the largest of the defaults.
+#[deprecated = "it knows no groups; use `sizegate suggest --merge`"]
+pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
+    internal::united(lists, &[])
+        .into_iter()
+        .map(|it| it.rule)
+        .collect()
+}

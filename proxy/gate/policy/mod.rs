@@ -32,12 +32,15 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 #[doc(hidden)]
-pub use analysis::{Explanation, Question, unite};
+pub use analysis::{Explanation, Question};
 pub use decide::limits::Limits;
 #[doc(hidden)]
 pub use decide::quota::{Quota, QuotaKind, Quotas};
 #[doc(hidden)]
 pub use decide::usage::{RuleUsage, Volume};
+#[doc(hidden)]
+#[allow(deprecated, reason = "it stays available")]
+pub use deprecated::unite;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rules::action::{Action, Mode, OnOversize};
 pub use rules::limit::{ByteSize, Limit, Verdict};

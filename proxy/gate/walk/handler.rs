@@ -231,7 +231,7 @@ impl<T> Default for Stream<T> {
 }
 
 impl<T> Stream<T> {
-    /// The action of a decision that has been carried out otherwise.
+    /// The action that follows a decision, once all its bytes have been dropped, injected and forwarded.
     pub(crate) fn next_action(&self) -> Option<&T> {
         self.decision
             .as_ref()

@@ -227,7 +227,8 @@ fn walk<P: FrameHandler>(
         });
     }
     // Either a run of forwarded frames, or dropped frames with at most one other frame after them.
-    let (mut run, mut dropped) = (0, 0);
+    let mut run = 0;
+    let mut dropped = 0;
     let halt = loop {
         let rest = input.get(run + dropped..).unwrap_or_default();
         if rest.is_empty() && run + dropped > 0 {
@@ -251,7 +252,8 @@ fn walk<P: FrameHandler>(
             Halt::Decided(next) => next,
             _ => Box::default(),
         };
-        (next.drop, next.is_kept) = (next.drop + dropped as u64, false);
+        next.drop = next.drop + dropped as u64;
+        next.is_kept = false;
         protocol.stream_mut(from).decision = Some(next);
         return None;
     }

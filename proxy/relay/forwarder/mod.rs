@@ -94,7 +94,8 @@ impl<S: Socket> Forwarder<S> {
         round: &mut Round<'_, '_, '_>,
         mut sockets: Sockets<'_, S>,
     ) -> bool {
-        let (from, to) = (self.core.from(), self.core.from().other());
+        let from = self.core.from();
+        let to = self.core.from().other();
         let mut has_moved = false;
         loop {
             // The steps continue without a receiver, because the gate may still need the sender's answers.
@@ -154,7 +155,9 @@ impl<S: Socket> Forwarder<S> {
         if self.sink.is_full() || self.sink.is_blocked() {
             ready!(self.sink.poll_flush(round.cx, sockets.receiver()));
         }
-        let (from, input, mut inject) = (self.core.from(), self.source.input(), Vec::new());
+        let from = self.core.from();
+        let input = self.source.input();
+        let mut inject = Vec::new();
         let recorder = &mut Recorder::new(round.meter, round.observer);
         let ruling = self
             .core
@@ -191,7 +194,8 @@ impl<S: Socket> Forwarder<S> {
         left: u64,
         sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
-        let (input, most) = (self.source.input(), at_most(left));
+        let input = self.source.input();
+        let most = at_most(left);
         let len = ready!(self.sink.poll_write(cx, sockets.receiver(), input, most));
         self.source.consume(len);
         self.forwarded(len);
@@ -225,7 +229,8 @@ impl<S: Socket> Forwarder<S> {
             // The broker has not been dialled yet.
             return self.wait_for(Awaited::Input, round.cx, sockets);
         };
-        let (source, sink) = (&mut self.source, &mut self.sink);
+        let source = &mut self.source;
+        let sink = &mut self.sink;
         let arrival = source.poll_receive(round.cx, need, sender, sink, receiver, round.memory);
         match (ready!(arrival), need) {
             (Arrival::Input, _) => {}
@@ -359,7 +364,8 @@ impl<S: Socket> Forwarder<S> {
 
     /// Gives up the current step, drops the input, and returns its length. The gate says how much of it is a loss.
     pub(super) fn discard(&mut self, gate: &mut dyn RelayGate) -> usize {
-        let (from, mut unfinished) = (self.core.from(), self.core.abandon());
+        let from = self.core.from();
+        let mut unfinished = self.core.abandon();
         for part in self.source.parts() {
             self.sink.lose(gate.discard(from, unfinished.take(), part));
         }
@@ -456,7 +462,8 @@ impl<S: Socket> Forwarder<S> {
         if self.source.awaits_permit() {
             return true;
         }
-        let (is_quiet, received) = (self.is_quiet(), self.source.received());
+        let is_quiet = self.is_quiet();
+        let received = self.source.received();
         let Some(pacer) = self.core.pacer() else {
             return false;
         };

@@ -164,7 +164,8 @@ impl<S: Socket> Sink<S> {
     pub(super) fn close(&mut self) {
         self.lost = self.lost();
         (self.pipe, self.gathered) = Default::default();
-        (self.is_open, self.is_blocked) = (false, false);
+        self.is_open = false;
+        self.is_blocked = false;
     }
 
     /// Frees unused memory before the task sleeps.

@@ -137,7 +137,9 @@ impl Source {
         let held = self.held();
         self.buffer.consume(self.buffer.len());
         self.claim.stop_waiting();
-        (self.ahead, self.read_mode.peeks, self.read_mode.drops) = (None, 0, false);
+        self.ahead = None;
+        self.read_mode.peeks = 0;
+        self.read_mode.drops = false;
         held
     }
 
@@ -360,7 +362,8 @@ impl Source {
         sink: &mut Sink<S>,
         receiver: Option<&S>,
     ) -> Option<Poll<Arrival>> {
-        let (read_mode, most) = (&mut self.read_mode, self.sizes.left());
+        let read_mode = &mut self.read_mode;
+        let most = self.sizes.left();
         if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
             return None;
         }
@@ -382,7 +385,8 @@ impl Source {
                 let filled = sink.poll_splice(receiver?, fill)?;
                 if matches!(&filled, Poll::Ready(Err(error)) if error.kind() == ErrorKind::Unsupported)
                 {
-                    (read_mode.must_copy, read_mode.peeks) = (true, 0);
+                    read_mode.must_copy = true;
+                    read_mode.peeks = 0;
                     return None;
                 }
                 if left >= MIN_SPLICED {

@@ -3,7 +3,7 @@ use tracing::{Level, info};
 
 use super::lines::{fields, written_below};
 use crate::telemetry::ceiling::{A_SECOND, AT_ONCE, LineCeiling};
-use crate::telemetry::{ConnectionSummary, LogFormat, closed, malformed};
+use crate::telemetry::{ConnectionSummary, Incident, LogFormat, closed};
 
 #[test]
 fn lines_over_the_ceiling_are_counted_but_not_written() {
@@ -20,7 +20,7 @@ fn lines_over_the_ceiling_are_counted_but_not_written() {
     };
 
     assert_eq!(count(&|| close(AT_ONCE + 7)).0, AT_ONCE);
-    let warning = || malformed(&fields("c"), Side::Client, "w");
+    let warning = || _ = Incident::Malformed(Side::Client, "w").log(&fields("c"));
     assert_eq!(count(&warning).0, 1, "warnings are counted separately");
     let own = || info!("listening");
     assert_eq!(count(&own).0, 1, "the program's own lines are not counted");

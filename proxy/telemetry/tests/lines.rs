@@ -12,8 +12,8 @@ use tracing::Level;
 use crate::names::{LONGEST, bounded};
 use crate::telemetry::ceiling::LineCeiling;
 use crate::telemetry::{
-    ConnectionFields, ConnectionSummary, LogFormat, LogSettings, Panic, RefusalLog, closed, log,
-    malformed, panicked, start, tls_failed,
+    ConnectionFields, ConnectionSummary, Incident, LogFormat, LogSettings, Panic, RefusalLog,
+    closed, log, panicked, start,
 };
 
 /// A log in memory.
@@ -157,7 +157,7 @@ async fn a_peer_cannot_forge_a_log_line() {
                 Ending::by(Side::Client, Reason::Closed),
                 ConnectionSummary::default(),
             );
-            malformed(&fields(evil), Side::Client, evil);
+            Incident::Malformed(Side::Client, evil).log(&fields(evil));
         });
         assert_eq!(log.lines().count(), 3, "{log}");
         assert!(!log.contains(['\r', '\u{1b}']), "{log}");
@@ -192,7 +192,7 @@ async fn deceptive_characters_are_escaped() {
                     Ending::by(Side::Client, Reason::Closed),
                     closing,
                 );
-                malformed(&fields(&evil), Side::Client, &evil);
+                Incident::Malformed(Side::Client, &evil).log(&fields(&evil));
             });
             assert_eq!(log.matches(&shown).count(), 6, "{log}");
             assert!(!log.contains(character), "{log}");
@@ -267,7 +267,7 @@ fn less_important_lines_are_not_logged() {
             Ending::ours(Reason::Drain),
             ConnectionSummary::default(),
         );
-        malformed(&fields("c1"), Side::Broker, "no such packet");
+        Incident::Malformed(Side::Broker, "no such packet").log(&fields("c1"));
     });
     assert_eq!(log.lines().count(), 1);
     assert!(
@@ -292,7 +292,7 @@ fn a_closed_standard_error_does_no_harm() {
             format: LogFormat::Text,
         };
         start(log).expect("the first log of the process");
-        malformed(&fields("c1"), Side::Client, "no such packet");
+        Incident::Malformed(Side::Client, "no such packet").log(&fields("c1"));
         return;
     }
     let name = format!(
@@ -319,7 +319,7 @@ fn a_closed_standard_error_does_no_harm() {
 fn a_tls_error_is_one_line_with_its_fields() {
     let line = written(LogFormat::Text, Level::INFO, || {
         let fault = io::Error::other("received fatal alert: BadRecordMac");
-        tls_failed(&fields("c1"), Side::Broker, &fault);
+        Incident::Tls(Side::Broker, &fault).log(&fields("c1"));
     });
     let (_, line) = line.split_once(" WARN ").expect("a warning");
     assert_eq!(
@@ -350,8 +350,8 @@ async fn the_readme_lists_every_field() {
         };
         RefusalLog::default().refused_with(Instant::now(), &fields, refusal("t"), remarks);
         RefusalLog::default().not_accepted(Instant::now(), &fields, not_accepted(2));
-        malformed(&fields, Side::Client, "w");
-        tls_failed(&fields, Side::Broker, &io::Error::other("w"));
+        Incident::Malformed(Side::Client, "w").log(&fields);
+        Incident::Tls(Side::Broker, &io::Error::other("w")).log(&fields);
         let amount = ConnectionSummary {
             close_reason: Some("r"),
             advertised_limit: Some(1),
@@ -363,7 +363,7 @@ async fn the_readme_lists_every_field() {
             is_accepted: false,
             ..fields
         };
-        malformed(&stranger, Side::Client, "w");
+        Incident::Malformed(Side::Client, "w").log(&stranger);
         let panic = Panic {
             error: "w".to_owned(),
             location: "l".to_owned(),

@@ -42,12 +42,8 @@ pub(super) enum Suggestion {
 }
 
 impl LiveFacts {
-    /// The facts as JSON. They are collected on another thread, because that takes several milliseconds.
-    pub async fn into_json(self) -> String {
-        self.json(Suggestion::Included).await
-    }
-
-    /// The facts as JSON, with or without the suggestion.
+    /// The facts as JSON, with or without the suggestion. They are collected on another thread, because that takes
+    /// several milliseconds.
     pub(super) async fn json(self, suggestion: Suggestion) -> String {
         let json = spawn_blocking(move || serde_json::to_string(&self.full_report(suggestion)));
         let json = json.await.expect("the runtime still runs");

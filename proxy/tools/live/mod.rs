@@ -6,6 +6,7 @@
 
 mod ask;
 mod collect;
+mod deprecated;
 mod legend;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 mod no_socket;

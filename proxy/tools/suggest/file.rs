@@ -116,7 +116,7 @@ impl Writer<'_> {
         }
         for (target, rule) in self.plan.added() {
             let line = match rule.keeps {
-                Some(keeps) => self.guard_line(&KeeperRule {
+                Some(keeps) => self.keeper_line(&KeeperRule {
                     selectors: rule.selectors.clone(),
                     keeps,
                 }),
@@ -165,8 +165,8 @@ impl Writer<'_> {
         }
     }
 
-    fn guard_line(&mut self, keeper: &KeeperRule) -> Line {
-        let mut line = Line::new(&keeper.selectors, self.guard_size(keeper));
+    fn keeper_line(&mut self, keeper: &KeeperRule) -> Line {
+        let mut line = Line::new(&keeper.selectors, self.keeper_size(keeper));
         line.comment(format!(
             "# Keeps the limit of {}, which a rule below would outrank.",
             self.kept(keeper)
@@ -175,7 +175,7 @@ impl Writer<'_> {
     }
 
     /// A rule on the command line keeps its size until the operator changes it, so its keeper is not lowered.
-    fn guard_size(&mut self, keeper: &KeeperRule) -> u64 {
+    fn keeper_size(&mut self, keeper: &KeeperRule) -> u64 {
         let kept = Target::InForce(keeper.keeps);
         match self.command_line.line(SendLimit::Rule(keeper.keeps)) {
             Some(_) => self.plan.size(kept).max(self.plan.old_size(kept)),
@@ -217,7 +217,7 @@ impl Writer<'_> {
             }
             Change::Exception(Exception { selectors, keepers }) => {
                 for keeper in keepers.iter().flatten() {
-                    let size = self.guard_size(keeper);
+                    let size = self.keeper_size(keeper);
                     let (line, kept) = (Line::new(&keeper.selectors, size).with_size(size), self.kept(keeper));
                     self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
                 }

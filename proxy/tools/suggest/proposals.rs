@@ -45,7 +45,7 @@ enum Key {
     /// The exception at this index.
     Exception(usize),
     /// A keeper against an exception.
-    Guard,
+    Keeper,
 }
 
 /// The proposals for the largest refused messages, the largest first.
@@ -56,7 +56,7 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     let rules = (plan
         .rules()
         .map(|(target, rule)| (Key::Planned(target), rule)))
-    .chain(keepers.map(|keeper| (Key::Guard, &keeper.selectors[..])))
+    .chain(keepers.map(|keeper| (Key::Keeper, &keeper.selectors[..])))
     .chain(
         (0..)
             .map(Key::Exception)
@@ -78,7 +78,7 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     }
     let proposal = |(key, message): (Key, &'a Note)| {
         let (change, size) = match key {
-            Key::Planned(Target::Default) | Key::Guard => (Change::Impossible, 0),
+            Key::Planned(Target::Default) | Key::Keeper => (Change::Impossible, 0),
             // The operator has chosen a small limit, so it stays small.
             Key::Planned(target) if plan.size(target) < MIN_SUGGESTED => {
                 (Change::Resize(target), with_room_below_floor(message.size))
@@ -140,7 +140,7 @@ fn exceptions(plan: &Plan<'_>, refused: &[(&Observation<'_>, Target)]) -> Vec<Ex
             let keepers = plan
                 .in_force
                 .keepers(&rule)
-                .filter(|it| it.len() <= MAX_GUARDS);
+                .filter(|it| it.len() <= MAX_KEEPERS);
             exceptions.push(Exception {
                 selectors: rule,
                 keepers,
@@ -162,4 +162,4 @@ fn may_get_exception(plan: &Plan<'_>, target: Target) -> bool {
 /// An operator decides on each by hand, so a flood of refusals must not fill the file.
 const MAX_PROPOSALS: usize = 32;
 /// More keepers for one exception would hide the proposals among them.
-const MAX_GUARDS: usize = 4;
+const MAX_KEEPERS: usize = 4;

@@ -16,7 +16,5 @@ pub use inspect::explain::{
 };
 pub use inspect::mistakes::mistake;
 pub use inspect::shadows::{shadowed_client_rules, shadowed_ids};
-pub use merge::{
-    Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, unite, united,
-};
+pub use merge::{Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, united};
 pub use overlap::{KeeperRule, RulesInForce, lifted_quotas};

@@ -4,7 +4,6 @@
 
 use std::time::Instant;
 
-use super::aliases::ReceiverAlias;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
 use super::ending::{PACKET_TOO_LARGE, PendingClose};
@@ -300,7 +299,7 @@ impl FrameHandler for Connection {
     /// Nothing can be sent in the middle of a forwarded packet.
     fn may_send(&self, to: Side) -> bool {
         let rest = self.sides.of(to.other()).long_properties.as_ref();
-        rest.is_none_or(|rest| rest.receiver == ReceiverAlias::Unknown)
+        rest.is_none_or(|rest| !rest.fate.is_forwarded())
     }
 
     fn must_wait(&self, from: Side) -> bool {

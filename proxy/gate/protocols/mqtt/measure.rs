@@ -15,13 +15,8 @@ use crate::walk::arrived;
 
 /// A PUBLISH with its sizes.
 pub(super) struct Measured<'a> {
-    /// The alias that it sets or uses.
-    pub(super) alias: Option<NonZeroU16>,
-    /// Whether it may have an alias in properties that are too long to be read.
-    pub(super) may_hide_alias: bool,
+    pub(super) alias: AliasUse,
     pub(super) topic: Topic<'a>,
-    /// Whether its topic is known by an alias that its receiver does not know.
-    pub(super) is_alias_unknown: bool,
     /// Its length in bytes as it is sent to the receiver.
     pub(super) len: usize,
     /// Its size, as configured.
@@ -29,6 +24,19 @@ pub(super) struct Measured<'a> {
     /// The size that limits apply to. For a message from the broker, this is the size that its publisher
     /// sent.
     judged: u64,
+}
+
+/// What a PUBLISH does with topic aliases.
+#[derive(Clone, Copy)]
+pub(super) enum AliasUse {
+    /// It has no alias, or uses one that needs no care.
+    None,
+    /// It assigns its topic to this alias.
+    Sets(NonZeroU16),
+    /// It may do that in properties that are too long to be read at once.
+    MaySet,
+    /// It uses an alias that its receiver does not know.
+    NeedsRepair(NonZeroU16),
 }
 
 /// The topic of a message.
@@ -54,23 +62,18 @@ impl<'a> Topic<'a> {
 impl Connection {
     /// Measures a PUBLISH once its properties have arrived.
     pub(super) fn measure<'a>(&'a self, head: &PublishHead<'a>) -> Result<Measured<'a>, Halt> {
-        let (from, header, publish, packet) = (head.from, head.header, head.publish, head.packet);
-        let stream = self.sides.of(from);
-        let is_long = publish.properties_len > self.guard.max_control_size();
-        let alias = match is_long || publish.properties_len == 0 {
-            true => None,
-            false => arrived(publish.topic_alias(header, packet))?.filter(|_| stream.has_aliases),
-        };
-        let by_alias = alias.and_then(|alias| stream.aliases.as_ref()?.get(alias));
-        let (topic, topic_len, is_alias_unknown) = match by_alias {
-            _ if !publish.topic.is_empty() => (Topic::Known(publish.topic), 0, false),
-            _ if is_long && stream.has_aliases => (Topic::Unread, 0, false),
-            None => (Topic::Known(b""), 0, false),
-            Some((known, topic)) => {
-                let len = usize::from(known.topic_len);
-                let topic = topic.map_or(Topic::Forgotten(len), Topic::Known);
-                (topic, len, known.receiver == ReceiverAlias::Unknown)
-            }
+        let PublishHead {
+            from,
+            header,
+            publish,
+            packet,
+        } = *head;
+        let (topic, alias) = self.topic(head)?;
+        // The bytes that an alias has saved.
+        let topic_len = match topic {
+            Topic::Known(topic) => topic.len() - publish.topic.len(),
+            Topic::Forgotten(len) => len,
+            Topic::Unread => 0,
         };
         let whole = header.remaining_length + topic_len;
         let whole_len = match topic_len {
@@ -89,18 +92,53 @@ impl Connection {
                 counts.of(packet_len(publishers), publishers, publish.payload_len)
             }
         };
-        let len = match is_alias_unknown {
-            true => whole_len,
-            false => header.packet_len(),
+        let len = match alias {
+            AliasUse::NeedsRepair(_) => whole_len,
+            _ => header.packet_len(),
         };
         Ok(Measured {
             alias,
-            may_hide_alias: is_long && stream.has_aliases,
             topic,
-            is_alias_unknown,
             len,
             size,
             judged,
+        })
+    }
+
+    /// Finds the topic of a PUBLISH, which may stand behind an alias.
+    fn topic<'a>(&'a self, head: &PublishHead<'a>) -> Result<(Topic<'a>, AliasUse), Halt> {
+        let publish = head.publish;
+        let sender = self.sides.of(head.from);
+        let own = Topic::Known(publish.topic);
+        if publish.properties_len > self.guard.max_control_size() {
+            return Ok(match publish.topic {
+                _ if !sender.has_aliases => (own, AliasUse::None),
+                [] => (Topic::Unread, AliasUse::None),
+                _ => (own, AliasUse::MaySet),
+            });
+        }
+        let alias = match publish.properties_len {
+            0 => None,
+            _ => arrived(publish.topic_alias(head.header, head.packet))?,
+        };
+        let Some(alias) = alias.filter(|_| sender.has_aliases) else {
+            return Ok((own, AliasUse::None));
+        };
+        if !publish.topic.is_empty() {
+            return Ok((own, AliasUse::Sets(alias)));
+        }
+        let Some((known, kept)) = sender
+            .aliases
+            .as_ref()
+            .and_then(|aliases| aliases.get(alias))
+        else {
+            // The receiver will refuse an alias that was never set.
+            return Ok((own, AliasUse::None));
+        };
+        let topic = kept.map_or(Topic::Forgotten(known.topic_len.into()), Topic::Known);
+        Ok(match known.receiver {
+            ReceiverAlias::Known => (topic, AliasUse::None),
+            ReceiverAlias::Unknown => (topic, AliasUse::NeedsRepair(alias)),
         })
     }
 
@@ -116,13 +154,14 @@ impl Connection {
         let is_judged_by_topic = || {
             limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, measured.judged)
         };
+        let needs_repair = matches!(measured.alias, AliasUse::NeedsRepair(_));
         // The topic is needed, but not known.
         let missing = match measured.topic {
             Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => {
                 let most = self.guard.max_control_size();
                 Some((head.publish.properties_len, most, "--max-control-size"))
             }
-            Topic::Forgotten(len) if measured.is_alias_unknown || is_judged_by_topic() => {
+            Topic::Forgotten(len) if needs_repair || is_judged_by_topic() => {
                 Some((len, Aliases::LONGEST, "the topics kept for aliases"))
             }
             _ => None,

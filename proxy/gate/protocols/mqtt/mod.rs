@@ -21,6 +21,7 @@ mod peer;
 mod pings;
 mod publish;
 mod refuse;
+mod repair;
 #[cfg(test)]
 mod tests;
 

@@ -5,7 +5,7 @@
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::{PacketType, fixed_header, publish_properties};
+use parsers::mqtt::{PacketType, Publish, fixed_header, publish_properties};
 
 use super::Halt;
 use super::aliases::{Aliases, ReceiverAlias};
@@ -31,26 +31,100 @@ pub(super) struct Peer {
     pub(super) ends_with_refusal: bool,
 }
 
+/// What happens to a PUBLISH after its verdict.
+#[derive(Debug)]
+pub(super) enum Fate {
+    Forwarded {
+        /// Its size, if it is allowed and so is counted after its last byte.
+        uncounted: Option<u64>,
+    },
+    Refused {
+        /// The answer to its sender, sent after its last byte.
+        answer: Option<Box<Answer>>,
+    },
+}
+
+impl Fate {
+    pub(super) fn is_forwarded(&self) -> bool {
+        matches!(self, Self::Forwarded { .. })
+    }
+
+    /// Forwards or drops `len` bytes that are not the last of the PUBLISH.
+    pub(super) fn of_part(&self, len: usize) -> Result<usize, Halt> {
+        match self {
+            Self::Forwarded { .. } => Ok(len),
+            Self::Refused { .. } => Err(Halt::withhold(len, None)),
+        }
+    }
+}
+
 /// The rest of a PUBLISH after its verdict, starting with its properties.
 #[derive(Debug)]
 pub(super) struct LongProperties {
-    pub(super) topic: Box<[u8]>,
-    /// Whether the PUBLISH is forwarded.
-    pub(super) receiver: ReceiverAlias,
+    pub(super) fate: Fate,
+    topic: Box<[u8]>,
     /// The last topic alias so far.
-    pub(super) alias: Option<u16>,
+    alias: Option<u16>,
     /// Bytes of the properties that have not been read; at least 1.
     pub(super) left: usize,
     /// Bytes of the payload after them.
     pub(super) payload_len: usize,
-    /// Its size, if it is allowed and so is counted after its last byte.
-    pub(super) uncounted: Option<u64>,
-    /// The answer to its sender, sent after its last byte.
-    pub(super) owed: Option<Box<Answer>>,
+}
+
+impl LongProperties {
+    pub(super) fn new(publish: &Publish<'_>, fate: Fate) -> Box<Self> {
+        Box::new(Self {
+            fate,
+            topic: publish.topic.into(),
+            alias: None,
+            left: publish.properties_len,
+            payload_len: publish.payload_len,
+        })
+    }
 }
 
 impl Peer {
-    /// Reads the next properties of such a PUBLISH.
+    /// Records the verdict on a PUBLISH, which [`Peer::end_publish`] completes.
+    pub(super) fn begin_publish(&mut self, fate: &Fate) {
+        if let Fate::Forwarded { uncounted: Some(_) } = fate {
+            self.walk.unfinished.begin();
+        }
+    }
+
+    /// Forwards or drops the last `len` bytes of a PUBLISH, of which `input` has arrived.
+    pub(super) fn end_publish(
+        &mut self,
+        fate: Fate,
+        direction: Direction,
+        len: usize,
+        input: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        match fate {
+            Fate::Refused { answer } => Err(Halt::withhold(len, answer)),
+            Fate::Forwarded { uncounted } => {
+                if let Some(size) = uncounted {
+                    self.walk
+                        .unfinished
+                        .end(direction, size, LastFrame::of(len, input), meter);
+                }
+                Ok(len)
+            }
+        }
+    }
+
+    /// Records an alias. Its receiver learns it only from a forwarded PUBLISH.
+    pub(super) fn set_alias(&mut self, alias: NonZeroU16, topic: &[u8], fate: &Fate) {
+        let receiver = match fate {
+            Fate::Forwarded { .. } => ReceiverAlias::Known,
+            Fate::Refused { .. } => ReceiverAlias::Unknown,
+        };
+        self.aliases
+            .get_or_insert_default()
+            .set(alias, topic, receiver);
+    }
+
+    /// Reads the next of the [`LongProperties`].
     #[cold]
     pub(super) fn read_properties(
         &mut self,
@@ -62,7 +136,7 @@ impl Peer {
         let rest = rest.expect("properties that are read as they go by");
         let there = input.get(..rest.left).unwrap_or(input);
         let read = publish_properties(there);
-        let mut len = match read.len {
+        let len = match read.len {
             // After an unknown property, the next one cannot be found.
             0 if there.len() == rest.left || there.len() >= LONGEST => rest.left,
             0 => return Err(Halt::NeedMore(input.len() + 1)),
@@ -74,25 +148,14 @@ impl Peer {
             "the properties are not overrun"
         );
         rest.left -= len;
-        let receiver = rest.receiver;
-        let mut owed = None;
-        if let Some(rest) = self.long_properties.take_if(|rest| rest.left == 0) {
-            len += rest.payload_len;
-            if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
-                self.aliases
-                    .get_or_insert_default()
-                    .set(alias, &rest.topic, receiver);
-            }
-            if let Some(size) = rest.uncounted {
-                let frame = LastFrame::of(len, input);
-                self.walk.unfinished.end(direction, size, frame, meter);
-            }
-            owed = rest.owed;
+        if rest.left > 0 {
+            return rest.fate.of_part(len);
         }
-        match receiver {
-            ReceiverAlias::Known => Ok(len),
-            ReceiverAlias::Unknown => Err(Halt::withhold(len, owed)),
+        let rest = self.long_properties.take().expect("they were just read");
+        if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
+            self.set_alias(alias, &rest.topic, &rest.fate);
         }
+        self.end_publish(rest.fate, direction, len + rest.payload_len, input, meter)
     }
 
     /// See [`FrameHandler::rest_of_frame`](walk::FrameHandler::rest_of_frame).
@@ -100,7 +163,7 @@ impl Peer {
         let rest = self.long_properties.as_ref()?;
         Some(Leftover {
             len: (rest.left + rest.payload_len) as u64,
-            is_loss: rest.receiver == ReceiverAlias::Known,
+            is_loss: rest.fate.is_forwarded(),
         })
     }
 

@@ -141,7 +141,8 @@ impl Answers {
     pub(super) fn write(&mut self, client: &Client, resumed: bool, to: &mut Peer) -> bool {
         use PacketType::{Puback, Pubcomp, Pubrec};
 
-        let (refused, out) = (&mut to.refused, &mut to.walk.to_send);
+        let refused = &mut to.refused;
+        let out = &mut to.walk.to_send;
         while self.is_due()
             && let Some(waiting) = &mut self.waiting
             && let Some((_, answer)) = waiting.queue.pop_front()

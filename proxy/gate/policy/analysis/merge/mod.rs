@@ -16,4 +16,4 @@ mod trial;
 mod union;
 
 pub use trial::{Difference, Effect, RuleList, differences};
-pub use union::{Origin, Surplus, UnitedRule, unite, united};
+pub use union::{Origin, Surplus, UnitedRule, united};

@@ -51,12 +51,8 @@ pub enum Surplus<'a> {
     NotLoweredFor(&'a Rule),
 }
 
-/// Unites lists of rules, each with its default if it has one. The result needs the largest of the defaults.
-pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
-    united(lists, &[]).into_iter().map(|it| it.rule).collect()
-}
-
-/// Unites lists of rules that may use these groups, and gives the reason for each rule.
+/// Unites lists of rules that may use these groups, and gives the reason for each rule. Each list comes with its
+/// default if it has one, and the result needs the largest of these.
 pub fn united<'a>(lists: &[(&'a [Rule], Option<u64>)], groups: &'a [Group]) -> Vec<UnitedRule<'a>> {
     let members = Members::new(groups);
     let mut union = Union::new(&in_order(lists, &members), &members);

@@ -62,9 +62,9 @@ impl<'a> RulesInForce<'a> {
         let outranked = entries()
             .filter(|it| new.best < it.extent.worst)
             .filter(overlaps);
-        match outranked.take(MAX_GUARDS + 1).count() {
+        match outranked.take(MAX_KEEPERS + 1).count() {
             0 => return Some(Vec::new()),
-            1..=MAX_GUARDS => {}
+            1..=MAX_KEEPERS => {}
             _ => return None,
         }
         // No keeper has a higher rank than the new rule, so none can outrank a rule with a higher one.
@@ -107,11 +107,11 @@ impl<'a> RulesInForce<'a> {
 impl<'a> Search<'a> {
     fn keepers(&self, new: &Extent<'_>) -> Option<Vec<KeeperRule>> {
         let mut keepers = Vec::new();
-        self.guard_against(new, None, &mut keepers)?;
+        self.add_keepers_against(new, None, &mut keepers)?;
         // A keeper can outrank other rules in force too, and so can the keepers against it.
         let mut checked = 0;
         while let Some((extent, kept)) = keepers.get(checked).cloned() {
-            self.guard_against(&extent, Some(kept), &mut keepers)?;
+            self.add_keepers_against(&extent, Some(kept), &mut keepers)?;
             checked += 1;
         }
         let split = keepers
@@ -151,7 +151,7 @@ impl<'a> Search<'a> {
     }
 
     /// Adds the keepers against one added rule. If that is itself a keeper, it stands for the rule `kept`.
-    fn guard_against<'s>(
+    fn add_keepers_against<'s>(
         &'s self,
         added: &Extent<'_>,
         kept: Option<&Entry<'_>>,
@@ -176,7 +176,7 @@ impl<'a> Search<'a> {
                 if !is_known && added.best < first.extent.worst {
                     keepers.push((part, first));
                 }
-                if keepers.len() > MAX_GUARDS {
+                if keepers.len() > MAX_KEEPERS {
                     return None;
                 }
             }
@@ -200,6 +200,6 @@ fn keep_their_order(rival: &Entry<'_>, kept: &Entry<'_>, keeper: &Extent<'_>) ->
 }
 
 /// With more keepers for one new rule, a limits file could no longer be read and maintained.
-const MAX_GUARDS: usize = 64;
+const MAX_KEEPERS: usize = 64;
 /// The most rules in force that are compared with the keepers of one new rule, which bounds time and memory.
 const MAX_RELATED: usize = 5_000;

@@ -164,16 +164,19 @@ impl Raw {
     }
 
     /// A side sends bytes, and the other side receives the same.
+    #[track_caller]
     fn passes(&mut self, side: Side, octets: &[u8]) {
         self.becomes(side, octets, octets);
     }
 
     /// A side sends bytes, and the other side receives nothing.
+    #[track_caller]
     fn is_kept(&mut self, side: Side, octets: &[u8]) {
         self.becomes(side, octets, &[]);
     }
 
     /// A side sends bytes, and the other side receives these.
+    #[track_caller]
     fn becomes(&mut self, side: Side, octets: &[u8], expected: &[u8]) {
         self.sends(side, octets);
         let received = self.received(side.other());
@@ -184,6 +187,7 @@ impl Raw {
     }
 
     /// Checks that the client has received the refusal of its delivery, and nothing else but flows.
+    #[track_caller]
     fn assert_rejected(&mut self, id: u32, size: usize) {
         let received = self.received(Side::Client);
         assert_is_rejected(units(&received)[0], id, size);
@@ -191,6 +195,7 @@ impl Raw {
     }
 
     /// Checks that sizegate has detached a link on which the client sends, at both sides.
+    #[track_caller]
     fn assert_detached(&mut self, handle: Handle) {
         assert_is_detached(&self.received(Side::Broker), CLIENT, handle);
         assert_is_detached(&self.received(Side::Client), BROKER, at_broker(handle));
@@ -207,6 +212,7 @@ impl Raw {
     }
 }
 
+#[track_caller]
 fn assert_only_flows(units: &[&[u8]]) {
     for unit in units {
         assert!(frame(unit).flow().is_ok(), "{}", line(unit));
@@ -214,6 +220,7 @@ fn assert_only_flows(units: &[&[u8]]) {
 }
 
 /// Checks that a frame rejects a delivery of the client because of its size.
+#[track_caller]
 fn assert_is_rejected(octets: &[u8], id: u32, size: usize) {
     let fate = Fate::read(frame(octets).disposition().expect("a disposition").state);
     assert_refusal(&fate, size, LIMIT as usize, Side::Client);
@@ -221,6 +228,7 @@ fn assert_is_rejected(octets: &[u8], id: u32, size: usize) {
 }
 
 /// Checks that a frame closes a link of the client because of the size of a message.
+#[track_caller]
 fn assert_is_detached(octets: &[u8], channel: Channel, handle: Handle) {
     let frame = frame(octets);
     let detach = frame.detach().expect("a detach");
