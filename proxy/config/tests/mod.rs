@@ -321,7 +321,10 @@ fn the_report_has_every_flag_and_is_the_configuration_again() {
             .collect();
         let again = config(&typed).expect("a report that parses").report();
         assert_eq!(again, report);
-        let always = |flag: &&cli::Flag| flag.default.is_some();
+        let forwards_unknown = report.contains("unknown protocol are forwarded");
+        let always = |flag: &&cli::Flag| {
+            flag.default.is_some() && !(forwards_unknown && flag.name == "--on-unknown")
+        };
         for flag in flags().iter().filter(always) {
             assert!(
                 typed.contains(&format!("  {} ", flag.name)),
