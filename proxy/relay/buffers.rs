@@ -104,17 +104,15 @@ impl Buffer {
 
     /// Moves the bytes to a buffer of this capacity, which must hold them.
     pub(super) fn resize(&mut self, capacity: usize) {
-        let spare = (capacity == LARGE).then(|| POOL.with_borrow_mut(Vec::pop));
-        let mut bytes = spare.flatten().unwrap_or_else(|| vec![0; capacity].into());
-        bytes
-            .split_at_mut(self.len())
-            .0
-            .copy_from_slice(self.bytes());
-        *self = Self {
-            bytes,
-            start: 0,
-            end: self.end - self.start,
-        };
+        let mut bytes = allocate(capacity);
+        if !self.is_empty() {
+            bytes
+                .split_at_mut(self.len())
+                .0
+                .copy_from_slice(self.bytes());
+            self.end -= std::mem::take(&mut self.start);
+        }
+        release(std::mem::replace(&mut self.bytes, bytes));
     }
 
     /// The `len` bytes after the held ones, which are moved to the front if necessary.
@@ -135,15 +133,30 @@ impl Buffer {
 impl Drop for Buffer {
     #[inline]
     fn drop(&mut self) {
-        if self.capacity() == LARGE {
-            // The pool no longer exists while the thread ends.
-            let _ = POOL.try_with(|pool| {
-                let mut pool = pool.borrow_mut();
-                if pool.len() < POOLED {
-                    pool.push(std::mem::take(&mut self.bytes));
-                }
-            });
-        }
+        release(std::mem::take(&mut self.bytes));
+    }
+}
+
+#[inline]
+fn allocate(capacity: usize) -> Box<[u8]> {
+    let spare = match capacity {
+        0 => Some(Box::default()),
+        LARGE => POOL.with_borrow_mut(Vec::pop),
+        _ => None,
+    };
+    spare.unwrap_or_else(|| vec![0; capacity].into())
+}
+
+#[inline(always)]
+fn release(bytes: Box<[u8]>) {
+    if bytes.len() == LARGE {
+        // The pool no longer exists while the thread ends.
+        let _ = POOL.try_with(|pool| {
+            let mut pool = pool.borrow_mut();
+            if pool.len() < POOLED {
+                pool.push(bytes);
+            }
+        });
     }
 }
 

@@ -196,7 +196,15 @@ impl Closing {
         if self.sides.client.is_exhausted && self.sides.broker.is_exhausted && self.is_whole() {
             self.advance_to(ClosingStage::Over);
         }
+        let is_open = |side| self.stream(side) == StreamState::Open && !self.has_left(side);
+        debug_assert!(self.ending.is_some() || is_open(Side::Client) && is_open(Side::Broker));
         debug_assert!(!self.is_lingering() || self.ending.is_some());
+    }
+
+    /// Whether both peers are there and both streams are open. Each event that changes this records an ending.
+    #[inline]
+    pub(super) fn has_not_begun(&self) -> bool {
+        self.ending.is_none()
     }
 
     /// Whether the sockets are to be closed.

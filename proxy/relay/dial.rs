@@ -24,14 +24,14 @@ pub(super) struct BrokerConnection<B> {
 pub(super) async fn dial(
     shared: &RelayContext,
     route: &Route,
+    broker: &str,
     origin: &ClientOrigin,
     tls: &ClientTls,
     sizes: BrokerSizes,
     _needs: BrokerNeeds,
 ) -> Result<BrokerConnection<SocketStream>, ConnectError> {
-    let broker = route.broker(&origin.hop).to_string();
     let attempt = || upstream::connect_as(route, origin, tls, sizes);
-    let connected = dial_again(shared, &broker, attempt, || route.timeout_error()).await?;
+    let connected = dial_again(shared, broker, attempt, || route.timeout_error()).await?;
     Ok(BrokerConnection {
         broker: connected.stream,
         entry: connected.entry.map(Box::new),

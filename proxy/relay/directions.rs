@@ -75,8 +75,13 @@ impl<S: Socket> Directions<S> {
         let mut idle_runs = 0;
         loop {
             let (forwarder, sockets) = self.split(from);
-            let has_moved = forwarder.run(round, sockets);
+            let has_moved = !forwarder.is_idle(round, sockets.sender.as_deref())
+                && forwarder.run(round, sockets);
             from = from.other();
+            // The other forwarder has found its socket empty in this round, and that socket will wake the task.
+            if !is_first_run && self.forwarders.of(from).needs_only_input(round) {
+                return;
+            }
             // The other forwarder has not run yet, or this move may have unblocked it.
             if is_first_run || has_moved {
                 is_first_run = false;

@@ -135,13 +135,16 @@ impl ConnectionRecord {
     }
 
     /// The meter for the next turn.
-    #[inline]
+    #[inline(always)]
     pub(super) fn meter(&mut self) -> Meter {
-        let mut meter = self.metrics.traffic().meter(&mut self.traffic);
+        let mut noted_from = self.metrics.traffic().begin_turn(&mut self.traffic);
         if !self.follower.is_off() {
-            meter.noted_from = [EVERY_MESSAGE; 2];
+            noted_from = [EVERY_MESSAGE; 2];
         }
-        meter
+        Meter {
+            noted_from,
+            ..Meter::default()
+        }
     }
 
     /// Lets new limits select the connection for `--debug-for`, from the current turn on.
@@ -190,7 +193,7 @@ impl ConnectionRecord {
         let traffic = self.metrics.traffic();
         traffic.add(&mut self.traffic, meter, fields);
         traffic.add_samples(&mut self.traffic, fields);
-        if meter.own != OwnChanges::default() {
+        if meter.own.iter().fold(0, |any, change| any | change) != 0 {
             self.add_own_metrics(&meter.own);
         }
         let forwarded = carried.into_iter().zip(meter.released);
@@ -205,13 +208,16 @@ impl ConnectionRecord {
         if !self.unlogged.is_empty() {
             self.log_messages(gate);
         }
-        for report in meter.reports.drain(..) {
-            self.report(report, gate);
+        if !meter.reports.is_empty() {
+            meter
+                .reports
+                .drain(..)
+                .for_each(|report| self.report(report, gate));
         }
     }
 
     /// Logs the gate's notice, if it has one.
-    #[inline]
+    #[inline(always)]
     pub(super) fn log_notice(&self, gate: &mut dyn Facts) {
         if let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));

@@ -89,7 +89,9 @@ pub(super) async fn start_client(
         }
     };
     let origin = incoming.origin;
-    record.await_answer(BrokerLeg::of(route, &origin.hop));
+    let leg = BrokerLeg::of(route, &origin.hop);
+    let broker = leg.broker.clone();
+    record.await_answer(leg);
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,
@@ -120,8 +122,18 @@ pub(super) async fn start_client(
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let tls = negotiation.tls;
-    let mut dial: DialFuture<'_, _> =
-        Box::pin(async move { dial(&context, &route, &origin, &tls, sizes, needs.broker).await });
+    let mut dial: DialFuture<'_, _> = Box::pin(async move {
+        dial(
+            &context,
+            &route,
+            &broker,
+            &origin,
+            &tls,
+            sizes,
+            needs.broker,
+        )
+        .await
+    });
     if let Some(ticket) = for_broker {
         dial = Box::pin(ticket.run(dial));
     }

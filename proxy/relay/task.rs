@@ -43,10 +43,13 @@ where
 {
     let mut pump = match state {
         TaskState::Established(pump) => pump,
-        TaskState::Starting(mut starting) => match starting.as_mut().poll(cx) {
-            Poll::Ready(pump) => pump?,
-            Poll::Pending => return Some(TaskState::Starting(starting)),
-        },
+        TaskState::Starting(mut starting) => {
+            return match starting.as_mut().poll(cx) {
+                // The start ends with a whole turn of the pump, which has arranged its next wake-up.
+                Poll::Ready(pump) => pump.map(TaskState::Established),
+                Poll::Pending => Some(TaskState::Starting(starting)),
+            };
+        }
     };
     match pump.poll(cx) {
         Poll::Pending => return Some(TaskState::Established(pump)),

@@ -44,6 +44,8 @@ struct TimerTable {
     deadlines: [Option<Instant>; ALL.len()],
     /// Ends at the earliest deadline.
     sleep: Pin<Box<Sleep>>,
+    /// Whether the sleep has been polled since a deadline last changed. It then wakes the task by itself.
+    is_awaited: bool,
 }
 
 impl Timers {
@@ -54,32 +56,47 @@ impl Timers {
     }
 
     /// Starts, moves or stops a timer.
-    #[inline]
+    #[inline(always)]
     pub(super) fn set(&mut self, timer: Deadline, deadline: Option<Instant>) {
+        if self.get(timer) != deadline {
+            self.change(timer, deadline);
+        }
+    }
+
+    fn change(&mut self, timer: Deadline, deadline: Option<Instant>) {
         if let (None, Some(deadline)) = (&self.0, deadline) {
             self.0 = Some(Box::new(TimerTable {
                 deadlines: Default::default(),
                 sleep: Box::pin(sleep_until(deadline)),
+                is_awaited: false,
             }));
         }
-        let table = self.0.as_mut();
-        if let Some(entry) = table.and_then(|table| table.deadlines.get_mut(timer as usize)) {
+        if let Some(table) = &mut self.0
+            && let Some(entry) = table.deadlines.get_mut(timer as usize)
+        {
+            table.is_awaited = false;
             *entry = deadline;
         }
     }
 
     /// Starts a timer, unless it already runs with an earlier deadline.
+    #[inline]
     pub(super) fn set_at_latest(&mut self, timer: Deadline, deadline: Instant) {
-        let earliest = self.get(timer).map_or(deadline, |set| set.min(deadline));
-        self.set(timer, Some(earliest));
+        if self.get(timer).is_none_or(|set| deadline < set) {
+            self.change(timer, Some(deadline));
+        }
     }
 
-    /// The next timer that has fired, which is then stopped.
+    /// The next timer that has fired, which is then stopped. Only the task of the connection may call this.
     #[inline]
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Deadline> {
         let Some(table) = &mut self.0 else {
             return Poll::Pending;
         };
+        if table.is_awaited && !table.sleep.is_elapsed() {
+            return Poll::Pending;
+        }
+        table.is_awaited = true;
         let running = table.deadlines.iter().zip(ALL);
         let running = running.filter_map(|(deadline, timer)| Some(((*deadline)?, timer)));
         let Some((deadline, timer)) = running.min_by_key(|(deadline, _)| *deadline) else {

@@ -12,6 +12,7 @@ use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 use super::ceiling::LineCeiling;
 use super::queue::Urgency;
+use super::text::TextFormat;
 use super::{Flush, Metrics, STDERR, debug, panics};
 
 /// The settings of the log.
@@ -113,7 +114,13 @@ where
         .with_default(log.level)
         .with_target(debug::TARGET, Level::TRACE);
     match log.format {
-        LogFormat::Text => Box::new(builder.finish().with(ceiling).with(levels)),
+        LogFormat::Text => Box::new(
+            builder
+                .event_format(TextFormat)
+                .finish()
+                .with(ceiling)
+                .with(levels),
+        ),
         LogFormat::Json => Box::new(
             builder
                 .json()

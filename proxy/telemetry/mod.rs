@@ -21,6 +21,7 @@ mod report;
 mod selector;
 mod shortage;
 mod sizes;
+mod text;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
 pub use crate::names::{ClientKey, ConnectionFields};

@@ -87,6 +87,7 @@ fn payload_text(payload: &dyn Any) -> &str {
 }
 
 /// Logs a panic that no connection has logged.
+#[cold]
 fn log_panic(panic: &Panic) {
     error!(
         error = &*panic.error,
@@ -109,9 +110,13 @@ impl Contained {
 }
 
 impl Drop for Contained {
+    #[inline]
     fn drop(&mut self) {
         CONTAINED.set(false);
-        if let Some(unreported) = LAST_PANIC.take() {
+        // Looking costs less than taking, and this runs after each turn.
+        if LAST_PANIC.with_borrow(Option::is_some)
+            && let Some(unreported) = LAST_PANIC.take()
+        {
             log_panic(&unreported);
         }
     }

@@ -3,6 +3,9 @@
 //! A write to standard error blocks while nobody reads it, so only a thread of its own writes. Lines
 //! that do not fit into the queue are dropped and counted. The bound is in bytes, because peers
 //! influence the length of a line.
+//!
+//! Waking that thread costs several system calls. So after a write it waits a moment for further lines, and writes them
+//! together. A warning ends that wait.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -32,6 +35,8 @@ pub(crate) struct LogQueue {
 struct Backlog {
     /// Without the thread, lines are written directly.
     has_thread: bool,
+    /// Whether the thread sleeps until it is woken.
+    is_asleep: bool,
     lines: VecDeque<(Urgency, Box<[u8]>)>,
     usual: Share,
     debug: Share,
@@ -71,8 +76,26 @@ impl Backlog {
         }
     }
 
-    fn is_written(&self) -> bool {
-        self.usual.bytes + self.debug.bytes == 0
+    /// Copies the lines for one write, and returns their number. A long line is written alone.
+    fn copy_first_lines(&self, text: &mut Vec<u8>) -> usize {
+        text.clear();
+        for (copied, (_, line)) in self.lines.iter().enumerate() {
+            if copied > 0 && text.len() + line.len() > MAX_WRITE {
+                return copied;
+            }
+            text.extend_from_slice(line);
+        }
+        self.lines.len()
+    }
+
+    fn remove_first_lines(&mut self, lines: usize) {
+        for _ in 0..lines {
+            let (urgency, line) = self
+                .lines
+                .pop_front()
+                .expect("only this thread removes lines");
+            self.share(urgency).bytes -= line.len();
+        }
     }
 }
 
@@ -81,6 +104,7 @@ impl LogQueue {
         Self {
             backlog: Mutex::new(Backlog {
                 has_thread: false,
+                is_asleep: false,
                 lines: VecDeque::new(),
                 usual: Share::new(MAX_BYTES),
                 debug: Share::new(MAX_DEBUG_BYTES),
@@ -105,7 +129,7 @@ impl LogQueue {
 
     /// Waits until all lines are written, but no longer than [`MAX_WAIT`].
     pub(crate) fn wait_until_written(&self) {
-        let is_pending = |backlog: &mut Backlog| !backlog.is_written();
+        let is_pending = |backlog: &mut Backlog| !backlog.lines.is_empty();
         let emptied = &self.emptied;
         drop(emptied.wait_timeout_while(self.backlog(), MAX_WAIT, is_pending));
     }
@@ -120,29 +144,35 @@ impl LogQueue {
 
     fn write_lines(&self) {
         let mut backlog = self.backlog();
+        let mut text = Vec::with_capacity(MAX_WRITE);
         loop {
-            while let Some((urgency, line)) = backlog.lines.pop_front() {
+            while let lines @ 1.. = backlog.copy_first_lines(&mut text) {
                 drop(backlog);
-                // One call for each line, so that other writers to the same pipe cannot split it.
-                if io::stderr().write_all(&line).is_err() {
-                    DROPPED_LINES.inc();
+                if io::stderr().write_all(&text).is_err() {
+                    DROPPED_LINES.inc_by(lines as u64);
                 }
                 backlog = self.backlog();
-                backlog.share(urgency).bytes -= line.len();
+                backlog.remove_first_lines(lines);
             }
             self.emptied.notify_all();
-            let woken = self.filled.wait(backlog);
+            let gathered = self.filled.wait_timeout(backlog, GATHERING);
+            (backlog, _) = gathered.unwrap_or_else(PoisonError::into_inner);
+            backlog.is_asleep = backlog.lines.is_empty();
+            let woken = self.filled.wait_while(backlog, |backlog| backlog.is_asleep);
             backlog = woken.unwrap_or_else(PoisonError::into_inner);
         }
     }
 
-    fn push(&self, urgency: Urgency, line: Box<[u8]>) -> io::Result<()> {
+    fn push(&self, level: Level, line: Box<[u8]>) -> io::Result<()> {
         let mut backlog = self.backlog();
         if !backlog.has_thread {
             drop(backlog);
             return io::stderr().write_all(&line);
         }
-        let was_idle = backlog.is_written();
+        let urgency = match level {
+            Level::DEBUG | Level::TRACE => Urgency::Debug,
+            _ => Urgency::Usual,
+        };
         let share = backlog.share(urgency);
         if share.bytes + line.len() > share.max_bytes {
             share.dropped += 1;
@@ -151,8 +181,9 @@ impl LogQueue {
         }
         share.bytes += line.len();
         backlog.lines.push_back((urgency, line));
+        let wakes = mem::take(&mut backlog.is_asleep) || level <= Level::WARN;
         drop(backlog);
-        if was_idle {
+        if wakes {
             self.filled.notify_one();
         }
         Ok(())
@@ -184,15 +215,12 @@ pub(crate) struct LineWriter<'a> {
 
 impl Write for LineWriter<'_> {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
-        let urgency = match self.level {
-            Level::DEBUG | Level::TRACE => Urgency::Debug,
-            _ => Urgency::Usual,
-        };
         match journal::prefix(self.level) {
-            [] => self.queue.push(urgency, text.into())?,
+            [] => self.queue.push(self.level, text.into())?,
             prefix => {
                 for line in text.split_inclusive(|&byte| byte == b'\n') {
-                    self.queue.push(urgency, [prefix, line].concat().into())?;
+                    self.queue
+                        .push(self.level, [prefix, line].concat().into())?;
                 }
             }
         }
@@ -208,5 +236,9 @@ impl Write for LineWriter<'_> {
 const MAX_BYTES: usize = 2 << 20;
 /// Holds the debug lines of one second.
 const MAX_DEBUG_BYTES: usize = 1 << 20;
+/// Linux does not mix a write of this size with those of other writers to the same pipe (pipe(7)).
+const MAX_WRITE: usize = 4_096;
+/// The longest time for which a line waits for further ones.
+const GATHERING: Duration = Duration::from_millis(5);
 /// How long the end of the program waits for a reader.
 const MAX_WAIT: Duration = Duration::from_secs(2);

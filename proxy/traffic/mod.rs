@@ -119,17 +119,22 @@ impl Traffic {
     /// The meter for the next turn of a connection.
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
+        Meter {
+            noted_from: self.begin_turn(connection),
+            ..Meter::default()
+        }
+    }
+
+    /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
+    #[inline]
+    pub(crate) fn begin_turn(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
         let sampler = &mut connection.sampler;
         if connection.reloads != self.reloads() {
             connection.reloads = self.reloads();
             sampler.begin_anew(&self.sampling);
         }
         sampler.begin_turn(self.second.load(Relaxed) as u32, &self.sampling);
-        Meter {
-            noted_from: Direction::ALL
-                .map(|direction| sampler.threshold(direction, &self.sampling)),
-            ..Meter::default()
-        }
+        Direction::ALL.map(|direction| sampler.threshold(direction, &self.sampling))
     }
 
     /// Adds the messages of a turn.
@@ -143,7 +148,8 @@ impl Traffic {
         let fields = LazyCell::new(fields);
         // A message is judged by its head but counted with its last byte, and its sample needs a row before that.
         let has_samples = !connection.samples.is_empty() && fields.is_accepted;
-        if meter.messages != [[0; 3]; 2] || has_samples {
+        let has_messages = meter.messages.as_flattened().iter().any(|&count| count > 0);
+        if has_messages || has_samples {
             let sampled = connection.samples.iter().map(|it| it.size).max();
             let row = self
                 .clients

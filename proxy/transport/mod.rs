@@ -21,7 +21,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
 pub use deprecated::*;
@@ -95,9 +95,7 @@ impl Duplex for SocketStream {
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<()> {
         match self {
             // Cheaper than polling.
-            Self::Plain(socket) if socket.try_io(Interest::READABLE, || Ok(())).is_ok() => {
-                Poll::Ready(())
-            }
+            Self::Plain(_) if self.may_have_input() => Poll::Ready(()),
             // The next read returns the error, if there is one.
             Self::Plain(socket) => socket.poll_read_ready(cx).map(|_| ()),
             Self::Tls(_) => Poll::Ready(()),

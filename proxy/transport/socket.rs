@@ -33,6 +33,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Pending if a read would be pending, and this can be found out at a lower cost.
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()>;
 
+    /// False if a read would be pending. It costs less than [`Socket::poll_input`], but arranges no wake-up.
+    fn may_have_input(&self) -> bool;
+
     /// Reads bytes and leaves them in the socket. With TLS, they are still encrypted.
     fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>>;
 

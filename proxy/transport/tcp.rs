@@ -45,6 +45,12 @@ impl Socket for SocketStream {
         self.poll_readable(cx)
     }
 
+    #[inline]
+    fn may_have_input(&self) -> bool {
+        self.plain()
+            .is_none_or(|socket| socket.try_io(Interest::READABLE, || Ok(())).is_ok())
+    }
+
     fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         self.socket().poll_peek(cx, room).map_ok(drop)
     }

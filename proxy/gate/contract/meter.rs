@@ -40,7 +40,7 @@ impl Meter {
     }
 
     /// Counts a message with its verdict.
-    #[inline]
+    #[inline(always)]
     pub fn message(&mut self, direction: Direction, verdict: VerdictKind, size: u64) {
         self.messages[direction as usize][verdict as usize] += 1;
         self.sizes[direction as usize].observe(size);

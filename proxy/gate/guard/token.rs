@@ -22,6 +22,9 @@ pub(super) struct Token {
 impl Token {
     /// Finds a token anywhere in a password, such as after `Bearer`.
     pub(super) fn find(password: &[u8]) -> Option<Self> {
+        if password.len() < MIN_HEADER {
+            return None;
+        }
         let password = String::from_utf8_lossy(password);
         // Some decoders skip white space.
         let joined = password.replace(char::is_whitespace, "");
@@ -86,8 +89,17 @@ fn has_header(text: &str) -> bool {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric() && !"-_".contains(it));
     words
         .chain(text.split('.'))
+        .filter(|part| may_be_header(part))
         .filter_map(json)
         .any(|it| it.get("alg").is_some())
+}
+
+/// Whether a text may decode to `{` or white space, and more. Most passwords need no decoding.
+fn may_be_header(part: &str) -> bool {
+    part.len() >= MIN_HEADER
+        && part
+            .trim_start_matches('=')
+            .starts_with(['e', 'I', 'C', 'D'])
 }
 
 /// Decodes a part as leniently as a broker may: in either alphabet, padded, or with spare bits set.
@@ -98,3 +110,6 @@ fn json(part: &str) -> Option<Value> {
     let bytes = BASE64URL_NOPAD.decode(part.as_bytes()).ok()?;
     serde_json::from_slice(bytes.get(..len)?).ok()
 }
+
+/// The length of `{"alg":0}` in Base64.
+const MIN_HEADER: usize = 12;

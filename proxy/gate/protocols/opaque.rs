@@ -26,7 +26,7 @@ impl Opaque {
         }
     }
 
-    fn next_step(&mut self, input: &[u8]) -> Step {
+    fn apply_settings(&mut self) {
         let replacement = self.settings.as_ref().and_then(|it| it.replacement());
         if let Some(settings) = replacement {
             if !settings.policy.only_observes() {
@@ -34,6 +34,10 @@ impl Opaque {
             }
             self.settings = Some(settings);
         }
+    }
+
+    fn next_step(&mut self, input: &[u8]) -> Step {
+        self.apply_settings();
         match (self.ending, input.len()) {
             (Some(ending), _) => Step::End(ending),
             (None, 0) => Step::More(1),
@@ -49,6 +53,10 @@ impl Steps for Opaque {
 
     fn pending(&self, _: Side) -> bool {
         self.ending.is_some()
+    }
+
+    fn refresh(&mut self, _: &mut Meter) {
+        self.apply_settings();
     }
 }
 

@@ -70,6 +70,9 @@ impl<P: FrameHandler> Drops for Walker<P> {
 
     fn discard(&mut self, from: Side, unfinished: Option<Step>, bytes: &[u8]) -> u64 {
         leftovers::follow(&mut self.0, from, unfinished);
+        if bytes.is_empty() {
+            return 0;
+        }
         self.lost_of(from, bytes, bytes.len() as u64)
     }
 }

@@ -61,6 +61,11 @@ impl Core {
         &mut self.pacer
     }
 
+    #[inline]
+    pub(super) fn has_pacer(&self) -> bool {
+        self.pacer.is_some()
+    }
+
     /// Begins the next step. The gate's own bytes are appended to `inject`. Under a rate, the task is woken when
     /// it is first in the queue.
     #[inline]

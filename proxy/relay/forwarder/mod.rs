@@ -55,6 +55,8 @@ pub(super) struct Forwarder<S: Socket> {
     sink: Sink<S>,
     /// What it waited for at the end of its latest run.
     awaits: Awaited,
+    /// Whether the gate has decided on all input, and has asked for more. Asking it again would change nothing.
+    is_caught_up: bool,
     /// Bytes forwarded since the last [`Forwarder::take_carried`], without the gate's own.
     carried: u64,
 }
@@ -81,6 +83,7 @@ impl<S: Socket> Forwarder<S> {
             core: Core::new(from),
             sink: Sink::new(),
             awaits: Awaited::Input,
+            is_caught_up: false,
             carried: 0,
         }
     }
@@ -120,6 +123,24 @@ impl<S: Socket> Forwarder<S> {
         has_moved
     }
 
+    /// Whether a run would find all as its last run has left it. In most turns, that holds for one direction.
+    #[inline(always)]
+    pub(super) fn is_idle(&self, round: &Round<'_, '_, '_>, sender: Option<&S>) -> bool {
+        sender.is_some_and(|sender| self.source.is_still_waiting(sender))
+            && self.needs_only_input(round)
+    }
+
+    /// Whether its next move is a read, whatever has happened since its last run.
+    #[inline(always)]
+    pub(super) fn needs_only_input(&self, round: &Round<'_, '_, '_>) -> bool {
+        self.is_caught_up
+            // A pacer may have a step of its own at any time.
+            && !self.core.has_pacer()
+            && !self.sink.is_blocked()
+            && round.closing.has_not_begun()
+            && !round.gate.pending(self.core.from())
+    }
+
     /// The next move while the gate decides on the stream: begin a step, use input for it, or take more input.
     #[inline(always)]
     fn poll_open(
@@ -127,15 +148,17 @@ impl<S: Socket> Forwarder<S> {
         round: &mut Round<'_, '_, '_>,
         sockets: &mut Sockets<'_, S>,
     ) -> Poll<()> {
-        let has_input = !self.source.input().is_empty();
         let need = match self.core.run() {
+            Run::Undecided if self.needs_only_input(round) => Need::Input,
             Run::Undecided => match ready!(self.poll_step(round, sockets)) {
                 Some(need) => need,
                 None => return Poll::Ready(()),
             },
-            Run::Forward(left) if has_input => return self.poll_forward(round.cx, left, sockets),
+            Run::Forward(left) if self.source.has_input() => {
+                return self.poll_forward(round.cx, left, sockets);
+            }
             Run::Forward(left) => Need::Forward(left),
-            Run::Withhold(left) if has_input => {
+            Run::Withhold(left) if self.source.has_input() => {
                 self.withhold(left, round.gate);
                 return Poll::Ready(());
             }
@@ -151,6 +174,7 @@ impl<S: Socket> Forwarder<S> {
         round: &mut Round<'_, '_, '_>,
         sockets: &mut Sockets<'_, S>,
     ) -> Poll<Option<Need>> {
+        self.is_caught_up = false;
         // Each step may add the gate's own bytes, which must not pile up in front of a slow receiver.
         if self.sink.is_full() || self.sink.is_blocked() {
             ready!(self.sink.poll_flush(round.cx, sockets.receiver()));
@@ -178,6 +202,7 @@ impl<S: Socket> Forwarder<S> {
                     0 => Need::Input,
                     left => Need::Drop(left),
                 };
+                self.is_caught_up = matches!(need, Need::Input) && !self.source.has_input();
                 return Poll::Ready(Some(need));
             }
             // After the sender's last byte, only the other direction can lead to a further step.
@@ -232,7 +257,9 @@ impl<S: Socket> Forwarder<S> {
         let source = &mut self.source;
         let sink = &mut self.sink;
         let arrival = source.poll_receive(round.cx, need, sender, sink, receiver, round.memory);
-        match (ready!(arrival), need) {
+        let arrival = ready!(arrival);
+        self.is_caught_up = false;
+        match (arrival, need) {
             (Arrival::Input, _) => {}
             (Arrival::Passed(len), Need::Forward(_)) => self.forwarded(len),
             (Arrival::Passed(len), Need::Drop(_)) => self.dropped_unseen(len, round.gate),
@@ -365,9 +392,11 @@ impl<S: Socket> Forwarder<S> {
     /// Gives up the current step, drops the input, and returns its length. The gate says how much of it is a loss.
     pub(super) fn discard(&mut self, gate: &mut dyn RelayGate) -> usize {
         let from = self.core.from();
-        let mut unfinished = self.core.abandon();
-        for part in self.source.parts() {
-            self.sink.lose(gate.discard(from, unfinished.take(), part));
+        let unfinished = self.core.abandon();
+        let [input, ahead] = self.source.parts();
+        self.sink.lose(gate.discard(from, unfinished, input));
+        if !ahead.is_empty() {
+            self.sink.lose(gate.discard(from, None, ahead));
         }
         self.source.clear()
     }

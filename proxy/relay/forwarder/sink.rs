@@ -175,9 +175,21 @@ impl<S: Socket> Sink<S> {
     }
 
     /// Writes the bytes in the pipe and the gathered ones.
-    #[inline]
-    fn poll_write_held(&mut self, cx: &mut Context<'_>, mut socket: Option<&mut S>) -> Poll<()> {
+    #[inline(always)]
+    fn poll_write_held(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> Poll<()> {
         self.is_blocked = false;
+        if self.gathered.is_empty() && self.pipe.is_none() {
+            return Poll::Ready(());
+        }
+        self.poll_write_until_empty(cx, socket)
+    }
+
+    #[inline(never)]
+    fn poll_write_until_empty(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut socket: Option<&mut S>,
+    ) -> Poll<()> {
         while self.held() > 0 && self.is_open {
             ready!(
                 self.poll_call(socket.as_deref_mut(), |socket, sink| match &mut sink.pipe {

@@ -39,6 +39,8 @@ pub(in crate::relay) struct Source {
     /// Limits the buffer until the broker has accepted the client.
     handshake: Option<Box<HandshakeMemory>>,
     read_mode: ReadMode,
+    /// Whether the socket was empty at the last [`Source::poll_receive`], and will wake the task for its next bytes.
+    expects_wake_up: bool,
     /// All bytes that were taken from the socket.
     received: u64,
     /// The first bytes that were received.
@@ -110,6 +112,11 @@ impl Source {
             Some(ahead) if self.buffer.is_empty() => ahead.bytes(),
             _ => self.buffer.bytes(),
         }
+    }
+
+    #[inline]
+    pub(super) fn has_input(&self) -> bool {
+        !self.buffer.is_empty() || self.ahead.as_ref().is_some_and(|it| !it.bytes().is_empty())
     }
 
     /// Marks the first `len` bytes of the input as processed.
@@ -214,6 +221,12 @@ impl Source {
         }
     }
 
+    /// Whether the socket is still empty, and will still wake the task.
+    #[inline]
+    pub(super) fn is_still_waiting(&self, socket: &impl Socket) -> bool {
+        self.expects_wake_up && !socket.may_have_input()
+    }
+
     /// Takes further bytes from the socket, and no more than the sink has room for. While memory is short, this is
     /// pending without a wake-up.
     #[inline]
@@ -226,6 +239,7 @@ impl Source {
         mut receiver: Option<&mut S>,
         memory: &mut TurnMemory<'_>,
     ) -> Poll<Arrival> {
+        self.expects_wake_up = false;
         if let Some(ahead) = self.ahead.take() {
             self.buffer.append(ahead.bytes());
         }
@@ -242,7 +256,11 @@ impl Source {
         }
         ready!(sink.poll_flush(cx, receiver.as_deref_mut()));
         // Most calls return here, without a buffer.
-        ready!(socket.poll_input(cx));
+        if socket.poll_input(cx).is_pending() {
+            // At the end of a time slice, the task runs again once, and the socket knows nothing of it.
+            self.expects_wake_up = coop::has_budget_remaining();
+            return Poll::Pending;
+        }
         if self.sizes.left() == 0 {
             if let Some(receiver) = receiver.as_deref_mut() {
                 self.sizes.limit(socket, receiver);
@@ -463,7 +481,7 @@ impl Source {
     }
 
     /// Frees unused memory before the task sleeps.
-    #[inline]
+    #[inline(always)]
     pub(in crate::relay) fn shrink(&mut self) {
         self.buffer.shrink();
         if let Some(memory) = &mut self.handshake {
@@ -474,19 +492,24 @@ impl Source {
     /// Counts the result of a call that takes bytes from the socket.
     #[inline]
     fn count(&mut self, result: io::Result<usize>) -> Result<usize, Reason> {
+        let Ok(len @ 1..) = result else {
+            return Err(self.record_end(result));
+        };
+        self.received += len as u64;
+        self.sizes.count(len);
+        Ok(len)
+    }
+
+    #[cold]
+    fn record_end(&mut self, result: io::Result<usize>) -> Reason {
         let reason = match result {
-            Ok(len @ 1..) => {
-                self.received += len as u64;
-                self.sizes.count(len);
-                return Ok(len);
-            }
             Ok(_) => Reason::Closed,
             Err(ref error) if transport::fault(error).is_some() => Reason::Tls,
             Err(ref error) if transport::is_websocket_fault(error) => Reason::WebSocket,
             Err(_) => Reason::Reset,
         };
         self.fault = result.err().filter(|_| reason != Reason::Reset);
-        Err(*self.end.insert(reason))
+        *self.end.insert(reason)
     }
 }
 

@@ -386,3 +386,31 @@ async fn the_readme_lists_every_field() {
         .collect();
     assert_eq!(logged, listed);
 }
+
+#[test]
+fn the_text_format_is_that_of_tracing_subscriber() {
+    let events = || {
+        for character in ('\0'..='\u{A0}').chain(['é', '\u{202E}']) {
+            tracing::warn!(name = format!("a{character}"), "one name");
+        }
+        closed(
+            &fields("c"),
+            Ending::ours(Reason::Drain),
+            ConnectionSummary::default(),
+        );
+        tracing::error!(lines = -1, flag = true, "an error");
+        tracing::debug!("a step");
+        tracing::trace!("a message");
+    };
+    let page = Page::default();
+    let writer = page.clone();
+    let library = tracing_subscriber::fmt()
+        .with_max_level(Level::TRACE)
+        .with_target(false);
+    tracing::subscriber::with_default(library.with_writer(move || writer.clone()).finish(), events);
+    let expected = String::from_utf8(page.0.lock().unwrap().clone()).unwrap();
+    let at_time_zero = |line: &str| line[..27].replace(char::is_numeric, "0") + &line[27..];
+    let [own, expected] = [written(LogFormat::Text, Level::TRACE, events), expected]
+        .map(|log| Vec::from_iter(log.lines().map(at_time_zero)));
+    assert_eq!(own, expected);
+}

@@ -202,7 +202,7 @@ impl SimEnd {
         was != (other.arrived, other.fin, other.reset, self.reset)
     }
 
-    fn is_readable(&self) -> bool {
+    pub(super) fn is_readable(&self) -> bool {
         self.unread.len() >= self.low_mark.min(self.window) || self.fin.or(self.reset).is_some()
     }
 

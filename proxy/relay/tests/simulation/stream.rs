@@ -91,6 +91,10 @@ impl Socket for TestStream {
         }
     }
 
+    fn may_have_input(&self) -> bool {
+        !self.is_plain() || self.plain().with(|end| end.is_readable())
+    }
+
     fn poll_peek(&self, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let socket = match &self.transport {
             Transport::Tls(stream) => stream.inner(),

@@ -97,7 +97,7 @@ impl ChannelState {
     }
 
     /// Records a message that is forwarded in either direction. Returns whether the broker will confirm it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn record_forwarded(
         &mut self,
         method: &ContentMethod<'_>,
