@@ -252,7 +252,7 @@ fn walk<P: FrameHandler>(
             Halt::Decided(next) => next,
             _ => Box::default(),
         };
-        next.drop = next.drop + dropped as u64;
+        next.drop += dropped as u64;
         next.is_kept = false;
         protocol.stream_mut(from).decision = Some(next);
         return None;
