@@ -141,3 +141,36 @@ async fn a_pipe_with_unread_bytes_is_closed() {
     expect(&mut receiver, b"b").await;
     assert_eq!(lent(), 0);
 }
+
+/// At the end of a time slice, tokio's socket keeps no waker. The simulation has no time slices.
+#[tokio::test]
+async fn input_wakes_the_relay_wherever_its_time_slice_has_ended() {
+    const CALLS_IN_A_SLICE: usize = 128;
+    for calls_left in 2..12 {
+        let (mut client, near_client) = pair().await;
+        let (broker, near_broker) = pair().await;
+        let mut relay = Box::pin(async move {
+            let shared = Setting::default().shared();
+            let dial = dial_once(SocketStream::Plain(near_broker));
+            relay::relay(&shared, SocketStream::Plain(near_client), dial).await;
+        });
+        tokio::spawn(std::future::poll_fn(move |cx| {
+            for _ in calls_left..CALLS_IN_A_SLICE {
+                std::task::ready!(tokio::task::coop::poll_proceed(cx)).made_progress();
+            }
+            relay.as_mut().poll(cx)
+        }));
+        let exchange = async {
+            let mut broker =
+                log_in(&mut client, async { broker }, CONNECT_V311, CONNACK_V311).await;
+            for _ in 0..10 {
+                client.write_all(SMALL).await.unwrap();
+                expect(&mut broker, SMALL).await;
+                broker.write_all(SMALL).await.unwrap();
+                expect(&mut client, SMALL).await;
+            }
+        };
+        let result = tokio::time::timeout(CONNECT, exchange).await;
+        assert!(result.is_ok(), "it hangs with {calls_left} calls left");
+    }
+}
