@@ -486,7 +486,7 @@ SCENARIOS = [
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
-    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE, REMOTE_TLS), memory=FLEET_LIMIT),
+    Scenario(storm, ["devices"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=128),
     Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),

@@ -154,7 +154,7 @@ async fn input_wakes_the_relay_wherever_its_time_slice_has_ended() {
             let dial = dial_once(SocketStream::Plain(near_broker));
             relay::relay(&shared, SocketStream::Plain(near_client), dial).await;
         });
-        tokio::spawn(std::future::poll_fn(move |cx| {
+        tokio::spawn(poll_fn(move |cx| {
             for _ in calls_left..CALLS_IN_A_SLICE {
                 std::task::ready!(tokio::task::coop::poll_proceed(cx)).made_progress();
             }
