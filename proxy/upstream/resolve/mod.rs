@@ -6,8 +6,8 @@
 //!
 //! | the name service | the clients |
 //! | --- | --- |
-//! | is silent for [`REPEAT_AFTER`] | start a further look-up, because the C library repeats a lost query only after seconds |
-//! | is silent for [`PATIENCE`], or fails | use an answer of the last minute, until a fresh one arrives |
+//! | is silent for [`REPEAT_AFTER`] | start a second look-up, because the C library repeats a lost query only after seconds |
+//! | stays silent for [`ANSWER_WAIT`] more, or fails | use an answer of the last minute, until a fresh one arrives |
 //! | says that the name does not exist | get no address, because the old one may belong to another host by now |
 
 #[cfg(test)]
@@ -52,7 +52,7 @@ struct NameState {
     running: usize,
     /// The number of the newest look-up.
     started: u64,
-    /// The number of the newest one that has ended; `answered <= started`.
+    /// The number of the newest one that the name service has answered; `answered <= started`.
     answered: u64,
     /// The wait for the next answer, once a client has asked for one.
     wait: Option<Wait>,
@@ -64,7 +64,8 @@ struct NameState {
 
 #[derive(Clone, Copy, Debug)]
 struct Wait {
-    since: Instant,
+    /// When clients begin to use the last known addresses.
+    fallback: Instant,
     next_lookup: Instant,
 }
 
@@ -100,7 +101,7 @@ impl BrokerName {
         let old = select! {
             biased;
             addresses = &mut fresh => return open(addresses?).await,
-            Some(old) = self.lose_patience() => old,
+            Some(old) = self.await_fallback() => old,
         };
         // The old address may be silent, so a fresh answer can still replace it.
         let mut attempt = pin!(open(old.clone()));
@@ -147,10 +148,10 @@ impl BrokerName {
         })
     }
 
-    /// Recent addresses, once the name service has been silent for too long. Later clients do not wait again.
-    async fn lose_patience(&self) -> Option<Vec<SocketAddr>> {
-        let since = lock(&self.state).wait?.since;
-        sleep_until(since + PATIENCE).await;
+    /// Recent addresses, once the name service has been silent for too long. Later clients wait again only for a new look-up.
+    async fn await_fallback(&self) -> Option<Vec<SocketAddr>> {
+        let fallback = lock(&self.state).wait?.fallback;
+        sleep_until(fallback).await;
         self.fall_back("the name service does not answer")
     }
 
@@ -169,7 +170,7 @@ impl BrokerName {
         let now = Instant::now();
         let state = &mut *lock(&self.state);
         let wait = state.wait.get_or_insert(Wait {
-            since: now,
+            fallback: now + REPEAT_AFTER + ANSWER_WAIT,
             next_lookup: now,
         });
         if wait.next_lookup > now {
@@ -179,6 +180,7 @@ impl BrokerName {
         if state.running < MAX_RUNNING {
             state.running += 1;
             state.started += 1;
+            wait.fallback = wait.fallback.max(now + ANSWER_WAIT);
             tokio::spawn(Arc::clone(self).run_lookup(state.started));
         }
         wait.next_lookup
@@ -192,16 +194,20 @@ impl BrokerName {
             // A later look-up has overtaken this one.
             return;
         }
-        state.answered = number;
         state.wait = None;
         match &answer {
             Ok(addresses) => {
+                state.answered = number;
                 state.last_known = Some((addresses.clone(), Instant::now()));
                 if std::mem::take(&mut state.has_warned) {
                     info!(broker = self.broker, "name service working");
                 }
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => state.last_known = None,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                state.answered = number;
+                state.last_known = None;
+            }
+            // An older look-up may still succeed.
             Err(_) => {}
         }
         self.answer.send_modify(|latest| *latest = answer);
@@ -238,9 +244,9 @@ async fn ask_system(Upstream { host, port }: Upstream) -> Answer {
 
 /// A name service in the same data centre has answered long before.
 const REPEAT_AFTER: Duration = Duration::from_millis(300);
-/// This leaves time for the answer to the second look-up.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The time for the answer to a repeated look-up.
+const ANSWER_WAIT: Duration = Duration::from_millis(200);
 /// The longer an address is unconfirmed, the likelier another host has got it.
 const MAX_AGE: Duration = Duration::from_secs(60);
-/// Each look-up takes a thread.
-const MAX_RUNNING: usize = 8;
+/// More would fill the queue of a slow name service, until each of its answers came too late.
+const MAX_RUNNING: usize = 2;

@@ -101,3 +101,39 @@ async fn a_silent_name_service_takes_few_threads_and_gets_the_blame() {
     assert_eq!(lock(&name.state).running, MAX_RUNNING);
     assert!(name.is_unanswered());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_waits_for_its_own_look_up_after_a_lost_refresh() {
+    let name = name_with(&[(10, Ok(1)), LOST, (20, Ok(2))]);
+    client(&name).await;
+    sleep(MAX_AGE / 2).await;
+    name.refresh();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(client(&name).await, (Some(2), 20));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_answer_counts_although_the_repeated_look_up_has_failed() {
+    let name = name_with(&[(700, Ok(1)), (10, Err(Other))]);
+    client(&name).await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(client(&name).await, (Some(1), 10));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_service_that_answers_one_query_at_a_time_is_not_overloaded() {
+    let busy_until = Mutex::new(Instant::now());
+    let name = BrokerName::new("broker:1", move || {
+        let mut busy_until = lock(&busy_until);
+        *busy_until = Instant::now().max(*busy_until) + Duration::from_millis(1_200);
+        let answer = timeout(Duration::from_secs(5), sleep_until(*busy_until));
+        Box::pin(async move {
+            answer.await.map_err(io::Error::from)?;
+            Ok(vec![SocketAddr::from(([127, 0, 0, 1], 1))])
+        })
+    });
+    for _ in 0..500 {
+        assert_eq!(client(&name).await.0, Some(1));
+        sleep(Duration::from_millis(250)).await;
+    }
+}
