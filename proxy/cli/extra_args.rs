@@ -30,7 +30,8 @@ pub(crate) struct ExtraArgs {
     #[argh(option, arg_name = "SELECTORS=MODE")]
     pub(crate) on_oversize_for: Vec<String>,
 
-    /// log each step and each message of certain clients at any --log-level, such as client:cam7. Repeatable
+    /// log each step and each message of certain clients at any --log-level, such as client:cam7. In the limits
+    /// file, it needs no restart. Repeatable
     #[argh(option, arg_name = "SELECTORS")]
     pub(crate) debug_for: Vec<String>,
 
