@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"sync/atomic"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
@@ -12,8 +15,9 @@ import (
 
 // paho.golang, which speaks MQTT 5.0. Its Publish waits for the acknowledgement.
 type paho5 struct {
-	client *paho.Client
-	qos    byte
+	client    *paho.Client
+	qos       byte
+	isClosing atomic.Bool
 }
 
 func (it *paho5) connect(address string, config *tls.Config, acknowledged bool) error {
@@ -31,7 +35,7 @@ func (it *paho5) connect(address string, config *tls.Config, acknowledged bool) 
 	it.client = paho.NewClient(paho.ClientConfig{
 		Conn:               connection,
 		OnPublishReceived:  []func(paho.PublishReceived) (bool, error){take},
-		OnClientError:      cut,
+		OnClientError:      it.fail,
 		OnServerDisconnect: func(packet *paho.Disconnect) { cut(fmt.Errorf("DISCONNECT %d", packet.ReasonCode)) },
 	})
 	_, err := it.client.Connect(context.Background(), &paho.Connect{CleanStart: true, KeepAlive: 30})
@@ -57,6 +61,15 @@ func (it *paho5) sync() error {
 	return err
 }
 
+// The library reports the end of its last read as an error, even after its own DISCONNECT.
+func (it *paho5) fail(err error) {
+	isEnd := errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed)
+	if !it.isClosing.Load() || !isEnd {
+		cut(err)
+	}
+}
+
 func (it *paho5) close() error {
+	it.isClosing.Store(true)
 	return it.client.Disconnect(&paho.Disconnect{})
 }
