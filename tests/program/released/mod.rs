@@ -41,7 +41,7 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 7] = [
+const RELEASES: [&str; 8] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -49,6 +49,7 @@ const RELEASES: [&str; 7] = [
     "version_0_1_2",
     "version_0_1_3",
     "version_0_1_4",
+    "version_0_1_5",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -177,9 +178,12 @@ fn released_metrics_keep_their_types_and_labels() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_log_and_top_keep_their_json_keys() {
-    let conversation = Conversation::start(&["--max-message-size=2000"]);
+    let conversation = Conversation::start(&["--max-message-size=2000", "--debug-for=client:c"]);
     let sidecar = &conversation.sidecar;
     let (mut client, mut broker) = conversation.client(Version::V5, "c");
+    let permitted = sized_publish(Version::V5, 0, "t", 100);
+    client.send(&permitted);
+    broker.expect(&permitted, "the permitted message");
     client.send(sized_publish(Version::V5, 0, "t", 5000));
     expect_quiet(&mut client, &mut broker);
     client.send([0x30, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]);
