@@ -81,6 +81,8 @@ impl Proxy {
     /// Ends the proxy with SIGTERM, and waits for that.
     pub(crate) fn stop(mut self) {
         kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+        // nginx misses a signal that arrives just before it waits, until an event wakes it.
+        _ = TcpStream::connect(self.address);
         self.child.wait().unwrap();
     }
 
