@@ -10,7 +10,7 @@
 //! seen       ten users send 900 kB to files/dN/upload, and backup sends 5 MB there
 //!
 //! resized    user:backup=8Mi                          need 5 MB
-//! keeper      user:backup,address:files/+/upload=8Mi   has the size of the rule that it keeps
+//! keeper     user:backup,address:files/+/upload=8Mi   has the size of the rule that it keeps
 //! new        address:files/+/upload=2Mi               need 900 kB
 //! ```
 

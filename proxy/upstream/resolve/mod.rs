@@ -24,7 +24,7 @@ use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType, getaddrinfo};
 use tokio::select;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
 use super::ConnectError;
@@ -103,17 +103,24 @@ impl BrokerName {
             addresses = &mut fresh => return open(addresses?).await,
             Some(old) = self.await_fallback() => old,
         };
-        // The old address may be silent, so a fresh answer can still replace it.
-        let mut attempt = pin!(open(old.clone()));
-        let addresses = select! {
-            biased;
-            addresses = fresh => addresses?,
-            result = &mut attempt => return result,
-        };
-        if addresses == old {
-            attempt.await
-        } else {
-            open(addresses).await
+        loop {
+            // The old address may be silent, so a fresh answer can still replace it.
+            let mut attempt = pin!(open(old.clone()));
+            let result = select! {
+                biased;
+                addresses = &mut fresh => return match addresses? {
+                    same if same == old => attempt.await,
+                    new => open(new).await,
+                },
+                result = &mut attempt => result,
+            };
+            if result.is_ok() {
+                return result;
+            }
+            // The broker restarts, or has moved. A client that gave up now would miss the answer that shows which.
+            if let Ok(addresses) = timeout(REPEAT_AFTER, &mut fresh).await {
+                return open(addresses?).await;
+            }
         }
     }
 

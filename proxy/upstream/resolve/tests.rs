@@ -9,6 +9,8 @@ type Reply = (u64, Result<u16, ErrorKind>);
 
 const LOST: Reply = (5_000, Ok(99));
 const SILENT_PORT: u16 = 0;
+/// Refuses each client for its first three seconds.
+const RESTARTING_PORT: u16 = 7;
 
 /// A name whose look-ups get these replies. The last one repeats.
 fn name_with(replies: &[Reply]) -> Arc<BrokerName> {
@@ -30,6 +32,9 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
     let open = |addresses: Vec<SocketAddr>| async move {
         match addresses[0].port() {
             SILENT_PORT => std::future::pending().await,
+            RESTARTING_PORT if start.elapsed() < Duration::from_secs(3) => Err(
+                ConnectError::Unreachable(ErrorKind::ConnectionRefused.into()),
+            ),
             port => Ok(port),
         }
     };
@@ -88,10 +93,19 @@ async fn a_name_that_no_longer_exists_gets_no_old_address() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_answer_replaces_an_old_address_that_is_silent() {
-    let name = name_with(&[(10, Ok(SILENT_PORT)), (2_000, Ok(2))]);
+async fn a_slow_answer_replaces_an_old_address_that_is_silent_or_refuses() {
+    for old in [SILENT_PORT, RESTARTING_PORT] {
+        let name = name_with(&[(10, Ok(old)), (2_100, Ok(2))]);
+        client(&name).await;
+        assert_eq!(client(&name).await, (Some(2), 2_100));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restarting_broker_is_reached_while_the_name_service_is_silent() {
+    let name = name_with(&[(10, Ok(RESTARTING_PORT)), LOST]);
     client(&name).await;
-    assert_eq!(client(&name).await, (Some(2), 2_000));
+    assert_eq!(client(&name).await, (Some(RESTARTING_PORT), 3_200));
 }
 
 #[tokio::test(start_paused = true)]
