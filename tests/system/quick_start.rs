@@ -16,9 +16,8 @@ fn mosquitto() {
 
 #[test]
 fn the_example_of_the_readme_also_refuses_200_mb_and_needs_no_rule() {
-    let lines = include_str!("../../README.md")
-        .lines()
-        .filter_map(|line| line.strip_prefix("    "));
+    let readme = include_str!("../../README.md");
+    let lines = readme.lines().filter_map(|line| line.strip_prefix("    "));
     let example = Vec::from_iter(
         lines
             .skip_while(|line| !line.starts_with("sizegate "))
@@ -33,11 +32,18 @@ fn the_example_of_the_readme_also_refuses_200_mb_and_needs_no_rule() {
         .map(|command| format!("```sh\n{command}\n```\n"))
         .concat();
     let page = format!("{commands}```text\n{}\n```", example[2..].join("\n"));
+    assert!(page.contains("-c 1500000 "));
+    // mosquitto 2.1 needs this setting.
+    let setting = readme
+        .split('`')
+        .find(|it| it.starts_with("max_packet_size "));
+    let broker = format!("echo {} >FILE; mosquitto -c FILE -p", setting.unwrap());
     let larger = page
-        .replace("2000000", "200000000")
-        .replace("2000019", "200000020");
+        .replace("1500000", "200000000")
+        .replace("1500019", "200000020")
+        .replace("mosquitto -p", &broker);
     let without_rule = page.replace("--limit 'address:backup/#=8Mi'", "");
-    assert!(larger != page && without_rule != page);
+    assert!(without_rule != page);
     for page in [page, larger, without_rule] {
         follow(&page, [1884, 1883]);
     }
