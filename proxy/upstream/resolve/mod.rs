@@ -6,10 +6,11 @@
 //!
 //! | the name service | the clients |
 //! | --- | --- |
-//! | is silent for [`REPEAT_AFTER`] | start a second look-up, because the C library repeats a lost query only after seconds |
+//! | needs [`REPEAT_AFTER`] longer than usual | start a second look-up, because the C library repeats a lost query only after seconds |
 //! | stays silent for [`ANSWER_WAIT`] more, or fails | use an answer of the last minute, until a fresh one arrives |
 //! | says that the name does not exist | get no address, because the old one may belong to another host by now |
 
+mod system;
 #[cfg(test)]
 mod tests;
 
@@ -20,13 +21,12 @@ use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType, getaddrinfo};
 use tokio::select;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
+use self::system::{Answer, Question};
 use super::ConnectError;
 use crate::config::Upstream;
 use crate::lock::lock;
@@ -35,16 +35,13 @@ use crate::lock::lock;
 pub(super) struct BrokerName {
     /// The name and the port, for the log.
     broker: String,
-    look_up: Box<dyn Fn() -> Lookup + Send + Sync>,
+    look_up: Box<dyn Fn(Question) -> Lookup + Send + Sync>,
     state: Mutex<NameState>,
     /// The result of the newest look-up that has ended.
     answer: watch::Sender<Answer>,
 }
 
 type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
-
-/// The addresses in the order that the system prefers. The error is `NotFound` if the name has none.
-type Answer = Result<Vec<SocketAddr>, Arc<io::Error>>;
 
 #[derive(Debug, Default)]
 struct NameState {
@@ -58,6 +55,8 @@ struct NameState {
     wait: Option<Wait>,
     /// The last addresses, and when they arrived.
     last_known: Option<(Vec<SocketAddr>, Instant)>,
+    /// The duration of the quickest look-up that has found addresses. An average would take an outage for usual.
+    usual: Option<Duration>,
     /// Whether the log says that clients use these.
     has_warned: bool,
 }
@@ -78,12 +77,17 @@ impl BrokerName {
             .entry(upstream.to_string())
             .or_insert_with_key(|broker| {
                 let upstream = upstream.clone();
-                Self::new(broker, move || Box::pin(ask_system(upstream.clone())))
+                Self::new(broker, move |question| {
+                    Box::pin(system::ask(upstream.clone(), question))
+                })
             });
         Arc::clone(name)
     }
 
-    fn new(broker: &str, look_up: impl Fn() -> Lookup + Send + Sync + 'static) -> Arc<Self> {
+    fn new(
+        broker: &str,
+        look_up: impl Fn(Question) -> Lookup + Send + Sync + 'static,
+    ) -> Arc<Self> {
         Arc::new(Self {
             broker: broker.to_owned(),
             look_up: Box::new(look_up),
@@ -176,25 +180,54 @@ impl BrokerName {
     fn start_if_due(self: &Arc<Self>) -> Instant {
         let now = Instant::now();
         let state = &mut *lock(&self.state);
+        let expected = now + state.usual.unwrap_or_default();
+        let is_repeat_without_fallback = state.wait.is_some() && state.recent().is_none();
         let wait = state.wait.get_or_insert(Wait {
-            fallback: now + REPEAT_AFTER + ANSWER_WAIT,
+            fallback: expected + REPEAT_AFTER + ANSWER_WAIT,
             next_lookup: now,
         });
         if wait.next_lookup > now {
             return wait.next_lookup;
         }
-        wait.next_lookup = now + REPEAT_AFTER;
+        wait.next_lookup = expected + REPEAT_AFTER;
         if state.running < MAX_RUNNING {
             state.running += 1;
             state.started += 1;
-            wait.fallback = wait.fallback.max(now + ANSWER_WAIT);
-            tokio::spawn(Arc::clone(self).run_lookup(state.started));
+            wait.fallback = wait.fallback.max(expected + ANSWER_WAIT);
+            let name = Arc::clone(self);
+            if is_repeat_without_fallback {
+                tokio::spawn(name.repeat_if_quick(state.started));
+            } else {
+                tokio::spawn(name.run_lookup(state.started));
+            }
         }
         wait.next_lookup
     }
 
+    /// Runs a second look-up only if a single query shows that the name service is quick.
+    ///
+    /// At a service that answers one query at a time, two look-ups both take twice as long. Without an old address,
+    /// the clients would run out of time.
+    async fn repeat_if_quick(self: Arc<Self>, number: u64) {
+        let began = Instant::now();
+        _ = (self.look_up)(Question::SingleQuery).await;
+        if began.elapsed() <= ANSWER_WAIT {
+            return self.run_lookup(number).await;
+        }
+        let mut state = lock(&self.state);
+        state.running -= 1;
+        if state.started == number
+            && let Some(wait) = &mut state.wait
+        {
+            // Further single queries would slow the running look-up down too.
+            wait.next_lookup = began + MAX_USUAL;
+        }
+    }
+
     async fn run_lookup(self: Arc<Self>, number: u64) {
-        let answer = (self.look_up)().await;
+        let began = Instant::now();
+        let answer = (self.look_up)(Question::AllAddresses).await;
+        let duration = began.elapsed();
         let mut state = lock(&self.state);
         state.running -= 1;
         if number < state.answered {
@@ -206,6 +239,9 @@ impl BrokerName {
             Ok(addresses) => {
                 state.answered = number;
                 state.last_known = Some((addresses.clone(), Instant::now()));
+                if duration < state.usual.unwrap_or(MAX_USUAL) {
+                    state.usual = Some(duration);
+                }
                 if std::mem::take(&mut state.has_warned) {
                     info!(broker = self.broker, "name service working");
                 }
@@ -228,31 +264,12 @@ impl NameState {
     }
 }
 
-async fn ask_system(Upstream { host, port }: Upstream) -> Answer {
-    let blocking = spawn_blocking(move || {
-        let hints = AddrInfoHints {
-            socktype: SockType::Stream.into(),
-            ..AddrInfoHints::default()
-        };
-        let found = getaddrinfo(Some(&host), Some(&port.to_string()), Some(hints));
-        let found = found.map_err(|error| match error.kind() {
-            LookupErrorKind::NoName | LookupErrorKind::NoData => {
-                io::Error::new(io::ErrorKind::NotFound, error)
-            }
-            _ => io::Error::other(error),
-        })?;
-        Ok(found.flatten().map(|entry| entry.sockaddr).collect())
-    });
-    blocking
-        .await
-        .map_err(io::Error::other)?
-        .map_err(Arc::<io::Error>::new)
-}
-
 /// A name service in the same data centre has answered long before.
 const REPEAT_AFTER: Duration = Duration::from_millis(300);
 /// The time for the answer to a repeated look-up.
 const ANSWER_WAIT: Duration = Duration::from_millis(200);
+/// A slower name service counts as failing, because its clients would be close to the default `--connect-timeout`.
+const MAX_USUAL: Duration = Duration::from_millis(3_250);
 /// The longer an address is unconfirmed, the likelier another host has got it.
 const MAX_AGE: Duration = Duration::from_secs(60);
 /// More would fill the queue of a slow name service, until each of its answers came too late.

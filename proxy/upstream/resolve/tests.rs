@@ -1,5 +1,6 @@
 use std::io::ErrorKind::{self, NotFound, Other};
 
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::*;
@@ -12,12 +13,15 @@ const SILENT_PORT: u16 = 0;
 /// Refuses each client for its first three seconds.
 const RESTARTING_PORT: u16 = 7;
 
-/// A name whose look-ups get these replies. The last one repeats.
+/// A name whose look-ups get these replies. The last one repeats. A single query takes no time.
 fn name_with(replies: &[Reply]) -> Arc<BrokerName> {
     let last = std::iter::repeat(*replies.last().unwrap());
     let replies = Mutex::new(Vec::from(replies).into_iter().chain(last));
-    BrokerName::new("broker:1", move || {
-        let (millis, result) = lock(&replies).next().unwrap();
+    BrokerName::new("broker:1", move |question| {
+        let (millis, result) = match question {
+            Question::AllAddresses => lock(&replies).next().unwrap(),
+            Question::SingleQuery => (0, Err(NotFound)),
+        };
         Box::pin(async move {
             sleep(Duration::from_millis(millis)).await;
             let port = result.map_err(io::Error::from)?;
@@ -64,9 +68,9 @@ async fn a_lost_query_is_repeated_and_its_late_answer_is_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_first_client_waits_for_a_silent_name_service() {
+async fn only_the_first_clients_wait_for_a_silent_name_service() {
     let name = name_with(&[(10, Ok(1)), LOST]);
-    for millis in [10, 500, 0] {
+    for millis in [10, 510, 10, 0] {
         assert_eq!(client(&name).await, (Some(1), millis));
     }
     assert!(!name.is_unanswered());
@@ -105,7 +109,7 @@ async fn a_slow_answer_replaces_an_old_address_that_is_silent_or_refuses() {
 async fn a_restarting_broker_is_reached_while_the_name_service_is_silent() {
     let name = name_with(&[(10, Ok(RESTARTING_PORT)), LOST]);
     client(&name).await;
-    assert_eq!(client(&name).await, (Some(RESTARTING_PORT), 3_200));
+    assert_eq!(client(&name).await, (Some(RESTARTING_PORT), 3_210));
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,19 +139,59 @@ async fn a_slow_answer_counts_although_the_repeated_look_up_has_failed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_name_service_that_is_always_slow_leads_no_client_to_an_old_address() {
+    for millis in [600, 1_500, 3_000] {
+        // The first look-up is repeated, because the usual speed is not known yet.
+        let name = name_with(&[(millis, Ok(1)), (millis, Ok(1)), (millis, Ok(2))]);
+        client(&name).await;
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!(client(&name).await, (Some(2), millis.into()));
+        assert_eq!(lock(&name.state).running, 0, "nothing was repeated");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_does_not_count_as_the_usual_speed() {
+    for (first, later, wait) in [(10, 2_000, 510), (5_000, 5_000, 500)] {
+        let name = name_with(&[(first, Ok(1)), (later, Ok(1))]);
+        client(&name).await;
+        for _ in 0..10 {
+            sleep(Duration::from_secs(10)).await;
+            assert_eq!(client(&name).await, (Some(1), wait));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_name_service_that_answers_one_query_at_a_time_is_not_overloaded() {
-    let busy_until = Mutex::new(Instant::now());
-    let name = BrokerName::new("broker:1", move || {
-        let mut busy_until = lock(&busy_until);
-        *busy_until = Instant::now().max(*busy_until) + Duration::from_millis(1_200);
-        let answer = timeout(Duration::from_secs(5), sleep_until(*busy_until));
+    for millis in (25..=425).step_by(25) {
+        let name = name_with_three_search_domains(Duration::from_millis(millis));
+        let mut clients = JoinSet::new();
+        for _ in 0..500 {
+            let name = Arc::clone(&name);
+            clients.spawn(async move { client(&name).await.0 });
+            sleep(Duration::from_millis(250)).await;
+        }
+        let closed = clients.join_all().await.into_iter().filter(Option::is_none);
+        assert_eq!(closed.count(), 0, "at {millis} ms for a query");
+    }
+}
+
+/// Its service answers one query at a time.
+fn name_with_three_search_domains(query: Duration) -> Arc<BrokerName> {
+    let service = Arc::new(tokio::sync::Mutex::new(()));
+    BrokerName::new("broker:1", move |question| {
+        let service = Arc::clone(&service);
+        let (names, families) = match question {
+            Question::AllAddresses => (4, 2),
+            Question::SingleQuery => (1, 1),
+        };
         Box::pin(async move {
-            answer.await.map_err(io::Error::from)?;
+            for _ in 0..names {
+                let _busy = service.lock().await;
+                sleep(families * query).await;
+            }
             Ok(vec![SocketAddr::from(([127, 0, 0, 1], 1))])
         })
-    });
-    for _ in 0..500 {
-        assert_eq!(client(&name).await.0, Some(1));
-        sleep(Duration::from_millis(250)).await;
-    }
+    })
 }
