@@ -20,7 +20,7 @@ from pathlib import Path
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, Difference
 from libraries import LIBRARIES
 from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, backlog_under_a_rate, broker_pauses
+from scenarios import SCENARIOS, WITH_A_NAME_SERVER, backlog_under_a_rate, broker_pauses
 from sites import LIMIT, ROOT, Entrance, Site
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -58,10 +58,12 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
     ways = {}
     for case in chosen:
         # A pause would hold up all other clients of the broker, and the debt of a backlog those of its sizegate.
-        broker = site.broker if case.scenario in (broker_pauses, backlog_under_a_rate) else shared_broker
+        # So would a slow name server.
+        broker = site.broker if case.scenario in (broker_pauses, backlog_under_a_rate, *WITH_A_NAME_SERVER) else shared_broker
+        by_name = case.scenario in WITH_A_NAME_SERVER
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
-            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.memory)
+            ways[case][way] = sizegate(program, broker(case.broker, None), case.flags, case.memory, by_name=by_name)
     return ways
 
 
@@ -84,6 +86,9 @@ def company(case: Case) -> int:
     if case.memory:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
+    if case.scenario in WITH_A_NAME_SERVER:
+        # sizegate times its name server, which is a thread of this program.
+        return 2
     # The start of a Java program takes seconds of processor time.
     return MAX_JAVA_PLAYS if case.library.language == "Java" else MAX_PLAYS
 

@@ -11,7 +11,7 @@ from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, Client
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
-from sites import DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT
+from sites import CLIENT_HOST, DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
@@ -480,6 +480,47 @@ def late_readers(play: Play) -> None:
         play.add(HUNG, client.call("read_all", play.inbox, 1_000_000, 8) or 0)
 
 
+def connect_and_publish(play: Play) -> None:
+    play.send(play.connect(acknowledged=True), "reading")
+    play.expect(["reading"])
+
+
+def first_query_is_lost(play: Play) -> None:
+    if server := play.entrance.name_server:
+        server.queries_to_lose = 1
+    connect_and_publish(play)
+
+
+def first_look_up_is_slow(play: Play) -> None:
+    """One look-up fits into `--connect-timeout`, but two at once do not."""
+    if server := play.entrance.name_server:
+        server.delay = 0.35
+    connect_and_publish(play)
+
+
+def old_broker_still_runs(play: Play) -> None:
+    """The broker moves, and the name server is always slow."""
+    with play.site.second_mosquitto(play.entrance.broker):
+        if server := play.entrance.name_server:
+            server.broker, server.delay = CLIENT_HOST, 0.15
+            play.connect(acknowledged=True).call("close")
+            time.sleep(2)
+            server.broker = "127.0.0.1"
+        connect_and_publish(play)
+
+
+def old_broker_has_stopped(play: Play) -> None:
+    """The broker moves, and the name server becomes slow at that moment."""
+    if server := play.entrance.name_server:
+        with play.site.second_mosquitto(play.entrance.broker):
+            server.broker = CLIENT_HOST
+            play.connect(acknowledged=True).call("close")
+        server.broker, server.delay = "127.0.0.1", 0.15
+    connect_and_publish(play)
+
+
+WITH_A_NAME_SERVER = (first_query_is_lost, first_look_up_is_slow, old_broker_still_runs, old_broker_has_stopped)
+"""Their sizegates know the broker only by its name. The direct client uses the broker's address."""
 LOCAL, REMOTE, REMOTE_TLS = (False, False), (True, False), (True, True)
 # The long scenarios come first, so that the short ones run beside them.
 SCENARIOS = [
@@ -520,6 +561,7 @@ SCENARIOS = [
     Scenario(slow_job_among_many, ["pika", "aio-pika", "py-amqp"]),
     Scenario(retry_beside_an_exclusive_queue, ["kombu"]),
     Scenario(fast_commit_timer, TRANSACTORS, sends_large=False, paths=(REMOTE,), flags=RECEIVE_LIMIT),
+    *(Scenario(play, ["paho"], sends_large=False, paths=(LOCAL,)) for play in WITH_A_NAME_SERVER),
     Scenario(
         abandoned_handshakes, ["devices"], sends_large=False, paths=(REMOTE,), flags=f"--max-connections {MAX_CONNECTIONS}"
     ),

@@ -5,6 +5,7 @@ process ends with the yardstick. A second network namespace behind veth is the h
 joins the two hosts a second time, for distant clients.
 """
 
+import contextlib
 import dataclasses
 import itertools
 import os
@@ -12,10 +13,11 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from groups import Group
+from name_servers import NAME, NameServer
 
 ROOT = Path(__file__).resolve().parents[2]
 LIMIT = 1 << 20
@@ -45,6 +47,8 @@ class Entrance:
     broker_process: int
     group: Group | None = None
     """The cgroup of a sizegate under a memory limit."""
+    name_server: NameServer | None = None
+    """Where a sizegate looks its broker up."""
 
 
 class Site:
@@ -138,6 +142,17 @@ class Site:
         )
         return self.start("mosquitto", tls, ["mosquitto", "-c", str(configuration)])
 
+    @contextlib.contextmanager
+    def second_mosquitto(self, port: int) -> Iterator[None]:
+        """Runs a broker like the one with this port on the clients' host."""
+        command = [*self.on_client_host, "mosquitto", "-c", str(self.folder / f"{port}.conf")]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL) as broker:
+            try:
+                wait_for(lambda: accepts(port, CLIENT_HOST))
+                yield
+            finally:
+                broker.kill()
+
     def start_artemis(self, plain: int, tls: int) -> int:
         """Artemis has no limit for AMQP, so an oversized message arrives directly."""
         home = self.folder / f"artemis-{plain}"
@@ -180,26 +195,29 @@ class Site:
         }
         return self.start("rabbitmq", tls, [str(program)], environment)
 
-    def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None) -> Entrance:
+    def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, by_name: bool) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""
         plain, tls = next(ports), next(ports)
+        host, name_server = (NAME, NameServer(self.folder)) if by_name else ("127.0.0.1", None)
         flags = (
-            f"--listen tcp://0.0.0.0:{plain} --listen tls://0.0.0.0:{tls} --upstream 127.0.0.1:{broker.plain}"
+            f"--listen tcp://0.0.0.0:{plain} --listen tls://0.0.0.0:{tls} --upstream {host}:{broker.plain}"
             f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT} {further_flags}"
         )
         command, group = [str(program), *flags.split()], None
+        if name_server:
+            command = [*name_server.enter(), *command]
         if memory:
             sockets = f"( sport = :{plain} or sport = :{tls} or dport = :{broker.plain} )"
             group = Group(self.folder / f"group-{plain}", memory, sockets)
             group.process = self.start("sizegate", tls, [*group.enter(), *command])
         else:
             self.start("sizegate", tls, command)
-        return Entrance(plain, tls, broker.plain, broker.broker_process, group)
+        return Entrance(plain, tls, broker.plain, broker.broker_process, group, name_server)
 
 
-def accepts(port: int) -> bool:
+def accepts(port: int, host: str = "127.0.0.1") -> bool:
     with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+        return probe.connect_ex((host, port)) == 0
 
 
 def wait_for(condition: Callable[[], object], seconds: float = 30) -> None:
