@@ -1,4 +1,4 @@
-"""A name server for one sizegate, which a scenario can slow down, or let lose queries."""
+"""A name server for one sizegate, which a scenario can make slow, lossy or failing."""
 
 import itertools
 import socket
@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 NAME = "broker.test"
-HEADER_LEN, TYPE_A, NO_SUCH_NAME = 12, 1, 3
+HEADER_LEN, TYPE_A, SERVER_FAILURE, NO_SUCH_NAME = 12, 1, 2, 3
 hosts = itertools.count(1)
 
 
@@ -20,6 +20,7 @@ class NameServer:
         self.delay = 0.0
         """The seconds for each query."""
         self.queries_to_lose = 0
+        self.queries_to_fail = 0
         host = f"127.153.0.{next(hosts)}"
         self.configuration = folder / f"resolv-{host}.conf"
         self.configuration.write_text(f"nameserver {host}\nsearch a.test b.test c.test\noptions ndots:5\n")
@@ -44,8 +45,11 @@ class NameServer:
         """See RFC 1035 §4.1."""
         name, _, rest = query[HEADER_LEN:].partition(b"\0")
         exists = name == b"".join(bytes([len(label)]) + label for label in NAME.encode().split(b"."))
-        record = b""
-        if exists and rest[1] == TYPE_A:
+        code, record = 0 if exists else NO_SUCH_NAME, b""
+        if exists and self.queries_to_fail:
+            self.queries_to_fail -= 1
+            code = SERVER_FAILURE
+        elif exists and rest[1] == TYPE_A:
             record = struct.pack(">3HIH", 0xC000 | HEADER_LEN, TYPE_A, 1, 1, 4) + socket.inet_aton(self.broker)
-        header = query[:2] + struct.pack(">5H", 0x8180 | (0 if exists else NO_SUCH_NAME), 1, bool(record), 0, 0)
+        header = query[:2] + struct.pack(">5H", 0x8180 | code, 1, bool(record), 0, 0)
         return header + query[HEADER_LEN:] + record

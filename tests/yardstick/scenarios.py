@@ -519,7 +519,24 @@ def old_broker_has_stopped(play: Play) -> None:
     connect_and_publish(play)
 
 
-WITH_A_NAME_SERVER = (first_query_is_lost, first_look_up_is_slow, old_broker_still_runs, old_broker_has_stopped)
+def old_broker_has_vanished(play: Play) -> None:
+    """As for a container that is created again, the name fails for a moment, and the old address is silent."""
+    if server := play.entrance.name_server:
+        with play.site.second_mosquitto(play.entrance.broker):
+            server.broker = CLIENT_HOST
+            play.connect(acknowledged=True).call("close")
+        play.site.run(" ".join(play.site.on_client_host) + f" ip rule add sport {play.entrance.broker} blackhole")
+        server.broker, server.queries_to_fail = "127.0.0.1", 4
+    connect_and_publish(play)
+
+
+WITH_A_NAME_SERVER = (
+    first_query_is_lost,
+    first_look_up_is_slow,
+    old_broker_still_runs,
+    old_broker_has_stopped,
+    old_broker_has_vanished,
+)
 """Their sizegates know the broker only by its name. The direct client uses the broker's address."""
 LOCAL, REMOTE, REMOTE_TLS = (False, False), (True, False), (True, True)
 # The long scenarios come first, so that the short ones run beside them.

@@ -7,7 +7,7 @@
 //! | the name service | the clients |
 //! | --- | --- |
 //! | needs [`REPEAT_AFTER`] longer than usual | start a second look-up, because the C library repeats a lost query only after seconds |
-//! | stays silent for [`ANSWER_WAIT`] more, or fails | use an answer of the last minute, until a fresh one arrives |
+//! | needs [`FALL_BACK_AFTER`] longer, or fails | use an answer of the last minute, until a fresh one arrives or its address refuses them |
 //! | says that the name does not exist | get no address, because the old one may belong to another host by now |
 
 mod system;
@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use tokio::select;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tracing::{info, warn};
 
 use self::system::{Answer, Question};
@@ -39,6 +39,14 @@ pub(super) struct BrokerName {
     state: Mutex<NameState>,
     /// The result of the newest look-up that has ended.
     answer: watch::Sender<Answer>,
+}
+
+/// Who needs the addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Asker {
+    Client,
+    /// A probe or a renewal. It repeats no look-up, so that the first client after an outage can start one.
+    Background,
 }
 
 type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
@@ -99,39 +107,40 @@ impl BrokerName {
     /// Finds the addresses, and connects to them with `open`.
     pub(super) async fn connect<T, F: Future<Output = Result<T, ConnectError>>>(
         self: &Arc<Self>,
+        asker: Asker,
         open: impl Fn(Vec<SocketAddr>) -> F,
     ) -> Result<T, ConnectError> {
-        let mut fresh = pin!(self.next_addresses());
         let old = select! {
             biased;
-            addresses = &mut fresh => return open(addresses?).await,
+            answer = self.next_answer(asker) => match answer {
+                Ok(addresses) => return open(addresses).await,
+                Err(error) => self.fall_back(&error.to_string()).ok_or_else(|| unresolved(error))?,
+            },
             Some(old) = self.await_fallback() => old,
         };
-        loop {
-            // The old address may be silent, so a fresh answer can still replace it.
-            let mut attempt = pin!(open(old.clone()));
-            let result = select! {
-                biased;
-                addresses = &mut fresh => return match addresses? {
-                    same if same == old => attempt.await,
-                    new => open(new).await,
-                },
-                result = &mut attempt => result,
-            };
-            if result.is_ok() {
-                return result;
-            }
-            // The broker restarts, or has moved. A client that gave up now would miss the answer that shows which.
-            if let Ok(addresses) = timeout(REPEAT_AFTER, &mut fresh).await {
-                return open(addresses?).await;
-            }
+        // The old address may be silent, so a fresh answer can still replace it.
+        let mut fresh = pin!(self.await_recovery(asker));
+        let mut attempt = pin!(open(old.clone()));
+        let result = select! {
+            biased;
+            addresses = &mut fresh => return match addresses? {
+                same if same == old => attempt.await,
+                new => open(new).await,
+            },
+            result = &mut attempt => result,
+        };
+        if result.as_ref().is_err_and(|error| !error.is_local()) {
+            // The broker has left, and whoever listens there next may be another one.
+            lock(&self.state).last_known = None;
+            return open(fresh.await?).await;
         }
+        result
     }
 
-    /// Whether clients wait for the name service, and have no address to try meanwhile.
+    /// Whether clients lack a fresh answer, so that their timeout says nothing about the broker.
     pub(super) fn is_unanswered(&self) -> bool {
         let state = lock(&self.state);
-        state.wait.is_some() && state.recent().is_none()
+        state.has_warned || (state.wait.is_some() && state.recent().is_none())
     }
 
     /// Renews an answer before it is too old, so that the first client after a quiet time has one too.
@@ -141,22 +150,33 @@ impl BrokerName {
             .as_ref()
             .map(|(_, at)| at.elapsed());
         if age.is_some_and(|age| age >= MAX_AGE / 2) {
-            self.start_if_due();
+            self.start_if_due(Asker::Background);
         }
     }
 
-    /// The addresses of the next answer, or recent ones if that is a failure.
-    async fn next_addresses(self: &Arc<Self>) -> Result<Vec<SocketAddr>, ConnectError> {
+    async fn next_answer(self: &Arc<Self>, asker: Asker) -> Answer {
         let mut answers = self.answer.subscribe();
-        while timeout_at(self.start_if_due(), answers.changed())
+        while timeout_at(self.start_if_due(asker), answers.changed())
             .await
             .is_err()
         {}
-        let answer = answers.borrow().clone();
-        answer.or_else(|error| {
-            let recent = self.fall_back(&error.to_string());
-            recent.ok_or_else(|| ConnectError::Resolve(io::Error::new(error.kind(), error)))
-        })
+        answers.borrow().clone()
+    }
+
+    /// Keeps asking a failing name service, for as long as the old addresses may be used.
+    async fn await_recovery(
+        self: &Arc<Self>,
+        asker: Asker,
+    ) -> Result<Vec<SocketAddr>, ConnectError> {
+        loop {
+            if lock(&self.state).wait.is_none() {
+                sleep(FAILURE_PAUSE).await;
+            }
+            let answer = self.next_answer(asker).await;
+            if answer.is_ok() || lock(&self.state).recent().is_none() {
+                return answer.map_err(unresolved);
+            }
+        }
     }
 
     /// Recent addresses, once the name service has been silent for too long. Later clients wait again only for a new look-up.
@@ -177,13 +197,16 @@ impl BrokerName {
     }
 
     /// Starts a look-up, unless a young one runs. Returns when the next one is due.
-    fn start_if_due(self: &Arc<Self>) -> Instant {
+    fn start_if_due(self: &Arc<Self>, asker: Asker) -> Instant {
         let now = Instant::now();
         let state = &mut *lock(&self.state);
         let expected = now + state.usual.unwrap_or_default();
-        let is_repeat_without_fallback = state.wait.is_some() && state.recent().is_none();
+        let is_repeat = state.wait.is_some();
+        if is_repeat && asker == Asker::Background {
+            return now + REPEAT_AFTER;
+        }
         let wait = state.wait.get_or_insert(Wait {
-            fallback: expected + REPEAT_AFTER + ANSWER_WAIT,
+            fallback: expected + FALL_BACK_AFTER,
             next_lookup: now,
         });
         if wait.next_lookup > now {
@@ -195,8 +218,8 @@ impl BrokerName {
             state.started += 1;
             wait.fallback = wait.fallback.max(expected + ANSWER_WAIT);
             let name = Arc::clone(self);
-            if is_repeat_without_fallback {
-                tokio::spawn(name.repeat_if_quick(state.started));
+            if is_repeat {
+                tokio::spawn(name.repeat_if_quick(state.started, expected + ANSWER_WAIT));
             } else {
                 tokio::spawn(name.run_lookup(state.started));
             }
@@ -206,21 +229,17 @@ impl BrokerName {
 
     /// Runs a second look-up only if a single query shows that the name service is quick.
     ///
-    /// At a service that answers one query at a time, two look-ups both take twice as long. Without an old address,
-    /// the clients would run out of time.
-    async fn repeat_if_quick(self: Arc<Self>, number: u64) {
-        let began = Instant::now();
+    /// At a service that answers one query at a time, two look-ups both take twice as long.
+    async fn repeat_if_quick(self: Arc<Self>, number: u64, deadline: Instant) {
         _ = (self.look_up)(Question::SingleQuery).await;
-        if began.elapsed() <= ANSWER_WAIT {
+        if Instant::now() <= deadline {
             return self.run_lookup(number).await;
         }
         let mut state = lock(&self.state);
         state.running -= 1;
-        if state.started == number
-            && let Some(wait) = &mut state.wait
-        {
+        if let Some(wait) = &mut state.wait {
             // Further single queries would slow the running look-up down too.
-            wait.next_lookup = began + MAX_USUAL;
+            wait.next_lookup = wait.next_lookup.max(deadline + MAX_USUAL);
         }
     }
 
@@ -264,6 +283,14 @@ impl NameState {
     }
 }
 
+fn unresolved(error: Arc<io::Error>) -> ConnectError {
+    ConnectError::Resolve(io::Error::new(error.kind(), error))
+}
+
+/// Leaves time for a cache miss over a satellite link, and still makes no client a second late.
+const FALL_BACK_AFTER: Duration = Duration::from_millis(750);
+/// The time between a failed look-up and the next one for the same client.
+const FAILURE_PAUSE: Duration = Duration::from_millis(200);
 /// A name service in the same data centre has answered long before.
 const REPEAT_AFTER: Duration = Duration::from_millis(300);
 /// The time for the answer to a repeated look-up.

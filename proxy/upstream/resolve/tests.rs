@@ -42,7 +42,7 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
             port => Ok(port),
         }
     };
-    let result = timeout(Duration::from_secs(4), name.connect(open)).await;
+    let result = timeout(Duration::from_secs(4), name.connect(Asker::Client, open)).await;
     (
         result.ok().and_then(Result::ok),
         start.elapsed().as_millis(),
@@ -68,12 +68,12 @@ async fn a_lost_query_is_repeated_and_its_late_answer_is_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_first_clients_wait_for_a_silent_name_service() {
+async fn only_the_first_client_waits_for_a_silent_name_service() {
     let name = name_with(&[(10, Ok(1)), LOST]);
-    for millis in [10, 510, 10, 0] {
+    for millis in [10, 760, 0] {
         assert_eq!(client(&name).await, (Some(1), millis));
     }
-    assert!(!name.is_unanswered());
+    assert!(name.is_unanswered());
 }
 
 #[tokio::test(start_paused = true)]
@@ -106,10 +106,41 @@ async fn a_slow_answer_replaces_an_old_address_that_is_silent_or_refuses() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restarting_broker_is_reached_while_the_name_service_is_silent() {
+async fn an_old_address_that_has_refused_is_not_used_again() {
     let name = name_with(&[(10, Ok(RESTARTING_PORT)), LOST]);
     client(&name).await;
-    assert_eq!(client(&name).await, (Some(RESTARTING_PORT), 3_210));
+    assert_eq!(client(&name).await, (None, 4_000));
+    assert_eq!(lock(&name.state).recent(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_at_a_silent_old_address_finds_the_new_one_after_failures() {
+    for (first, wait) in [(10, 430), (1_000, 1_210)] {
+        let failures = [(first, Err(Other)); 2];
+        let name = name_with(&[&[(10, Ok(SILENT_PORT))][..], &failures, &[(10, Ok(2))]].concat());
+        client(&name).await;
+        assert_eq!(client(&name).await, (Some(2), wait));
+        assert!(!name.is_unanswered());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cache_miss_over_a_satellite_link_leads_to_the_new_address() {
+    let name = name_with(&[(1, Ok(1)), (700, Ok(2))]);
+    client(&name).await;
+    assert_eq!(client(&name).await, (Some(2), 700));
+}
+
+#[tokio::test(start_paused = true)]
+async fn probes_and_renewals_leave_a_look_up_to_the_next_client() {
+    let name = name_with(&[(10, Ok(1)), LOST, (10, Ok(2))]);
+    client(&name).await;
+    sleep(MAX_AGE).await;
+    let probe = name.connect(Asker::Background, |_| async { Ok(()) });
+    assert!(timeout(Duration::from_secs(2), probe).await.is_err());
+    name.refresh();
+    assert_eq!(lock(&name.state).running, 1);
+    assert_eq!(client(&name).await, (Some(2), 10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -140,7 +171,7 @@ async fn a_slow_answer_counts_although_the_repeated_look_up_has_failed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_name_service_that_is_always_slow_leads_no_client_to_an_old_address() {
-    for millis in [600, 1_500, 3_000] {
+    for millis in [800, 1_500, 3_000] {
         // The first look-up is repeated, because the usual speed is not known yet.
         let name = name_with(&[(millis, Ok(1)), (millis, Ok(1)), (millis, Ok(2))]);
         client(&name).await;
@@ -152,7 +183,7 @@ async fn a_name_service_that_is_always_slow_leads_no_client_to_an_old_address() 
 
 #[tokio::test(start_paused = true)]
 async fn an_outage_does_not_count_as_the_usual_speed() {
-    for (first, later, wait) in [(10, 2_000, 510), (5_000, 5_000, 500)] {
+    for (first, later, wait) in [(10, 2_000, 760), (5_000, 5_000, 750)] {
         let name = name_with(&[(first, Ok(1)), (later, Ok(1))]);
         client(&name).await;
         for _ in 0..10 {
