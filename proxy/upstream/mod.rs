@@ -182,7 +182,7 @@ async fn connect_to_any(
         |addresses| stagger::first_connected(addresses, move |address| open(address, purpose));
     let asker = match purpose {
         DialPurpose::Traffic(_) => Asker::Client,
-        DialPurpose::PortCheck => Asker::Background,
+        DialPurpose::PortCheck => Asker::Probe,
     };
     // Boxed, so that a client of a broker without a name does not pay for this state.
     Box::pin(BrokerName::of(upstream).connect(asker, open_any)).await

@@ -74,14 +74,11 @@ impl BrokerProbes {
         states.values().all(|state| state.is_up == Some(true))
     }
 
-    /// Notices the return of a broker and renews the addresses of its name, even if no client connects.
+    /// Notices the return of a broker, even if no client connects.
     pub(crate) async fn keep_current(self: Arc<Self>) {
         loop {
             sleep(RECHECK_PAUSE).await;
             self.start_due_probes(self.metrics.brokers().expected_back());
-            for name in self.routes.iter().filter_map(|route| route.name()) {
-                name.refresh();
-            }
         }
     }
 

@@ -88,7 +88,7 @@ def company(case: Case) -> int:
         return 1
     if case.scenario in WITH_A_NAME_SERVER:
         # sizegate times its name server, which is a thread of this program.
-        return 2
+        return 4
     # The start of a Java program takes seconds of processor time.
     return MAX_JAVA_PLAYS if case.library.language == "Java" else MAX_PLAYS
 

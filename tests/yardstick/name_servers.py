@@ -21,6 +21,7 @@ class NameServer:
         """The seconds for each query."""
         self.queries_to_lose = 0
         self.queries_to_fail = 0
+        self.last_query = 0.0
         host = f"127.153.0.{next(hosts)}"
         self.configuration = folder / f"resolv-{host}.conf"
         self.configuration.write_text(f"nameserver {host}\nsearch a.test b.test c.test\noptions ndots:5\n")
@@ -35,6 +36,7 @@ class NameServer:
     def serve(self) -> None:
         while True:
             query, peer = self.socket.recvfrom(512)
+            self.last_query = time.monotonic()
             if self.queries_to_lose:
                 self.queries_to_lose -= 1
                 continue

@@ -530,7 +530,20 @@ def old_broker_has_vanished(play: Play) -> None:
     connect_and_publish(play)
 
 
+def broker_moves_after_a_quiet_time(play: Play) -> None:
+    """A cache in front of the name server keeps the old address for 30 seconds after a query."""
+    if server := play.entrance.name_server:
+        with play.site.second_mosquitto(play.entrance.broker):
+            server.broker = CLIENT_HOST
+            play.connect(acknowledged=True).call("close")
+            time.sleep(40)
+        if time.monotonic() - server.last_query > 30:
+            server.broker = "127.0.0.1"
+    connect_and_publish(play)
+
+
 WITH_A_NAME_SERVER = (
+    broker_moves_after_a_quiet_time,
     first_query_is_lost,
     first_look_up_is_slow,
     old_broker_still_runs,

@@ -9,6 +9,8 @@
 //! | needs [`REPEAT_AFTER`] longer than usual | start a second look-up, because the C library repeats a lost query only after seconds |
 //! | needs [`FALL_BACK_AFTER`] longer, or fails | use an answer of the last minute, until a fresh one arrives or its address refuses them |
 //! | says that the name does not exist | get no address, because the old one may belong to another host by now |
+//!
+//! No answer is renewed in advance. That would keep it in the caches of the name service, where it hides a move.
 
 mod system;
 #[cfg(test)]
@@ -45,8 +47,8 @@ pub(super) struct BrokerName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
     Client,
-    /// A probe or a renewal. It repeats no look-up, so that the first client after an outage can start one.
-    Background,
+    /// It repeats no look-up, so that the first client after an outage can start one.
+    Probe,
 }
 
 type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
@@ -143,17 +145,6 @@ impl BrokerName {
         state.has_warned || (state.wait.is_some() && state.recent().is_none())
     }
 
-    /// Renews an answer before it is too old, so that the first client after a quiet time has one too.
-    pub(super) fn refresh(self: &Arc<Self>) {
-        let age = lock(&self.state)
-            .last_known
-            .as_ref()
-            .map(|(_, at)| at.elapsed());
-        if age.is_some_and(|age| age >= MAX_AGE / 2) {
-            self.start_if_due(Asker::Background);
-        }
-    }
-
     async fn next_answer(self: &Arc<Self>, asker: Asker) -> Answer {
         let mut answers = self.answer.subscribe();
         while timeout_at(self.start_if_due(asker), answers.changed())
@@ -202,7 +193,7 @@ impl BrokerName {
         let state = &mut *lock(&self.state);
         let expected = now + state.usual.unwrap_or_default();
         let is_repeat = state.wait.is_some();
-        if is_repeat && asker == Asker::Background {
+        if is_repeat && asker == Asker::Probe {
             return now + REPEAT_AFTER;
         }
         let wait = state.wait.get_or_insert(Wait {

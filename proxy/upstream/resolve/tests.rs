@@ -49,6 +49,11 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
     )
 }
 
+async fn probe(name: &Arc<BrokerName>) {
+    let check = name.connect(Asker::Probe, |_| async { Ok(()) });
+    _ = timeout(Duration::from_secs(2), check).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn clients_share_a_running_look_up_but_not_a_finished_one() {
     let name = name_with(&[(10, Ok(1)), (10, Ok(2))]);
@@ -82,8 +87,6 @@ async fn an_old_address_lasts_for_a_minute_after_its_last_answer() {
     client(&name).await;
     for (seconds, port) in [(40, Some(2)), (55, Some(2)), (5, None)] {
         sleep(Duration::from_secs(seconds)).await;
-        name.refresh();
-        sleep(Duration::from_secs(1)).await;
         assert_eq!(client(&name).await, (port, 10));
     }
 }
@@ -132,13 +135,11 @@ async fn a_cache_miss_over_a_satellite_link_leads_to_the_new_address() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn probes_and_renewals_leave_a_look_up_to_the_next_client() {
+async fn a_probe_leaves_a_look_up_to_the_next_client() {
     let name = name_with(&[(10, Ok(1)), LOST, (10, Ok(2))]);
     client(&name).await;
     sleep(MAX_AGE).await;
-    let probe = name.connect(Asker::Background, |_| async { Ok(()) });
-    assert!(timeout(Duration::from_secs(2), probe).await.is_err());
-    name.refresh();
+    probe(&name).await;
     assert_eq!(lock(&name.state).running, 1);
     assert_eq!(client(&name).await, (Some(2), 10));
 }
@@ -152,11 +153,10 @@ async fn a_silent_name_service_takes_few_threads_and_gets_the_blame() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_waits_for_its_own_look_up_after_a_lost_refresh() {
+async fn a_client_waits_for_its_own_look_up_after_a_probe_has_lost_its_query() {
     let name = name_with(&[(10, Ok(1)), LOST, (20, Ok(2))]);
     client(&name).await;
-    sleep(MAX_AGE / 2).await;
-    name.refresh();
+    probe(&name).await;
     sleep(Duration::from_secs(1)).await;
     assert_eq!(client(&name).await, (Some(2), 20));
 }
