@@ -28,7 +28,7 @@ pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
 
-use self::resolve::{Asker, BrokerName};
+use self::resolve::BrokerName;
 use self::socket::{DialPurpose, NoLocalPort, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
@@ -180,12 +180,8 @@ async fn connect_to_any(
     }
     let open_any =
         |addresses| stagger::first_connected(addresses, move |address| open(address, purpose));
-    let asker = match purpose {
-        DialPurpose::Traffic(_) => Asker::Client,
-        DialPurpose::PortCheck => Asker::Probe,
-    };
     // Boxed, so that a client of a broker without a name does not pay for this state.
-    Box::pin(BrokerName::of(upstream).connect(asker, open_any)).await
+    Box::pin(BrokerName::of(upstream).connect(purpose, open_any)).await
 }
 
 /// The reason why a broker could not be reached.

@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, Client
+from name_servers import NameServer
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, HUNG, LEAKED, LOST, Play
 from sites import CLIENT_HOST, DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT
@@ -485,6 +486,12 @@ def connect_and_publish(play: Play) -> None:
     play.expect(["reading"])
 
 
+def visit_old_broker(play: Play, server: NameServer) -> None:
+    """Lets sizegate learn the address of the second mosquitto."""
+    server.broker = CLIENT_HOST
+    play.connect(acknowledged=True).call("close")
+
+
 def first_query_is_lost(play: Play) -> None:
     if server := play.entrance.name_server:
         server.queries_to_lose = 1
@@ -502,8 +509,9 @@ def old_broker_still_runs(play: Play) -> None:
     """The broker moves, and the name server is always slow."""
     with play.site.second_mosquitto(play.entrance.broker):
         if server := play.entrance.name_server:
-            server.broker, server.delay = CLIENT_HOST, 0.15
-            play.connect(acknowledged=True).call("close")
+            server.delay = 0.15
+            visit_old_broker(play, server)
+            # A look-up that still runs would give the next client the old address.
             time.sleep(2)
             server.broker = "127.0.0.1"
         connect_and_publish(play)
@@ -513,8 +521,7 @@ def old_broker_has_stopped(play: Play) -> None:
     """The broker moves, and the name server becomes slow at that moment."""
     if server := play.entrance.name_server:
         with play.site.second_mosquitto(play.entrance.broker):
-            server.broker = CLIENT_HOST
-            play.connect(acknowledged=True).call("close")
+            visit_old_broker(play, server)
         server.broker, server.delay = "127.0.0.1", 0.15
     connect_and_publish(play)
 
@@ -523,8 +530,7 @@ def old_broker_has_vanished(play: Play) -> None:
     """As for a container that is created again, the name fails for a moment, and the old address is silent."""
     if server := play.entrance.name_server:
         with play.site.second_mosquitto(play.entrance.broker):
-            server.broker = CLIENT_HOST
-            play.connect(acknowledged=True).call("close")
+            visit_old_broker(play, server)
         play.site.run(" ".join(play.site.on_client_host) + f" ip rule add sport {play.entrance.broker} blackhole")
         server.broker, server.queries_to_fail = "127.0.0.1", 4
     connect_and_publish(play)
@@ -534,8 +540,7 @@ def broker_moves_after_a_quiet_time(play: Play) -> None:
     """A cache in front of the name server keeps the old address for 30 seconds after a query."""
     if server := play.entrance.name_server:
         with play.site.second_mosquitto(play.entrance.broker):
-            server.broker = CLIENT_HOST
-            play.connect(acknowledged=True).call("close")
+            visit_old_broker(play, server)
             time.sleep(40)
         if time.monotonic() - server.last_query > 30:
             server.broker = "127.0.0.1"

@@ -30,6 +30,7 @@ use tracing::{info, warn};
 
 use self::system::{Answer, Question};
 use super::ConnectError;
+use super::socket::DialPurpose;
 use crate::config::Upstream;
 use crate::lock::lock;
 
@@ -41,14 +42,6 @@ pub(super) struct BrokerName {
     state: Mutex<NameState>,
     /// The result of the newest look-up that has ended.
     answer: watch::Sender<Answer>,
-}
-
-/// Who needs the addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Asker {
-    Client,
-    /// It repeats no look-up, so that the first client after an outage can start one.
-    Probe,
 }
 
 type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
@@ -67,7 +60,7 @@ struct NameState {
     last_known: Option<(Vec<SocketAddr>, Instant)>,
     /// The duration of the quickest look-up that has found addresses. An average would take an outage for usual.
     usual: Option<Duration>,
-    /// Whether the log says that clients use these.
+    /// Whether the log says that clients use `last_known`.
     has_warned: bool,
 }
 
@@ -109,19 +102,19 @@ impl BrokerName {
     /// Finds the addresses, and connects to them with `open`.
     pub(super) async fn connect<T, F: Future<Output = Result<T, ConnectError>>>(
         self: &Arc<Self>,
-        asker: Asker,
+        purpose: DialPurpose,
         open: impl Fn(Vec<SocketAddr>) -> F,
     ) -> Result<T, ConnectError> {
         let old = select! {
             biased;
-            answer = self.next_answer(asker) => match answer {
+            answer = self.next_answer(purpose) => match answer {
                 Ok(addresses) => return open(addresses).await,
                 Err(error) => self.fall_back(&error.to_string()).ok_or_else(|| unresolved(error))?,
             },
             Some(old) = self.await_fallback() => old,
         };
         // The old address may be silent, so a fresh answer can still replace it.
-        let mut fresh = pin!(self.await_recovery(asker));
+        let mut fresh = pin!(self.await_recovery(purpose));
         let mut attempt = pin!(open(old.clone()));
         let result = select! {
             biased;
@@ -134,6 +127,7 @@ impl BrokerName {
         if result.as_ref().is_err_and(|error| !error.is_local()) {
             // The broker has left, and whoever listens there next may be another one.
             lock(&self.state).last_known = None;
+            // A client that gave up now would miss the answer that shows where the broker is.
             return open(fresh.await?).await;
         }
         result
@@ -145,9 +139,9 @@ impl BrokerName {
         state.has_warned || (state.wait.is_some() && state.recent().is_none())
     }
 
-    async fn next_answer(self: &Arc<Self>, asker: Asker) -> Answer {
+    async fn next_answer(self: &Arc<Self>, purpose: DialPurpose) -> Answer {
         let mut answers = self.answer.subscribe();
-        while timeout_at(self.start_if_due(asker), answers.changed())
+        while timeout_at(self.start_if_due(purpose), answers.changed())
             .await
             .is_err()
         {}
@@ -157,13 +151,13 @@ impl BrokerName {
     /// Keeps asking a failing name service, for as long as the old addresses may be used.
     async fn await_recovery(
         self: &Arc<Self>,
-        asker: Asker,
+        purpose: DialPurpose,
     ) -> Result<Vec<SocketAddr>, ConnectError> {
         loop {
             if lock(&self.state).wait.is_none() {
                 sleep(FAILURE_PAUSE).await;
             }
-            let answer = self.next_answer(asker).await;
+            let answer = self.next_answer(purpose).await;
             if answer.is_ok() || lock(&self.state).recent().is_none() {
                 return answer.map_err(unresolved);
             }
@@ -188,12 +182,13 @@ impl BrokerName {
     }
 
     /// Starts a look-up, unless a young one runs. Returns when the next one is due.
-    fn start_if_due(self: &Arc<Self>, asker: Asker) -> Instant {
+    fn start_if_due(self: &Arc<Self>, purpose: DialPurpose) -> Instant {
         let now = Instant::now();
         let state = &mut *lock(&self.state);
         let expected = now + state.usual.unwrap_or_default();
         let is_repeat = state.wait.is_some();
-        if is_repeat && asker == Asker::Probe {
+        if is_repeat && purpose == DialPurpose::PortCheck {
+            // The second look-up stays free for the first client after an outage.
             return now + REPEAT_AFTER;
         }
         let wait = state.wait.get_or_insert(Wait {

@@ -42,7 +42,8 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
             port => Ok(port),
         }
     };
-    let result = timeout(Duration::from_secs(4), name.connect(Asker::Client, open)).await;
+    let purpose = DialPurpose::Traffic(Default::default());
+    let result = timeout(Duration::from_secs(4), name.connect(purpose, open)).await;
     (
         result.ok().and_then(Result::ok),
         start.elapsed().as_millis(),
@@ -50,7 +51,7 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
 }
 
 async fn probe(name: &Arc<BrokerName>) {
-    let check = name.connect(Asker::Probe, |_| async { Ok(()) });
+    let check = name.connect(DialPurpose::PortCheck, |_| async { Ok(()) });
     _ = timeout(Duration::from_secs(2), check).await;
 }
 
