@@ -169,6 +169,10 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     table = {case: [results] for case, results in play_all(site, ways, chosen).items()}
     # On a busy machine, a broker's shortened timer can expire in one way only. A real difference shows again.
     doubtful = [case for case, plays in table.items() if has_failed(case, plays)]
+    # A sizegate remembers the address from the first play, which would hide a fault of its first look-up.
+    if by_name := [case for case in doubtful if case.scenario in WITH_A_NAME_SERVER]:
+        ways |= open_ways(site, by_name, programs)
+        site.wait_until_ready()
     for case, results in play_all(site, ways, doubtful).items():
         table[case].append(results)
     print_table(table)

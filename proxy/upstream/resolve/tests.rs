@@ -50,9 +50,10 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
     )
 }
 
-async fn probe(name: &Arc<BrokerName>) {
+/// Whether a probe ends within 2 s.
+async fn probe(name: &Arc<BrokerName>) -> bool {
     let check = name.connect(DialPurpose::PortCheck, |_| async { Ok(()) });
-    _ = timeout(Duration::from_secs(2), check).await;
+    timeout(Duration::from_secs(2), check).await.is_ok()
 }
 
 #[tokio::test(start_paused = true)]
@@ -140,7 +141,7 @@ async fn a_probe_leaves_a_look_up_to_the_next_client() {
     let name = name_with(&[(10, Ok(1)), LOST, (10, Ok(2))]);
     client(&name).await;
     sleep(MAX_AGE).await;
-    probe(&name).await;
+    assert!(!probe(&name).await, "the probe repeats no look-up");
     assert_eq!(lock(&name.state).running, 1);
     assert_eq!(client(&name).await, (Some(2), 10));
 }
