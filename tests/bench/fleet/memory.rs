@@ -1,0 +1,159 @@
+//! The scenes that fill sizegate's memory.
+
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use crate::site::{Pair, Sender, Site, publish, transfer};
+
+impl Site {
+    /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
+    pub(crate) fn idle(&mut self, count: usize) -> String {
+        let admitted = self.connect(count);
+        let reached = self.send_to_readers(&publish(30_000), Sender::Broker);
+        let stalled = self.stall(Sender::Broker);
+        format!("{admitted}; 30 kB reach {reached}; all stall: {stalled}")
+    }
+
+    pub(crate) fn formerly_fast(&mut self, count: usize) -> String {
+        let admitted = self.connect(count);
+        let message = publish(400_000);
+        // One after the other, so that each is fast.
+        for pair in self.fleet.chunks_mut(1) {
+            transfer(pair, &message, Sender::Broker);
+        }
+        format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
+    }
+
+    pub(crate) fn uploads(&mut self, count: usize) -> String {
+        let admitted = self.connect(count);
+        format!(
+            "{admitted}; all upload to a blocked broker: {}",
+            self.stall(Sender::Device)
+        )
+    }
+
+    /// All devices open their connections, and only then send their CONNECT.
+    pub(crate) fn storm(&mut self, count: usize) -> String {
+        let devices: Vec<_> = (0..count).map(|number| self.dial(number)).collect();
+        sleep(Duration::from_secs(2));
+        let admitted = devices
+            .into_iter()
+            .filter_map(|it| self.log_in(it.ok()?, "device").ok());
+        self.fleet = admitted.collect();
+        format!(
+            "{} of {count} are in at the first attempt",
+            self.fleet.len()
+        )
+    }
+
+    /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
+    /// sizing rule of docs/guide/size-memory.md allows. More than that may be reset.
+    pub(crate) fn burst(&mut self, count: Option<usize>) -> String {
+        let each = if self.tls.is_some() { 150 } else { 100 } << 10;
+        let allowed = (self.number("memory.max") - (4 << 20)) / each;
+        let count = count.unwrap_or(allowed);
+        let admitted = self.connect(count);
+        let messages = publish(1_000).repeat(200);
+        let reached = self.send_to_readers(&messages, Sender::Device);
+        self.has_failed &= count <= allowed;
+        format!("{admitted}; the burst of {reached} arrives")
+    }
+
+    /// The last device gets a message every 300 ms, first while memory is plentiful, and then at 80 % of the limit.
+    pub(crate) fn paced(&mut self, count: usize) -> String {
+        let (admitted, plentiful) = (self.connect(count), self.delays());
+        self.limit_for_a_use_of(80);
+        format!("{admitted}; {plentiful}; at 80 %: {}", self.delays())
+    }
+
+    /// The limit of a full fleet is doubled, and later lowered below its first value.
+    pub(crate) fn resize(&mut self) -> String {
+        let first = self.connect(usize::MAX);
+        self.set_limit(2 * self.number("memory.max"));
+        let second = self.connect(usize::MAX);
+        self.fleet.truncate(self.fleet.len() / 4);
+        sleep(Duration::from_secs(5));
+        let lowered = self.limit_for_a_use_of(75) >> 20;
+        let stalled = self.stall(Sender::Broker);
+        format!("{first}; doubled: {second}; a quarter stall at {lowered} MiB: {stalled}")
+    }
+
+    /// The median delays of the last device's messages.
+    fn delays(&mut self) -> String {
+        let last = self.fleet.len() - 1;
+        let medians = [1_200, 4_000, 30_000, 90_000].map(|size| {
+            let message = publish(size);
+            let mut delays = [(); 5].map(|()| {
+                sleep(Duration::from_millis(300));
+                let began = Instant::now();
+                assert_eq!(
+                    transfer(&mut self.fleet[last..], &message, Sender::Broker),
+                    1
+                );
+                began.elapsed()
+            });
+            delays.sort();
+            format!("{size} bytes take {:.1?}", delays[2])
+        });
+        medians.join(", ")
+    }
+
+    fn limit_for_a_use_of(&self, percent: usize) -> usize {
+        self.set_limit(self.number("memory.current") * 100 / percent);
+        self.number("memory.max")
+    }
+
+    fn set_limit(&self, bytes: usize) {
+        fs::write(self.group.join("memory.max"), bytes.to_string()).unwrap();
+        sleep(Duration::from_secs(5));
+    }
+
+    fn connect(&mut self, count: usize) -> String {
+        while self.fleet.len() < count {
+            let began = Instant::now();
+            match self
+                .dial(self.fleet.len())
+                .and_then(|device| self.log_in(device, "device"))
+            {
+                Ok(pair) => self.fleet.push(pair),
+                Err(error) => {
+                    let (admitted, seconds) = (self.fleet.len(), began.elapsed().as_secs_f64());
+                    return format!(
+                        "{admitted} get in, and the next sees {:?} after {seconds:.1} s",
+                        error.kind()
+                    );
+                }
+            }
+        }
+        format!("{count} get in")
+    }
+
+    /// One side of each connection sends as much as the sockets take while sizegate gets no CPU. Nobody reads.
+    fn stall(&mut self, sender: Sender) -> String {
+        let message = publish(300_000);
+        let mut sent = vec![0; self.fleet.len()];
+        for signal in [Signal::STOP, Signal::CONT, Signal::CONT] {
+            self.signal(signal);
+            for (pair, sent) in self.fleet.iter_mut().zip(&mut sent) {
+                let [stream, _] = pair.ends(sender);
+                while let Ok(len @ 1..) = stream.write(&message[*sent..]) {
+                    *sent += len;
+                }
+            }
+            sleep(Duration::from_secs(if signal == Signal::STOP {
+                1
+            } else {
+                8
+            }));
+        }
+        let is_reset = |pair: &&Pair| pair.broker.peer_addr().is_err();
+        let reset = self.fleet.iter().filter(is_reset).count();
+        format!(
+            "{reset} reset, {} MiB in use",
+            self.number("memory.current") >> 20
+        )
+    }
+}
