@@ -4,11 +4,12 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
+use crate::cost::{Cost, Stopwatch};
 use crate::proxies::Proxy;
 use crate::traffic::Traffic;
 
-/// The processor time of a proxy for each delivery, in seconds.
-pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: Duration) -> f64 {
+/// The processor time for each delivery, in seconds.
+pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: Duration) -> Cost {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let proxy = Proxy::start(name, listener.local_addr().unwrap(), false);
     crate::network::become_client();
@@ -57,11 +58,11 @@ pub(crate) fn measure(name: &str, traffic: &Traffic, subscribers: usize, span: D
         17
     };
     (0..rounds).for_each(|_| _ = deliver());
-    let (before, start, mut deliveries) = (proxy.cpu(), Instant::now(), 0);
+    let (stopwatch, start, mut deliveries) = (Stopwatch::start(&proxy), Instant::now(), 0);
     while start.elapsed() < span {
         deliveries += deliver();
     }
-    (proxy.cpu() - before).as_secs_f64() / deliveries as f64
+    stopwatch.stop().times(1.0 / deliveries as f64)
 }
 
 /// The large messages that each subscriber gets without a pause.

@@ -20,6 +20,7 @@
 
 mod brokers;
 mod ceilings;
+mod cost;
 mod deliver;
 mod flood;
 mod floor;

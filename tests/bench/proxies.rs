@@ -154,15 +154,15 @@ pub(crate) fn command(
     }
 }
 
-/// The release build of sizegate, in the same target folder as this program. `SIZEGATE_TEST_PROGRAM` names another.
+/// The static program that sizegate ships, in the same target folder as this program. `SIZEGATE_TEST_PROGRAM` names another.
 pub(crate) fn program() -> PathBuf {
-    let release = std::env::current_exe()
+    let shipped = std::env::current_exe()
         .unwrap()
-        .with_file_name("../../release/sizegate");
-    let path = std::env::var_os("SIZEGATE_TEST_PROGRAM").map_or(release, PathBuf::from);
+        .with_file_name("../../image/sizegate");
+    let path = std::env::var_os("SIZEGATE_TEST_PROGRAM").map_or(shipped, PathBuf::from);
     assert!(
         path.exists(),
-        "{} is missing: cargo build --release",
+        "{} is missing: tests/run image",
         path.display()
     );
     path

@@ -1,4 +1,4 @@
-//! The table of tests/bench/README.md: each row is measured with one proxy after the other.
+//! The table of tests/bench/README.md: the proxies take turns at each row, and each round begins with the next one.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity, set_current_timer_slack};
 use wire::mqtt::Version::V311;
 
+use crate::cost::{Cost, Stopwatch};
 use crate::load::{Load, Pattern};
 use crate::proxies::{BARE, DISCARDING, EARLIER, NAMES, Proxy};
 use crate::sink::Sink;
@@ -106,10 +107,10 @@ pub(crate) fn print(text: &str) {
     let earlier = std::env::var_os(EARLIER).map(|_| EARLIER);
     raise_descriptor_limit();
     println!(
-        "| CPU of the proxy | {} | floor | ratio |",
+        "| CPU of the proxy | {} | floor | ratio | whole path |",
         NAMES.join(" | ")
     );
-    println!("| --- |{}", " ---: |".repeat(NAMES.len() + 2));
+    println!("| --- |{}", " ---: |".repeat(NAMES.len() + 3));
     for row in ROWS.iter().filter(|row| row.title.contains(text)) {
         let is_small = matches!(row.figure, Figure::Message | Figure::RoundTrip);
         let (mut names, floor) = match row.pattern {
@@ -121,45 +122,62 @@ pub(crate) fn print(text: &str) {
         // A new thread, because the processors and the network are chosen for each thread.
         let once =
             |name: &&str| std::thread::scope(|it| it.spawn(|| measure(row, name)).join().unwrap());
-        let rounds: Vec<Vec<f64>> = (0..rounds())
-            .map(|_| names.iter().map(once).collect())
-            .collect();
+        let play = |round: usize| {
+            let mut order = names.clone();
+            order.rotate_left(round % names.len());
+            let mut costs: Vec<Cost> = order.iter().map(once).collect();
+            costs.rotate_right(round % names.len());
+            costs
+        };
+        let rounds: Vec<Vec<Cost>> = (0..rounds()).map(play).collect();
         let cell = |name| match names.iter().position(|it| *it == name) {
             Some(at) => format!(
                 " {} |",
-                three_digits(median(rounds.iter().map(|it| it[at]).collect()))
+                three_digits(median(rounds.iter().map(|it| it[at].own).collect()))
             ),
             None => " |".to_owned(),
         };
         let cells: String = NAMES.into_iter().chain([floor]).map(cell).collect();
-        // The ratio to the cheapest peer, from the measurements of the same round.
-        let ratio = |at: usize| median(rounds.iter().map(|it| it[0] / it[at]).collect());
         let peers = (1..names.len()).filter(|&at| ![BARE, EARLIER].contains(&names[at]));
-        let change = earlier.map(|_| format!(" {:.2} |", ratio(names.len() - 1)));
-        let ratio = peers.map(ratio).fold(0.0, f64::max);
+        let to_peers = ratios(&rounds, &Vec::from_iter(peers));
+        let to_earlier = earlier.map(|_| ratios(&rounds, &[names.len() - 1]));
         println!(
-            "| {} |{cells} {ratio:.2} |{}",
+            "| {} |{cells}{to_peers}{}",
             row.title,
-            change.unwrap_or_default()
+            to_earlier.unwrap_or_default()
         );
     }
 }
 
+/// Two cells with sizegate's ratio to the cheapest of these columns: by its own cost, and by that of the whole path.
+fn ratios(rounds: &[Vec<Cost>], columns: &[usize]) -> String {
+    let parts: [fn(&Cost) -> Option<f64>; 2] = [|cost| Some(cost.own), |cost| cost.whole_path];
+    let cells = parts.map(|part| {
+        // Only measurements of the same round are compared, because the machine's speed drifts.
+        let ratio = |&at: &usize| {
+            let each = rounds.iter().map(|it| Some(part(&it[0])? / part(&it[at])?));
+            each.collect::<Option<_>>().map(median)
+        };
+        let largest = columns.iter().filter_map(ratio).reduce(f64::max);
+        largest.map_or(" |".to_owned(), |ratio| format!(" {ratio:.2} |"))
+    });
+    cells.concat()
+}
+
 /// Measures a row once with one proxy.
-fn measure(row: &Row, name: &str) -> f64 {
+fn measure(row: &Row, name: &str) -> Cost {
     let [for_proxy, for_load] = processors(row.pattern);
     sched_setaffinity(None, &for_load).unwrap();
     // Otherwise, each pause of a paced load would take 50 µs longer.
     set_current_timer_slack(NonZeroU64::new(1)).unwrap();
     let mut traffic = Traffic::new(row.kind, row.size);
+    // From seconds for each message to the row's unit.
+    let unit = match row.figure {
+        Figure::Gigabyte => 1e9 / traffic.message.len() as f64,
+        _ => 1e6,
+    };
     if let Pattern::Deliver(subscribers) = row.pattern {
-        let cpu = crate::deliver::measure(name, &traffic, subscribers, SPAN);
-        return cpu
-            * if row.figure == Figure::Gigabyte {
-                1e9 / row.size as f64
-            } else {
-                1e6
-            };
+        return crate::deliver::measure(name, &traffic, subscribers, SPAN).times(unit);
     }
     if name == DISCARDING {
         traffic.greeting.clear();
@@ -183,20 +201,16 @@ fn measure(row: &Row, name: &str) -> f64 {
     let (warm_up, _) = load.run(&mut clients, SPAN / 5);
     sink.expect(arriving(warm_up));
     if let Pattern::Idle(connections) = row.pattern {
-        return (proxy.memory() - memory) / connections as f64;
+        return Cost::only((proxy.memory() - memory) / connections as f64);
     }
-    let before = proxy.cpu();
+    let stopwatch = Stopwatch::start(&proxy);
     let (messages, mut round_trips) = load.run(&mut clients, SPAN);
     sink.expect(arriving(warm_up + messages));
-    let cpu = (proxy.cpu() - before).as_secs_f64() / messages as f64;
-    match row.figure {
-        Figure::Gigabyte => cpu * 1e9 / traffic.message.len() as f64,
-        Figure::RoundTrip => {
-            round_trips.sort_unstable();
-            round_trips[round_trips.len() / 2].as_secs_f64() * 1e6
-        }
-        _ => cpu * 1e6,
+    if row.figure == Figure::RoundTrip {
+        round_trips.sort_unstable();
+        return Cost::only(round_trips[round_trips.len() / 2].as_secs_f64() * unit);
     }
+    stopwatch.stop().times(unit / messages as f64)
 }
 
 /// The processors of the proxy and of the load.
