@@ -463,7 +463,7 @@ impl ConnectionRecord {
 }
 
 impl Observer for ConnectionRecord {
-    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
+    fn observe(&mut self, message: &JudgedMessage<'_>, _: &mut Meter) -> u64 {
         let noted_from = self.metrics.traffic().observe(&mut self.traffic, message);
         if !is_debugged(message.limits) {
             return noted_from;
@@ -475,7 +475,7 @@ impl Observer for ConnectionRecord {
         EVERY_MESSAGE
     }
 
-    fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints, _: &mut Meter) {
         self.unlogged.push(Unlogged::OverLimit(refusal, hints));
     }
 }

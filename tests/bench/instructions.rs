@@ -140,9 +140,9 @@ fn forward(gate: &mut dyn RelayGate, from: Side, mut bytes: &[u8], now: Instant)
 struct Unasked;
 
 impl Observer for Unasked {
-    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
+    fn observe(&mut self, message: &JudgedMessage<'_>, _: &mut Meter) -> u64 {
         panic!("{message:?} was not asked for")
     }
 
-    fn over_limit(&mut self, _: Refusal, _: Hints) {}
+    fn over_limit(&mut self, _: Refusal, _: Hints, _: &mut Meter) {}
 }

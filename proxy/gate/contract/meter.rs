@@ -30,7 +30,8 @@ pub struct Meter {
 
 #[expect(clippy::indexing_slicing, reason = "an entry for each variant")]
 impl Meter {
-    /// Above this size, only a note with the same address hides a later message to the broker.
+    /// [`Meter::allowed`] reports every message to the broker above this size, because each of their addresses may need a
+    /// rule. Of smaller messages it reports only a few.
     #[doc(hidden)]
     pub const MAX_UNNOTED: u64 = 8 << 10;
 
@@ -68,14 +69,19 @@ impl Meter {
     #[inline]
     pub(crate) fn largest_small(&self, direction: Direction) -> u64 {
         // 0 becomes the largest number.
-        self.noted_from[direction as usize].wrapping_sub(1)
+        self.noted_from(direction).wrapping_sub(1)
+    }
+
+    #[inline]
+    pub(super) fn noted_from(&self, direction: Direction) -> u64 {
+        self.noted_from[direction as usize]
     }
 
     pub(super) fn set_noted_from(&mut self, direction: Direction, size: u64) {
         self.noted_from[direction as usize] = size;
     }
 
-    /// Copies an allowed message into a [`Report::Large`], for a caller that has no observer.
+    /// Copies an allowed message into a [`Report::Large`], for the released interface.
     #[inline]
     pub(super) fn report_if_large<A: AsRef<[u8]>>(
         &mut self,

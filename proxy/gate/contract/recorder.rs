@@ -6,46 +6,31 @@
 
 use std::ops::{Deref, DerefMut};
 
-use super::{Direction, Hints, Limits, Meter, Refusal, Report, VerdictKind};
+use super::{Direction, Hints, Limits, Meter, Refusal, VerdictKind};
 use crate::policy::internal::JudgedMessage;
 use crate::policy::{ByteSize, Limit};
 
 /// Where a gate records the events of a step.
 pub struct Recorder<'a> {
     meter: &'a mut Meter,
-    audience: Audience<'a>,
+    observer: &'a mut dyn Observer,
 }
 
-/// Where single messages are recorded.
-enum Audience<'a> {
-    Observer(&'a mut dyn Observer),
-    /// A caller of [`Gate::step`](super::Gate::step) gets reports in its meter. They have no room for hints, so these
-    /// are listed with the index of their report.
-    Reports(&'a mut Vec<(usize, Hints)>),
-}
-
-/// Is shown judged messages while the gate reads them.
+/// Is shown judged messages while the gate reads them. `meter` is that of the step, for an observer that keeps its
+/// findings in order with the gate's other reports.
 pub trait Observer {
     /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
-    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64;
+    fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64;
 
     /// Takes the report of a message over its limit, for the log.
-    fn over_limit(&mut self, refusal: Refusal, hints: Hints);
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter);
 }
 
 impl<'a> Recorder<'a> {
     /// Counts in a meter, and shows messages to an observer.
     #[inline]
     pub fn new(meter: &'a mut Meter, observer: &'a mut dyn Observer) -> Self {
-        let audience = Audience::Observer(observer);
-        Self { meter, audience }
-    }
-
-    /// Counts in a meter, and reports single messages there too. `hints` gets the hints of its refusals.
-    #[inline]
-    pub fn unobserved(meter: &'a mut Meter, hints: &'a mut Vec<(usize, Hints)>) -> Self {
-        let audience = Audience::Reports(hints);
-        Self { meter, audience }
+        Self { meter, observer }
     }
 
     /// Records the verdict on a message within its limit. `find` returns its address and its limit, which few
@@ -84,9 +69,6 @@ impl<'a> Recorder<'a> {
         find: impl FnOnce() -> (&'m [u8], &'m Limit),
     ) {
         let (address, limit) = find();
-        if let Audience::Reports(_) = self.audience {
-            return self.meter.report_if_large(direction, size, || address);
-        }
         self.show(&JudgedMessage {
             direction,
             size,
@@ -120,23 +102,12 @@ impl<'a> Recorder<'a> {
                 limits,
             });
         }
-        match &mut self.audience {
-            Audience::Observer(observer) => observer.over_limit(refusal, hints),
-            Audience::Reports(listed) => {
-                let position = self.meter.reports.len();
-                // Later positions are from an earlier meter.
-                listed.truncate(listed.partition_point(|(at, _)| *at < position));
-                listed.push((position, hints));
-                self.meter.reports.push(Report::Refused(refusal));
-            }
-        }
+        self.observer.over_limit(refusal, hints, self.meter);
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {
-        if let Audience::Observer(observer) = &mut self.audience {
-            let noted_from = observer.observe(message);
-            self.meter.set_noted_from(message.direction, noted_from);
-        }
+        let noted_from = self.observer.observe(message, self.meter);
+        self.meter.set_noted_from(message.direction, noted_from);
     }
 }
 

@@ -4,10 +4,12 @@
 
 use std::time::{Duration, Instant};
 
+use super::recorder::Observer;
 use super::{
     Ceiling, Ending, Hints, Identity, Limits, LoginOutcome, Meter, MissedAnswer, Notice, Paced,
-    PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Side, Step,
+    PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Report, Side, Step, VerdictKind,
 };
+use crate::policy::internal::JudgedMessage;
 
 /// Decides on each byte between the two sides of one connection.
 ///
@@ -177,18 +179,42 @@ pub trait Gate: Send {
 /// A [`RelayGate`] as a [`Gate`].
 pub(crate) struct Front<G> {
     gate: Box<G>,
-    /// The hints of the refusals in the latest meter, each with its index among the reports.
+    reporter: Reporter,
+}
+
+/// Puts the messages that a gate shows into its meter's reports, where a caller of [`Gate::step`] expects them.
+#[derive(Default)]
+struct Reporter {
+    /// A report has no room for hints, so these are listed with the index of their report in the latest meter.
     hints: Vec<(usize, Hints)>,
+}
+
+impl Observer for Reporter {
+    fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64 {
+        if message.verdict == VerdictKind::Allowed {
+            meter.report_if_large(message.direction, message.size, || message.address);
+        }
+        meter.noted_from(message.direction)
+    }
+
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {
+        let position = meter.reports.len();
+        // Later positions are from an earlier meter.
+        let kept = self.hints.partition_point(|(at, _)| *at < position);
+        self.hints.truncate(kept);
+        self.hints.push((position, hints));
+        meter.reports.push(Report::Refused(refusal));
+    }
 }
 
 impl<G: RelayGate + 'static> Front<G> {
     pub(crate) fn boxed(gate: G) -> Box<dyn Gate> {
-        let (gate, hints) = (Box::new(gate), Vec::new());
-        Box::new(Self { gate, hints })
+        let (gate, reporter) = (Box::new(gate), Reporter::default());
+        Box::new(Self { gate, reporter })
     }
 
     fn hints_at(&self, position: usize) -> Hints {
-        let found = self.hints.iter().rfind(|(at, _)| *at == position);
+        let found = self.reporter.hints.iter().rfind(|(at, _)| *at == position);
         found.map_or_else(Hints::default, |(_, hints)| *hints)
     }
 }
@@ -205,13 +231,13 @@ macro_rules! pass_on {
 
 impl<G: RelayGate + 'static> Gate for Front<G> {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
-        let recorder = &mut Recorder::unobserved(meter, &mut self.hints);
+        let recorder = &mut Recorder::new(meter, &mut self.reporter);
         self.gate.step(from, input, recorder, inject)
     }
 
     fn finish(&mut self, meter: &mut Meter) {
         self.gate
-            .finish(&mut Recorder::unobserved(meter, &mut self.hints));
+            .finish(&mut Recorder::new(meter, &mut self.reporter));
     }
 
     fn into_relay_gate(self: Box<Self>) -> Option<Box<dyn RelayGate>> {

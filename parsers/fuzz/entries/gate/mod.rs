@@ -19,8 +19,8 @@ mod scene;
 mod terms;
 
 // Imports for the harness.
-use gate::internal::{Hints, Recorder, RelayGate};
-use gate::{Ending, Gate, Meter, Side, Step};
+use gate::internal::{Hints, JudgedMessage, Observer, Recorder, RelayGate};
+use gate::{Ending, Gate, Meter, Refusal, Report, Side, Step};
 
 use super::script::Script;
 use laws::Dialect;

@@ -2,8 +2,7 @@
 
 use super::refused_ahead::first_frames;
 use super::*;
-use crate::contract::Recorder;
-use crate::contract::{Meter, Step};
+use crate::contract::Step;
 use crate::protocols::tests::support::TestGate;
 
 const RESET: Ending = Ending {
@@ -46,11 +45,8 @@ fn a_message_that_its_sender_gives_up_is_not_allowed() {
     let mut gate = ready(LARGE, "amqp10", Side::Client);
     gate.feed(Side::Client, &whole[..whole.len() - 1]);
     assert!(gate.gate.client_left());
-    let mut meter = Meter::default();
-    let mut hints = Vec::new();
-    let recorder = &mut Recorder::unobserved(&mut meter, &mut hints);
-    (gate.gate).step(Side::Client, &[], recorder, &mut Vec::new());
-    assert_eq!(meter.messages, [[0; 3]; 2]);
+    gate.step(Side::Client, &[]);
+    assert_eq!(gate.meter.messages, [[0; 3]; 2]);
 
     let abort = frame(b"\0\x53\x14\xC0\x0B\x0A\x43\x40\x40\x40\x40\x42\x40\x40\x40\x41");
     for (protocol, end) in [
@@ -151,9 +147,7 @@ fn a_message_that_was_judged_with_a_refused_one_is_lost_if_their_steps_are_given
     let [refused, next] =
         [200, 50].map(|len| packet(0x30, &[b"\0\x01t", &[0; 200][..len]].concat()));
     let input = [&refused[..], &next].concat();
-    let (mut meter, mut hints) = (Meter::default(), Vec::new());
-    let recorder = &mut Recorder::unobserved(&mut meter, &mut hints);
-    let step = (gate.gate).step(Side::Client, &input, recorder, &mut Vec::new());
+    let step = gate.step(Side::Client, &input);
     assert_eq!(step, Step::Withhold(refused.len() as u64));
     let lost = gate.gate.discard(Side::Client, Some(step), &input);
     assert_eq!(lost, next.len() as u64);

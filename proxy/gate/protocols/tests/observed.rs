@@ -9,14 +9,14 @@ use crate::protocols::mqtt::MessageSize;
 struct Shown(Vec<(SetBy, VerdictKind, u64)>, u64);
 
 impl Observer for Shown {
-    fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
+    fn observe(&mut self, message: &JudgedMessage<'_>, _: &mut Meter) -> u64 {
         assert!(!message.address.is_empty());
         self.0
             .push((message.set_by, message.verdict, message.limit.size.0));
         self.1
     }
 
-    fn over_limit(&mut self, _: Refusal, _: Hints) {}
+    fn over_limit(&mut self, _: Refusal, _: Hints, _: &mut Meter) {}
 }
 
 /// What is shown of messages with these payloads, if the observer at first asks for all and later for `then`.

@@ -3,17 +3,38 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Ending, Gate, Hints, Meter, Recorder, RelayGate, Side, Step};
+use super::{
+    Ending, Gate, Hints, JudgedMessage, Meter, Observer, Recorder, Refusal, RelayGate, Report,
+    Side, Step,
+};
 
 /// A gate between two streams in memory.
 pub(crate) struct Harness {
     pub(crate) gate: Box<dyn RelayGate>,
     pub(crate) meter: Meter,
-    hints: Vec<(usize, Hints)>,
+    log: RefusalLog,
     /// The time, which only [`Harness::tick`] moves.
     now: Instant,
     client: Pipe,
     broker: Pipe,
+}
+
+/// Observes the gate, as the relay does. It adds each refusal to the meter's reports, so that a test has one list to check.
+#[derive(Default)]
+struct RefusalLog {
+    hints: Vec<Hints>,
+}
+
+impl Observer for RefusalLog {
+    fn observe(&mut self, _: &JudgedMessage<'_>, _: &mut Meter) -> u64 {
+        // It asks for no allowed message, so that the fast paths are taken.
+        0
+    }
+
+    fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {
+        self.hints.push(hints);
+        meter.reports.push(Report::Refused(refusal));
+    }
 }
 
 /// The input from one side, and the output that it led to.
@@ -36,7 +57,7 @@ impl Harness {
         Self {
             gate: gate.into_relay_gate().expect("the gate of a protocol"),
             meter: Meter::default(),
-            hints: Vec::new(),
+            log: RefusalLog::default(),
             now: Instant::now(),
             client: Pipe::default(),
             broker: Pipe::default(),
@@ -56,13 +77,19 @@ impl Harness {
 
     /// The hints of each refusal so far.
     pub(crate) fn hints(&self) -> Vec<Hints> {
-        Vec::from_iter(self.hints.iter().map(|(_, hints)| *hints))
+        self.log.hints.clone()
+    }
+
+    /// Asks the gate for one step, and does not carry it out.
+    pub(crate) fn step(&mut self, from: Side, input: &[u8]) -> Step {
+        let recorder = &mut Recorder::new(&mut self.meter, &mut self.log);
+        self.gate.step(from, input, recorder, &mut Vec::new())
     }
 
     /// Records the reports that still wait, as at the end of a connection.
     pub(crate) fn finish(&mut self) {
         self.gate
-            .finish(&mut Recorder::unobserved(&mut self.meter, &mut self.hints));
+            .finish(&mut Recorder::new(&mut self.meter, &mut self.log));
     }
 
     /// How the stream from a side ended, if it has ended.
@@ -147,7 +174,7 @@ impl Harness {
         let Self {
             gate,
             meter,
-            hints,
+            log,
             client,
             broker,
             ..
@@ -161,7 +188,7 @@ impl Harness {
             return false;
         }
         let mut inject = Vec::new();
-        let recorder = &mut Recorder::unobserved(meter, hints);
+        let recorder = &mut Recorder::new(meter, log);
         let step = gate.step(from, &stream.undecided, recorder, &mut inject);
         assert_eq!(
             step == Step::Inject,

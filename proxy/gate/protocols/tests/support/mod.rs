@@ -6,8 +6,12 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 pub(crate) use self::harness::Harness;
-use crate::contract::{Ending, Gate, Hints, Meter, Recorder, RelayGate, Report, Side, Step};
-use crate::internal::{AmqpSize, ClientRule, Remedy, with_actions, with_amqp_size};
+use crate::contract::{
+    Ending, Gate, Hints, Meter, Recorder, Refusal, RelayGate, Report, Side, Step,
+};
+use crate::internal::{
+    AmqpSize, ClientRule, JudgedMessage, Observer, Remedy, with_actions, with_amqp_size,
+};
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
