@@ -39,8 +39,7 @@ pub mod internal {
 
     /// Makes the gate of a connection for the relay, with a protocol from [`PROTOCOLS`](crate::protocols::PROTOCOLS).
     pub fn open_gate(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayGate> {
-        let gate = (protocol.open)(opening).into_relay_gate();
-        gate.expect("each protocol opens a `RelayGate`")
+        crate::protocols::open(protocol, opening)
     }
 }
 

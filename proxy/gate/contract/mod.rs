@@ -35,8 +35,8 @@ pub(crate) use notice::Notice;
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
 pub(crate) use recorder::Recorder;
 pub(crate) use relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
-pub(crate) use released::Front;
 pub use released::Gate;
+pub(crate) use released::adapt;
 pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 

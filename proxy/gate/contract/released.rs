@@ -1,15 +1,17 @@
 //! [`Gate`], the released interface for other programs. The relay does not use it, so a reader can skip this file.
 //!
-//! It is frozen: new calls belong to [`RelayGate`], to which [`Front`] passes these.
+//! It is frozen: new calls belong to [`RelayGate`], to which [`Adapter`] passes these.
 
 use std::time::{Duration, Instant};
 
 use super::recorder::Observer;
 use super::{
-    Ceiling, Ending, Hints, Identity, Limits, LoginOutcome, Meter, MissedAnswer, Notice, Paced,
-    PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Report, Side, Step, VerdictKind,
+    Ceiling, Ending, Facts, Hints, Identity, Limits, LoginOutcome, Meter, MissedAnswer, Notice,
+    Paced, PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Report, Side, Step, Steps,
+    Termination, VerdictKind,
 };
 use crate::policy::internal::JudgedMessage;
+use crate::protocols::Opaque;
 
 /// Decides on each byte between the two sides of one connection.
 ///
@@ -87,7 +89,7 @@ pub trait Gate: Send {
     /// The limits of the client, once its names are known.
     fn limits(&self) -> Option<&Limits>;
 
-    /// The gate behind this front; none for the gate of another program.
+    /// The gate behind this adapter; none for the gate of another program.
     #[doc(hidden)]
     fn into_relay_gate(self: Box<Self>) -> Option<Box<dyn RelayGate>> {
         None
@@ -177,8 +179,13 @@ pub trait Gate: Send {
 }
 
 /// A [`RelayGate`] as a [`Gate`].
-pub(crate) struct Front<G> {
-    gate: Box<G>,
+pub(crate) fn adapt(gate: Box<dyn RelayGate>) -> Box<dyn Gate> {
+    let reporter = Reporter::default();
+    Box::new(Adapter { gate, reporter })
+}
+
+struct Adapter {
+    gate: Box<dyn RelayGate>,
     reporter: Reporter,
 }
 
@@ -207,12 +214,7 @@ impl Observer for Reporter {
     }
 }
 
-impl<G: RelayGate + 'static> Front<G> {
-    pub(crate) fn boxed(gate: G) -> Box<dyn Gate> {
-        let (gate, reporter) = (Box::new(gate), Reporter::default());
-        Box::new(Self { gate, reporter })
-    }
-
+impl Adapter {
     fn hints_at(&self, position: usize) -> Hints {
         let found = self.reporter.hints.iter().rfind(|(at, _)| *at == position);
         found.map_or_else(Hints::default, |(_, hints)| *hints)
@@ -229,7 +231,7 @@ macro_rules! pass_on {
     };
 }
 
-impl<G: RelayGate + 'static> Gate for Front<G> {
+impl Gate for Adapter {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
         let recorder = &mut Recorder::new(meter, &mut self.reporter);
         self.gate.step(from, input, recorder, inject)
@@ -306,5 +308,38 @@ impl<G: RelayGate + 'static> Gate for Front<G> {
         client_left() -> bool;
         ended(ending: Ending);
         take_notice() -> Option<Box<Notice>>;
+    }
+}
+
+impl Gate for Opaque {
+    fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
+        let reporter = &mut Reporter::default();
+        Steps::step(
+            self,
+            from,
+            input,
+            &mut Recorder::new(meter, reporter),
+            inject,
+        )
+    }
+
+    fn pending(&self, from: Side) -> bool {
+        Steps::pending(self, from)
+    }
+
+    fn hang_up(&mut self) {
+        self.drain();
+    }
+
+    fn phase(&self) -> Phase {
+        Facts::phase(self)
+    }
+
+    fn identity(&self) -> Identity<'_> {
+        Identity::default()
+    }
+
+    fn limits(&self) -> Option<&Limits> {
+        None
     }
 }

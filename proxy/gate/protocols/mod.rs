@@ -11,30 +11,40 @@ mod opaque;
 mod tests;
 
 pub use self::opaque::Opaque;
-use crate::contract::{Gate, OwnMetric};
+use crate::contract::{Gate, OwnMetric, RelayGate, adapt};
 pub use crate::settings::{Advertise, OnUnknown, Opening, Settings, SettingsVersion};
 
-/// Every protocol, in the order of detection. A new protocol is one more entry.
+/// Every protocol, in the order of detection.
 pub static PROTOCOLS: &[Protocol] = &[
     Protocol {
         name: "amqp10",
         recognise: amqp10::recognise,
-        open: amqp10::open,
+        open: |opening| adapt(amqp10::open(opening)),
         metrics: amqp10::METRICS,
     },
     Protocol {
         name: "amqp091",
         recognise: amqp091::recognise,
-        open: amqp091::open,
+        open: |opening| adapt(amqp091::open(opening)),
         metrics: &[],
     },
     Protocol {
         name: "mqtt",
         recognise: mqtt::recognise,
-        open: mqtt::open,
+        open: |opening| adapt(mqtt::open(opening)),
         metrics: &[],
     },
 ];
+
+/// Makes the gate of a connection for the relay. [`Protocol`] is released, so it has no room for a field that does this.
+pub(crate) fn open(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayGate> {
+    match protocol.name {
+        "amqp10" => amqp10::open(opening),
+        "amqp091" => amqp091::open(opening),
+        "mqtt" => mqtt::open(opening),
+        other => panic!("{other} is not in PROTOCOLS"),
+    }
+}
 
 /// One protocol.
 #[derive(Debug)]

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use super::Settings;
 use crate::contract::{
-    Drops, Ending, Facts, Gate, Identity, Limits, Meter, Phase, Reason, Recorder, Side, Step,
-    Steps, Termination, Timing,
+    Drops, Ending, Facts, Meter, Phase, Reason, Recorder, Side, Step, Steps, Termination, Timing,
 };
 
 /// Forwards everything unread (`--on-unknown forward`).
@@ -35,20 +34,16 @@ impl Opaque {
             self.settings = Some(settings);
         }
     }
+}
 
-    fn next_step(&mut self, input: &[u8]) -> Step {
+impl Steps for Opaque {
+    fn step(&mut self, _: Side, input: &[u8], _: &mut Recorder<'_>, _: &mut Vec<u8>) -> Step {
         self.apply_settings();
         match (self.ending, input.len()) {
             (Some(ending), _) => Step::End(ending),
             (None, 0) => Step::More(1),
             (None, len) => Step::Forward(len as u64),
         }
-    }
-}
-
-impl Steps for Opaque {
-    fn step(&mut self, _: Side, input: &[u8], _: &mut Recorder<'_>, _: &mut Vec<u8>) -> Step {
-        self.next_step(input)
     }
 
     fn pending(&self, _: Side) -> bool {
@@ -73,31 +68,5 @@ impl Termination for Opaque {
 impl Facts for Opaque {
     fn phase(&self) -> Phase {
         Phase::Accepted
-    }
-}
-
-impl Gate for Opaque {
-    fn step(&mut self, _: Side, input: &[u8], _: &mut Meter, _: &mut Vec<u8>) -> Step {
-        self.next_step(input)
-    }
-
-    fn pending(&self, from: Side) -> bool {
-        Steps::pending(self, from)
-    }
-
-    fn hang_up(&mut self) {
-        self.drain();
-    }
-
-    fn phase(&self) -> Phase {
-        Facts::phase(self)
-    }
-
-    fn identity(&self) -> Identity<'_> {
-        Identity::default()
-    }
-
-    fn limits(&self) -> Option<&Limits> {
-        None
     }
 }

@@ -20,7 +20,7 @@ mod terms;
 
 // Imports for the harness.
 use gate::internal::{Hints, JudgedMessage, Observer, Recorder, RelayGate};
-use gate::{Ending, Gate, Meter, Refusal, Report, Side, Step};
+use gate::{Ending, Meter, Refusal, Report, Side, Step};
 
 use super::script::Script;
 use laws::Dialect;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use gate::Gate;
+use gate::internal::{RelayGate, open_gate};
 use gate::policy::{
     AddressPattern, ByteSize, Glob, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector,
     VhostPattern,
@@ -95,7 +95,7 @@ impl Terms {
     }
 
     /// Creates a gate for the protocol with this name.
-    pub(super) fn gate(&self, protocol: &str) -> Box<dyn Gate> {
+    pub(super) fn gate(&self, protocol: &str) -> Box<dyn RelayGate> {
         let settings = Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,
@@ -107,12 +107,15 @@ impl Terms {
             ..Settings::new(Policy::compile(&self.spec))
         });
         let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
-        (protocol.expect("a supported protocol").open)(&Opening {
-            settings: &settings,
-            peer: IpAddr::V4(Ipv4Addr::LOCALHOST),
-            server_name: Some("prod.example"),
-            subject: None,
-        })
+        open_gate(
+            protocol.expect("a supported protocol"),
+            &Opening {
+                settings: &settings,
+                peer: IpAddr::V4(Ipv4Addr::LOCALHOST),
+                server_name: Some("prod.example"),
+                subject: None,
+            },
+        )
     }
 }
 

@@ -36,7 +36,7 @@ use parsers::Parsed;
 use parsers::amqp091::{Malformed, protocol_header};
 
 use super::{Opening, Recognition};
-use crate::contract::{Front, Gate};
+use crate::contract::RelayGate;
 use crate::walk;
 
 /// Whether a client's first bytes are a protocol header of AMQP 0-9-1, 0-9, 0-8 or an unknown version.
@@ -59,6 +59,6 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Front::boxed(walk::Walker(connection::Connection::new(opening)))
+pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }

@@ -34,7 +34,7 @@ use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 pub(super) use self::presettled::METRICS;
 use self::store::{LinkId, SessionKey};
 use super::{OnUnknown, Opening, Recognition};
-use crate::contract::{Front, Gate};
+use crate::contract::RelayGate;
 pub use crate::settings::amqp10::{Presettled, Settings};
 use crate::walk;
 
@@ -83,6 +83,6 @@ fn unexpected(header: &FrameHeader) -> Halt {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Front::boxed(walk::Walker(connection::Connection::new(opening)))
+pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }

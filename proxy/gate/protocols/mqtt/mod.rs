@@ -31,7 +31,7 @@ use parsers::mqtt::connect_start;
 use self::packets::Fault;
 use self::refuse::Answer;
 use super::{Opening, Recognition};
-use crate::contract::{Front, Gate};
+use crate::contract::RelayGate;
 pub use crate::settings::mqtt::{MessageSize, Settings, VhostSource};
 use crate::walk;
 
@@ -48,8 +48,8 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>) -> Box<dyn Gate> {
-    Front::boxed(walk::Walker(connection::Connection::new(opening)))
+pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
+    Box::new(walk::Walker(connection::Connection::new(opening)))
 }
 
 /// Why a run of packets ends before the next one.

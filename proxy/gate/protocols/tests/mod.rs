@@ -11,11 +11,11 @@
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
-mod front;
 mod logins;
 mod losses;
 mod observed;
 mod refused_ahead;
+mod released;
 pub(super) mod support;
 mod verified_names;
 mod words;

@@ -4,8 +4,7 @@
 use std::time::{Duration, Instant};
 
 use super::{
-    Ending, Gate, Hints, JudgedMessage, Meter, Observer, Recorder, Refusal, RelayGate, Report,
-    Side, Step,
+    Ending, Hints, JudgedMessage, Meter, Observer, Recorder, Refusal, RelayGate, Report, Side, Step,
 };
 
 /// A gate between two streams in memory.
@@ -53,9 +52,9 @@ struct Pipe {
 }
 
 impl Harness {
-    pub(crate) fn new(gate: Box<dyn Gate>) -> Self {
+    pub(crate) fn new(gate: Box<dyn RelayGate>) -> Self {
         Self {
-            gate: gate.into_relay_gate().expect("the gate of a protocol"),
+            gate,
             meter: Meter::default(),
             log: RefusalLog::default(),
             now: Instant::now(),

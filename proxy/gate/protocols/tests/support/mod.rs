@@ -6,11 +6,9 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 pub(crate) use self::harness::Harness;
-use crate::contract::{
-    Ending, Gate, Hints, Meter, Recorder, Refusal, RelayGate, Report, Side, Step,
-};
+use crate::contract::{Ending, Hints, Meter, Recorder, Refusal, RelayGate, Report, Side, Step};
 use crate::internal::{
-    AmqpSize, ClientRule, JudgedMessage, Observer, Remedy, with_actions, with_amqp_size,
+    AmqpSize, ClientRule, JudgedMessage, Observer, Remedy, open_gate, with_actions, with_amqp_size,
 };
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
@@ -155,21 +153,18 @@ impl Terms {
 
     /// A gate with settings that other gates use too.
     pub(crate) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
-        TestGate(
-            Harness::new(self.front(protocol, settings)),
-            Arc::clone(settings),
-        )
+        let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
+        let gate = open_gate(protocol.expect("a protocol"), &self.opening(settings));
+        TestGate(Harness::new(gate), Arc::clone(settings))
     }
 
-    /// The gate as other programs get it.
-    pub(crate) fn front(&self, protocol: &str, settings: &Arc<Settings>) -> Box<dyn Gate> {
-        let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
-        (protocol.expect("a protocol").open)(&Opening {
+    pub(crate) fn opening<'a>(&self, settings: &'a Arc<Settings>) -> Opening<'a> {
+        Opening {
             settings,
             peer: self.peer.parse().expect("an address"),
             server_name: self.server_name,
             subject: self.subject,
-        })
+        }
     }
 }
 

@@ -1,9 +1,15 @@
-//! The released `Gate` still reports a refusal in the meter, and answers for its hints by index.
+//! The released `Gate` reports messages in the meter, and answers for the hints of a refusal by index.
 
 use parsers::amqp091::{self, ConnectionOpen, Tune, encode};
 
 use super::*;
-use crate::contract::{Gate, Meter, MissedAnswer, Step};
+use crate::contract::{Gate, LargeMessage, Meter, MissedAnswer, Step};
+use crate::protocols::PROTOCOLS;
+
+fn open(protocol: &str) -> Box<dyn Gate> {
+    let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
+    (protocol.unwrap().open)(&Terms::DEFAULT.opening(&Terms::DEFAULT.settings()))
+}
 
 /// Carries out all steps for these bytes.
 fn feed(gate: &mut dyn Gate, from: Side, mut input: &[u8], meter: &mut Meter) {
@@ -17,7 +23,7 @@ fn feed(gate: &mut dyn Gate, from: Side, mut input: &[u8], meter: &mut Meter) {
 
 #[test]
 fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
-    let mut gate = Terms::DEFAULT.front("amqp091", &Terms::DEFAULT.settings());
+    let mut gate = open("amqp091");
     let (tune, open) = (Tune::default(), ConnectionOpen { virtual_host: b"/" });
     for (from, bytes) in [
         (Side::Client, b"AMQP\0\0\x09\x01".to_vec()),
@@ -56,4 +62,34 @@ fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
         let missed = [count - 1, count].map(|index| gate.missed_answer(index, refusal));
         assert_eq!(missed, [Some(MissedAnswer::Returned), None]);
     }
+}
+
+#[test]
+fn an_allowed_message_is_reported_from_the_size_that_the_meter_asks_for() {
+    let mut gate = open("mqtt");
+    let mut meter = Meter {
+        noted_from: [50, 0],
+        ..Meter::default()
+    };
+    feed(
+        &mut *gate,
+        Side::Client,
+        &login("mqtt", "alice"),
+        &mut meter,
+    );
+    feed(&mut *gate, Side::Broker, b"\x20\x03\0\0\0", &mut meter);
+    for size in [49, 50, 101] {
+        let publish = packet(0x30, &[b"\0\x01t", &vec![0; size - 5][..]].concat());
+        feed(&mut *gate, Side::Client, &publish, &mut meter);
+    }
+    let [
+        Report::Large(LargeMessage {
+            size: 50, address, ..
+        }),
+        Report::Refused(_),
+    ] = &meter.reports[..]
+    else {
+        panic!("{:?}", meter.reports);
+    };
+    assert_eq!((address.as_str(), meter.noted_from), ("t", [50, 0]));
 }
