@@ -58,6 +58,8 @@ pub(crate) struct Guard {
     chosen_action: Option<OnOversize>,
     /// The library that the client has announced.
     library: Option<Box<Library>>,
+    /// Whether the client has paused between connecting and its first bytes, as some libraries do.
+    has_client_paused: bool,
     /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
     broker: BrokerKind,
     reading: Reading,
@@ -114,6 +116,7 @@ impl Guard {
             refuses: PerSide::default(),
             chosen_action: None,
             library: None,
+            has_client_paused: false,
             broker: BrokerKind::default(),
             reading: Reading::Frames,
             exceeded: None,
@@ -208,8 +211,17 @@ impl Guard {
     }
 
     /// The client's product and version, for the log.
-    pub(crate) fn library_name(&self) -> Option<&str> {
+    pub(crate) fn library(&self) -> Option<&str> {
         self.library.as_deref().map(Library::name)
+    }
+
+    /// See [`Timing::client_paused`](crate::contract::Timing::client_paused).
+    pub(crate) fn client_paused(&mut self) {
+        self.has_client_paused = true;
+    }
+
+    pub(crate) fn has_client_paused(&self) -> bool {
+        self.has_client_paused
     }
 
     pub(crate) fn library_quirks(&self) -> LibraryQuirks {

@@ -161,35 +161,15 @@ pub(crate) trait FrameHandler {
     /// Updates the protocol's own metrics.
     fn after_step(&mut self, _meter: &mut Meter) {}
 
-    // The walker only passes these on; see `RelayGate`.
-
-    fn refused_ahead(&self, _from: Side) -> u64 {
-        0
-    }
+    // The protocol's part of the calls with the same names in `RelayGate`.
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant>;
 
     fn tick(&mut self, now: Instant);
 
-    fn client_paused(&mut self) {}
-
-    fn drain(&mut self);
-
-    fn has_open_jobs(&self) -> bool {
-        false
+    fn refused_ahead(&self, _from: Side) -> u64 {
+        0
     }
-
-    fn skip_further_jobs(&mut self) {}
-
-    fn client_left(&mut self) -> bool {
-        false
-    }
-
-    fn is_done_with_client(&self) -> bool {
-        false
-    }
-
-    fn ended(&mut self, _ending: Ending) {}
 
     fn advertised(&self) -> Option<u64> {
         None

@@ -22,7 +22,6 @@ pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
 pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::paced::PacedHandler;
 pub(crate) use self::unfinished::{LastFrame, Unfinished};
-pub(crate) use self::walker::Walker;
 use crate::contract::{Meter, Recorder, Side, Step};
 use crate::guard::Breach;
 use crate::settings::Settings;

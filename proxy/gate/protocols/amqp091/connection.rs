@@ -14,7 +14,7 @@ use super::leftovers::RefusedContents;
 use super::streak::Streak;
 use super::texts::{CloseReason, RESOURCE_ERROR};
 use super::waits::PendingClose;
-use crate::contract::{Ceiling, Ending, Meter, PerSide, Reason, Recorder, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, PerSide, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
@@ -290,41 +290,8 @@ impl FrameHandler for Connection {
             .saturating_sub(begun.map_or(0, |it| it.header.size.into()))
     }
 
-    fn drain(&mut self) {
-        self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down");
-    }
-
-    fn has_open_jobs(&self) -> bool {
-        self.channels.iter().any(|(_, state)| state.has_open_jobs())
-    }
-
-    fn skip_further_jobs(&mut self) {
-        // Otherwise a delivery without acknowledgements would pass for a job, and be lost.
-        self.skips_jobs = self.follows_consumers();
-    }
-
-    fn client_left(&mut self) -> bool {
-        // Without a close to wait for, the end of the stream is passed on, and the broker may still answer.
-        let awaits_open = !self.is_accepted() && !self.sides.broker.is_closed;
-        if self.is_within_frame(Side::Client) || awaits_open || self.guard.is_unread() {
-            return false;
-        }
-        self.sides.client.stream.abandon_frame();
-        self.release_closes();
-        let ending = Ending::by(Side::Client, Reason::Closed);
-        self.leave(ending, "The client has left");
-        self.sides.broker.owes_close_ok
-    }
-
     fn ending(&self) -> Option<Ending> {
         self.ending
-    }
-
-    fn is_done_with_client(&self) -> bool {
-        self.ending == Some(Ending::ours(Reason::Drain))
-            && !self.is_within_frame(Side::Client)
-            && !self.is_within_frame(Side::Broker)
-            && !self.has_frames_for(Side::Client)
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {

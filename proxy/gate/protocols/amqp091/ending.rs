@@ -5,9 +5,44 @@ use parsers::amqp091::Malformed;
 use super::channels::Channels;
 use super::connection::{Connection, Layer};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
-use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side};
+use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side, Termination};
 use crate::guard::Breach;
 use crate::walk::FrameHandler;
+
+impl Termination for Connection {
+    fn drain(&mut self) {
+        self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down");
+    }
+
+    fn has_open_jobs(&self) -> bool {
+        !self.guard.is_unread() && self.channels.iter().any(|(_, state)| state.has_open_jobs())
+    }
+
+    fn skip_further_jobs(&mut self) {
+        // Otherwise a delivery without acknowledgements would pass for a job, and be lost.
+        self.skips_jobs = self.follows_consumers();
+    }
+
+    fn client_left(&mut self) -> bool {
+        // Without a close to wait for, the end of the stream is passed on, and the broker may still answer.
+        let awaits_open = !self.is_accepted() && !self.sides.broker.is_closed;
+        if self.is_within_frame(Side::Client) || awaits_open || self.guard.is_unread() {
+            return false;
+        }
+        self.sides.client.stream.abandon_frame();
+        self.release_closes();
+        let ending = Ending::by(Side::Client, Reason::Closed);
+        self.leave(ending, "The client has left");
+        self.sides.broker.owes_close_ok
+    }
+
+    fn is_done_with_client(&self) -> bool {
+        self.ending == Some(Ending::ours(Reason::Drain))
+            && !self.is_within_frame(Side::Client)
+            && !self.is_within_frame(Side::Broker)
+            && !self.has_frames_for(Side::Client)
+    }
+}
 
 impl Connection {
     /// Handles bytes of `side` that are not allowed.

@@ -60,5 +60,5 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Box::new(connection::Connection::new(opening))
 }

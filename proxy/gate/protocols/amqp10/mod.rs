@@ -84,5 +84,5 @@ fn unexpected(header: &FrameHeader) -> Halt {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Box::new(connection::Connection::new(opening))
 }

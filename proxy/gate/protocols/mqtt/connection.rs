@@ -51,8 +51,6 @@ pub(super) struct Connection {
     /// A longer delivery becomes the `long_delivery`. It is sizegate's own advertised size until then, or `u32::MAX`.
     pub(super) watched_from: u32,
     pub(super) long_delivery: Option<Box<LongDelivery>>,
-    /// Whether the client has paused before its CONNECT.
-    pub(super) has_paused: bool,
     /// Set if the client seems to be Paho Java 3.
     pub(super) paho_java: Option<Box<PahoJava>>,
 }
@@ -104,7 +102,6 @@ impl Connection {
             advertised: None,
             watched_from: u32::MAX,
             long_delivery: None,
-            has_paused: false,
             paho_java: None,
         }
     }
@@ -314,10 +311,6 @@ impl FrameHandler for Connection {
         None
     }
 
-    fn drain(&mut self) {
-        self.end(Ending::ours(Reason::Drain), None);
-    }
-
     fn advertised(&self) -> Option<u64> {
         self.advertised.map(u64::from)
     }
@@ -342,19 +335,6 @@ impl FrameHandler for Connection {
         {
             client.to_send.extend_from_slice(PINGRESP);
         }
-    }
-
-    fn ended(&mut self, ending: Ending) {
-        let has_left = ending.side == Some(Side::Client)
-            && matches!(ending.reason, Reason::Closed | Reason::Reset);
-        if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
-            let is_remembered = self.guard.stop_advertising();
-            self.guard.notify(delivery.notice(is_remembered));
-        }
-    }
-
-    fn client_paused(&mut self) {
-        self.has_paused = true;
     }
 }
 

@@ -6,7 +6,7 @@ use super::Halt;
 use super::connection::{Connection, Stage};
 use super::packets::Fault;
 use super::refuse::Answer;
-use crate::contract::{Ending, Meter, Reason, Side};
+use crate::contract::{Ending, Meter, Reason, Side, Termination};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::FrameHandler;
 
@@ -20,6 +20,21 @@ pub(super) struct PendingClose {
     /// The reason code and the text of the last packet to the client.
     pub(super) why: Option<(u8, String)>,
     pub(super) is_sent: bool,
+}
+
+impl Termination for Connection {
+    fn drain(&mut self) {
+        self.end(Ending::ours(Reason::Drain), None);
+    }
+
+    fn ended(&mut self, ending: Ending) {
+        let has_left = ending.side == Some(Side::Client)
+            && matches!(ending.reason, Reason::Closed | Reason::Reset);
+        if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
+            let is_remembered = self.guard.stop_advertising();
+            self.guard.notify(delivery.notice(is_remembered));
+        }
+    }
 }
 
 impl Connection {

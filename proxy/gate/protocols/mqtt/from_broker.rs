@@ -135,7 +135,7 @@ impl Connection {
         let limits = self.guard.advertised_limits().filter(|_| is_told)?;
         if self.guard.has_stopped_advertising() {
             // Paho Java, which pauses before its CONNECT, keeps the last size until a CONNACK names another.
-            return self.has_paused.then_some(MAX_ADVERTISED);
+            return self.guard.has_client_paused().then_some(MAX_ADVERTISED);
         }
         let limit = limits.largest(Direction::ToBroker).size.0;
         let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;

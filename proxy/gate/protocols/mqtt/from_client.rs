@@ -138,7 +138,7 @@ impl Connection {
         self.sides.client.has_aliases = true;
         let may_delay =
             self.guard.settings().may_change || self.guard.settings().policy.quotas().is_some();
-        if may_delay && PahoJava::has_sent(version, &connect, self.has_paused) {
+        if may_delay && PahoJava::has_sent(version, &connect, self.guard.has_client_paused()) {
             self.paho_java = Some(Box::default());
         }
         self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;

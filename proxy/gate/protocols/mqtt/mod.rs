@@ -49,7 +49,7 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
-    Box::new(walk::Walker(connection::Connection::new(opening)))
+    Box::new(connection::Connection::new(opening))
 }
 
 /// Why a run of packets ends before the next one.

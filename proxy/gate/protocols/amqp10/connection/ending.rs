@@ -6,9 +6,38 @@ use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, per
 use super::super::Halt;
 use super::super::refuse::{close, normal_close};
 use super::{Connection, Layer};
-use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step, Termination};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::{FrameHandler, Leftover, arrived};
+
+impl Termination for Connection {
+    fn drain(&mut self) {
+        self.end(Ending::ours(Reason::Drain), &[]);
+    }
+
+    fn has_open_jobs(&self) -> bool {
+        !self.guard.is_unread()
+            && self
+                .sessions
+                .iter()
+                .any(|(_, session)| session.has_open_jobs())
+    }
+
+    fn client_left(&mut self) -> bool {
+        if self.ending.is_none() && !self.is_opened(Side::Broker) {
+            return false;
+        }
+        self.client_has_left = true;
+        // The rest of an incomplete frame will not arrive.
+        self.sides.client.stream.abandon_frame();
+        self.sides.broker.close(&normal_close());
+        self.awaits_close()
+    }
+
+    fn is_done_with_client(&self) -> bool {
+        self.ending == Some(Ending::ours(Reason::Drain)) && !self.has_frames_for(Side::Client)
+    }
+}
 
 impl Connection {
     /// Ends the connection because of a shared rule.

@@ -18,7 +18,6 @@ pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
-use super::refuse::normal_close;
 use super::reports::Reports;
 use super::session::Session;
 use super::store::{MAX_SESSIONS, SessionKey, Store};
@@ -343,33 +342,8 @@ impl FrameHandler for Connection {
         only.map_or(0, |session| session.refused_ahead(from))
     }
 
-    fn drain(&mut self) {
-        self.end(Ending::ours(Reason::Drain), &[]);
-    }
-
-    fn has_open_jobs(&self) -> bool {
-        self.sessions
-            .iter()
-            .any(|(_, session)| session.has_open_jobs())
-    }
-
-    fn client_left(&mut self) -> bool {
-        if self.ending.is_none() && !self.is_opened(Side::Broker) {
-            return false;
-        }
-        self.client_has_left = true;
-        // The rest of an incomplete frame will not arrive.
-        self.sides.client.stream.abandon_frame();
-        self.sides.broker.close(&normal_close());
-        self.awaits_close()
-    }
-
     fn ending(&self) -> Option<Ending> {
         self.ending
-    }
-
-    fn is_done_with_client(&self) -> bool {
-        self.ending == Some(Ending::ours(Reason::Drain)) && !self.has_frames_for(Side::Client)
     }
 
     fn advertised(&self) -> Option<u64> {
