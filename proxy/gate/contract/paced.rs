@@ -99,6 +99,9 @@ pub enum FrameKind {
 }
 
 /// How far the names of a client can be trusted.
+///
+/// [`Phase`](super::Phase) says something else: how far the handshake has come. A client that the broker has refused is
+/// past its handshake, but its names remain a claim, and must not use up the allowance of their true owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
     /// The client has not sent them.

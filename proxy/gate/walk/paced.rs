@@ -4,25 +4,21 @@ use super::FrameHandler;
 use crate::contract::{FrameKind, Outline, Paced, Side, Standing};
 use crate::policy::{AddressSyntax, Identity};
 
-/// The part of a protocol that rates and connection limits need.
+/// The protocol's part of the calls with the same names in [`Paced`].
 pub(crate) trait PacedHandler: FrameHandler {
-    /// See [`Paced::takes_over`].
     const TAKES_OVER: bool = false;
 
-    /// The client's next frame, while the walker is between two decisions.
-    fn next_outline(&self, input: &[u8]) -> Outline;
+    /// Called only while the walker is between two decisions.
+    fn outline(&self, input: &[u8]) -> Outline;
 
-    /// See [`Paced::frame_kind`].
-    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)>;
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)>;
 
-    /// See [`Paced::client_unheard`]. AMQP's heartbeats need no request.
-    fn reassure_client(&mut self) {}
+    /// AMQP's heartbeats need no request.
+    fn client_unheard(&mut self) {}
 
-    /// See [`Paced::client_held`].
-    fn hold_client(&mut self) {}
+    fn client_held(&mut self) {}
 
-    /// See [`Paced::client_turned_away`].
-    fn reject_client(&mut self, _rule: &str) -> bool {
+    fn client_turned_away(&mut self, _rule: &str) -> bool {
         false
     }
 }
@@ -37,12 +33,12 @@ impl<P: PacedHandler> Paced for P {
             ),
             // The action after a decision may take further bytes.
             Some(_) => Outline::Part(0),
-            None => self.next_outline(input),
+            None => PacedHandler::outline(self, input),
         }
     }
 
     fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
-        self.kind_of(input)
+        PacedHandler::frame_kind(self, input)
     }
 
     fn uncounted(&self) -> u64 {
@@ -70,14 +66,14 @@ impl<P: PacedHandler> Paced for P {
     }
 
     fn client_unheard(&mut self) {
-        self.reassure_client();
+        PacedHandler::client_unheard(self);
     }
 
     fn client_held(&mut self) {
-        self.hold_client();
+        PacedHandler::client_held(self);
     }
 
     fn client_turned_away(&mut self, rule: &str) -> bool {
-        self.reject_client(rule)
+        PacedHandler::client_turned_away(self, rule)
     }
 }

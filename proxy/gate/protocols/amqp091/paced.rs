@@ -10,7 +10,7 @@ use crate::text::cut;
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
-    fn next_outline(&self, input: &[u8]) -> Outline {
+    fn outline(&self, input: &[u8]) -> Outline {
         let client = &self.sides.client;
         match frame_header(input) {
             _ if self.ending.is_some() || client.layer >= Layer::Closing => Outline::REST,
@@ -27,7 +27,7 @@ impl PacedHandler for Connection {
         }
     }
 
-    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
         let Ok(Parsed::Value(header)) = frame_header(input) else {
             return None;
         };
@@ -45,7 +45,7 @@ impl PacedHandler for Connection {
     }
 
     /// After a silent close, a Celery worker exits. After this code, it logs the text and tries again.
-    fn reject_client(&mut self, rule: &str) -> bool {
+    fn client_turned_away(&mut self, rule: &str) -> bool {
         let rule = cut(rule, 128);
         let text =
             format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
@@ -56,7 +56,7 @@ impl PacedHandler for Connection {
         true
     }
 
-    fn hold_client(&mut self) {
+    fn client_held(&mut self) {
         self.was_held = true;
     }
 }

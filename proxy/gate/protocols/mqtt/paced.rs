@@ -10,7 +10,7 @@ use crate::walk::PacedHandler;
 impl PacedHandler for Connection {
     const TAKES_OVER: bool = true;
 
-    fn next_outline(&self, input: &[u8]) -> Outline {
+    fn outline(&self, input: &[u8]) -> Outline {
         use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
         if let Some(properties) = &self.sides.client.long_properties {
             return Outline::Part(properties.left);
@@ -29,7 +29,7 @@ impl PacedHandler for Connection {
         }
     }
 
-    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
         let Ok(Parsed::Value(header)) = fixed_header(input) else {
             return None;
         };
@@ -41,7 +41,7 @@ impl PacedHandler for Connection {
         Some((header.packet_len(), kind))
     }
 
-    fn reassure_client(&mut self) {
+    fn client_unheard(&mut self) {
         if let Some(paho) = &mut self.paho_java {
             return paho.may_be_unread();
         }

@@ -8,7 +8,7 @@ use crate::contract::{FrameKind, FrameRole, Outline, Side};
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
-    fn next_outline(&self, input: &[u8]) -> Outline {
+    fn outline(&self, input: &[u8]) -> Outline {
         match (self.sides.client.layer, frame_header(input)) {
             (Layer::Opaque | Layer::Closed, _) => Outline::REST,
             (Layer::Opened, Ok(Parsed::Value(header))) => {
@@ -23,7 +23,7 @@ impl PacedHandler for Connection {
         }
     }
 
-    fn kind_of(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
         let Ok(Parsed::Value(header)) = frame_header(input) else {
             return None;
         };
