@@ -5,11 +5,7 @@ use std::iter::repeat;
 use std::sync::Arc;
 
 use certs::internal::ClientAuth;
-use gate::internal::{
-    ClientRule, Provenance, debugging_all, tolerating_unknown, with_actions, with_amqp_size,
-    with_debugged, with_optional_certificates, with_provenance, with_source_path,
-    with_unadvertised,
-};
+use gate::internal::{ClientRule, ClientRules, PolicyOptions, Provenance, build_policy};
 use gate::policy::{
     Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
 };
@@ -101,39 +97,45 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
 
 /// Compiles the rules of a command line without problems.
 pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) -> Policy {
-    let (args, groups) = (&line.args, &rules.spec.groups);
-    let mut policy = Policy::compile(&rules.spec).with_management_size(args.max_control_size);
+    let (args, extra_args) = (&line.args, line.extra_args());
     // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
-    let mut quotas = rules.quotas.iter();
-    if quotas.any(|it| it.amount > 0 || !it.selectors.is_empty()) {
-        policy = policy.with_quotas(Quotas::new(rules.quotas.clone(), groups));
-    }
-    policy = with_actions(policy, &rules.actions, groups);
-    policy = with_unadvertised(policy, &rules.unadvertised, groups);
-    policy = with_debugged(policy, &rules.debugged, groups);
-    if args.log_level == tracing::Level::TRACE {
-        policy = debugging_all(policy);
-    }
-    if args.mqtt_vhost == VhostSource::ServerName {
-        policy = policy.with_server_names();
-    }
-    if line.extra_args().tls_client_auth == ClientAuth::Optional {
-        policy = with_optional_certificates(policy);
-    }
-    policy = with_amqp_size(policy, line.extra_args().amqp_size);
-    if line.lines_of("--on-unknown").next().is_none() && args.local_user.is_empty() {
-        policy = tolerating_unknown(policy);
-    }
-    if line.has_auto_control_size() {
-        policy = policy.with_auto_control_size();
-    }
-    let provenance = Provenance {
-        digest: digest::of(line, rules),
-        flags: line.typed_limits(),
+    let has_quotas = rules
+        .quotas
+        .iter()
+        .any(|quota| quota.amount > 0 || !quota.selectors.is_empty());
+    let quotas = has_quotas.then(|| Quotas::new(rules.quotas.clone(), &rules.spec.groups));
+    let for_clients = ClientRules {
+        actions: &rules.actions,
+        unadvertised: &rules.unadvertised,
+        debugged: &rules.debugged,
     };
-    policy = with_provenance(policy, provenance);
+    let options = PolicyOptions {
+        quotas: quotas.flatten(),
+        management: Some(Limit::new(args.max_control_size, "--max-control-size")),
+        has_auto_control_size: line.has_auto_control_size(),
+        amqp_size: extra_args.amqp_size,
+        has_server_names: args.mqtt_vhost == VhostSource::ServerName,
+        local_users: args.local_user.clone(),
+        has_issuer: args.upstream_tls_issuer.is_some(),
+        has_optional_certificates: extra_args.tls_client_auth == ClientAuth::Optional,
+        // An unknown protocol could hide the login of a local user.
+        tolerates_unknown: line.lines_of("--on-unknown").next().is_none()
+            && args.local_user.is_empty(),
+        debugs_all: args.log_level == tracing::Level::TRACE,
+        provenance: Provenance {
+            digest: digest::of(line, rules),
+            flags: line.typed_limits(),
+            send_limits: send_limits(line),
+            file,
+            path: args.limits_file.clone(),
+        },
+    };
+    build_policy(&rules.spec, for_clients, options)
+}
+
+/// See [`Provenance::send_limits`].
+fn send_limits(line: &CommandLine) -> String {
     let typed = line.typed.iter().filter(|it| it.line.is_none());
     let typed = typed.filter(|it| ["--max-message-size", "--limit", "--group"].contains(&it.flag));
-    let typed = typed_flags(&Vec::from_iter(typed.cloned())).join("\n");
-    with_source_path(policy.with_source(typed, file), args.limits_file.clone())
+    typed_flags(&Vec::from_iter(typed.cloned())).join("\n")
 }

@@ -23,6 +23,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gate::internal::{ClientRules, PolicyOptions, build_policy};
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{Advertise, Settings, amqp10, mqtt};
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
@@ -170,20 +171,17 @@ pub(crate) fn replaceable(settings: Settings) -> Arc<Settings> {
         return Arc::new(settings);
     }
     let least = Limit::new(ByteSize::LEAST_LIMIT, "");
-    let policy = Policy::compile(&PolicySpec::new(least.clone(), least));
-    let stand_in = Settings::new(match settings.policy.has_issuer() {
-        true => policy.with_issuer(),
-        false => policy,
-    });
+    let spec = PolicySpec::new(least.clone(), least);
+    let options = PolicyOptions {
+        has_issuer: settings.policy.has_issuer(),
+        ..PolicyOptions::default()
+    };
+    let stand_in = Settings::new(build_policy(&spec, ClientRules::default(), options));
     stand_in.replace(settings);
     Arc::new(stand_in)
 }
 
 fn settings(args: &Args, policy: Policy) -> Settings {
-    let policy = match args.upstream_tls_issuer {
-        Some(_) => policy.with_issuer(),
-        None => policy,
-    };
     Settings {
         may_change: args.limits_file.is_some(),
         max_control_size: args.max_control_size,
@@ -200,7 +198,7 @@ fn settings(args: &Args, policy: Policy) -> Settings {
             message_size: args.mqtt_size,
             vhost: args.mqtt_vhost,
         },
-        ..Settings::new(policy.with_local_users(args.local_user.clone()))
+        ..Settings::new(policy)
     }
 }
 

@@ -82,14 +82,23 @@ pub(super) fn policy_address(policy: &Policy, origin: &ClientOrigin) -> IpAddr {
 mod tests {
     use gate::policy::{ByteSize, Limit, PolicySpec};
 
+    use gate::internal::{ClientRules, PolicyOptions, build_policy};
+
     use super::*;
     use crate::transport::Hop;
 
     #[test]
     fn another_host_cannot_claim_a_loopback_address() {
         let limit = Limit::new(ByteSize(0), "none");
-        let policy = Policy::compile(&PolicySpec::new(limit.clone(), limit));
-        let policy = policy.with_local_users(vec!["guest".into()]);
+        let options = PolicyOptions {
+            local_users: vec!["guest".into()],
+            ..PolicyOptions::default()
+        };
+        let policy = build_policy(
+            &PolicySpec::new(limit.clone(), limit),
+            ClientRules::default(),
+            options,
+        );
         let [local, from, remote] = [127, 10, 192].map(|first| ([first, 0, 2, 1], 1).into());
         for (peer, expected) in [(local, from), (remote, remote)] {
             let origin = ClientOrigin {

@@ -1,6 +1,7 @@
 //! Items of earlier releases, so that programs that use them still compile and work.
 //!
-//! Most of them present rules of other kinds as size limits. Nothing else in sizegate uses that form.
+//! Some set the options of a policy one by one. The others present rules of other kinds as size limits. Nothing else in
+//! sizegate does either.
 
 #![allow(deprecated, reason = "these items use each other")]
 
@@ -13,7 +14,7 @@ use super::rules::limit::VerdictKind;
 use super::rules::rule::AnyRule;
 use super::{
     AddressSyntax, ByteSize, Direction, Group, Identity, Limit, Limits, Mode, OnOversize, Policy,
-    PolicySpec, Quota, QuotaKind, Quotas, Rule, Selector, internal,
+    PolicySpec, Quota, QuotaKind, Quotas, Rule, Selector, internal, rule_set,
 };
 
 /// Rules of another kind as size limits, and the policy compiled from them.
@@ -46,10 +47,12 @@ impl Policy {
     /// Returns the policy with rules from [`OnOversize::rule`].
     #[doc(hidden)]
     #[deprecated = "pass --on-oversize-for to `Config::new`"]
-    pub fn with_actions(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
+    pub fn with_actions(mut self, rules: Vec<Rule>, groups: &[Group]) -> Self {
         let typed = |rule: Rule| Some(ClientRule::like(&rule, OnOversize::of_rule(rule.limit())?));
         let rules = Vec::from_iter(rules.into_iter().filter_map(typed));
-        internal::with_actions(self, &rules, groups)
+        self.actions = rule_set(&rules, groups);
+        self.actions_as_sizes = Default::default();
+        self
     }
 
     /// These rules and their policy, if there are any.
@@ -62,9 +65,51 @@ impl Policy {
             let rules = rules.map(|it| it.value.rule(&it.selectors, &it.text));
             let spec = spec_of(rules.collect(), actions, "--on-oversize");
             let mut policy = Self::compile(&spec);
-            policy.has_server_names = self.has_server_names;
+            policy.options.has_server_names = self.options.has_server_names;
             Box::new((spec, Arc::new(policy)))
         }))
+    }
+}
+
+/// Defines methods that return the policy after a change.
+macro_rules! setters {
+    ($($name:ident($policy:ident $(, $argument:ident: $type:ty)*) => $change:expr;)*) => {$(
+        #[doc(hidden)]
+        #[deprecated = "pass the flag to `Config::new`"]
+        pub fn $name(self $(, $argument: $type)*) -> Self {
+            let mut $policy = self;
+            $change;
+            $policy
+        }
+    )*};
+}
+
+impl Policy {
+    setters! {
+        with_auto_control_size(policy) => policy.options.has_auto_control_size = true;
+        with_issuer(policy) => policy.options.has_issuer = true;
+        with_server_names(policy) => policy.options.has_server_names = true;
+        with_local_users(policy, users: Vec<String>) => policy.options.local_users = users;
+        with_quotas(policy, quotas: Option<Quotas>) => policy.options.quotas = quotas;
+        with_management_size(policy, size: ByteSize) => {
+            policy.options.management = Some(Limit::new(size, "--max-control-size"));
+        };
+        with_source(policy, command_line: String, file: Option<Arc<str>>) => {
+            policy.options.provenance.send_limits = command_line;
+            policy.options.provenance.file = file;
+        };
+        with_unadvertised(policy, rules: Vec<Rule>, groups: &[Group]) => {
+            let rules = Vec::from_iter(rules.iter().map(|rule| ClientRule::like(rule, ())));
+            policy.unadvertised = rule_set(&rules, groups);
+        };
+    }
+
+    /// The limits for sending on the command line, one on each line, and the text of the limits file.
+    #[doc(hidden)]
+    #[deprecated = "use `sizegate suggest`"]
+    pub fn source(&self) -> (&str, Option<&str>) {
+        let provenance = &self.options.provenance;
+        (&provenance.send_limits, provenance.file.as_deref())
     }
 }
 

@@ -1,7 +1,5 @@
 //! What the program needs from the policy beyond its public interface.
 
-use std::path::{Path, PathBuf};
-
 pub use super::analysis::{
     Choice, Difference, Effect, KeeperRule, Origin, Relevance, RuleList, RulesInForce, Surplus,
     UnitedRule, differences, explain_action, explain_quotas, lifted_quotas, mistake,
@@ -15,43 +13,19 @@ pub use super::decide::usage::{
 };
 use super::matcher::clients::Reading;
 pub use super::matcher::rule_set::RuleId;
-use super::matcher::rule_set::RuleSet;
+pub use super::options::{ClientRules, PolicyOptions, Provenance};
 pub use super::rules::limit_spec::{clients_spec, selectors};
 pub use super::rules::rule::AnyRule;
 pub use super::rules::subject::{AmqpSize, split_user};
-use super::{AddressSyntax, Direction, Group, Identity, Limit, Limits, OnOversize, Policy};
+use super::{AddressSyntax, Direction, Identity, Limit, Limits, Policy, PolicySpec};
 
-/// Returns the policy with the rules of `--on-oversize-for`.
-pub fn with_actions(policy: Policy, rules: &[ClientRule<OnOversize>], groups: &[Group]) -> Policy {
-    Policy {
-        actions: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
-        actions_as_sizes: Default::default(),
-        ..policy
-    }
-}
-
-/// Returns the policy with the rules of `--no-advertise-to`.
-pub fn with_unadvertised(policy: Policy, rules: &[ClientRule<()>], groups: &[Group]) -> Policy {
-    Policy {
-        unadvertised: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
-        ..policy
-    }
-}
-
-/// Returns the policy with the rules of `--debug-for`.
-pub fn with_debugged(policy: Policy, rules: &[ClientRule<()>], groups: &[Group]) -> Policy {
-    Policy {
-        debugged: (!rules.is_empty()).then(|| RuleSet::of(rules, groups)),
-        ..policy
-    }
-}
-
-/// Returns the policy for `--log-level trace`.
-pub fn debugging_all(policy: Policy) -> Policy {
-    Policy {
-        debugs_all: true,
-        ..policy
-    }
+/// Compiles a whole configuration, without checking it for problems.
+pub fn build_policy(
+    spec: &PolicySpec,
+    for_clients: ClientRules<'_>,
+    options: PolicyOptions,
+) -> Policy {
+    Policy::build(spec, for_clients, options)
 }
 
 /// Whether each message of a client is to be logged.
@@ -65,68 +39,14 @@ pub fn has_client_id(limits: &Limits) -> bool {
     limits.has_client_id()
 }
 
-/// Returns the policy for `--tls-client-auth optional`.
-pub fn with_optional_certificates(policy: Policy) -> Policy {
-    Policy {
-        has_optional_certificates: true,
-        ..policy
-    }
-}
-
-/// Returns the policy for `--amqp-size`.
-pub fn with_amqp_size(policy: Policy, amqp_size: AmqpSize) -> Policy {
-    Policy {
-        amqp_size,
-        ..policy
-    }
-}
-
-/// Marks the policy as one for an operator who has not chosen how unknown protocols are treated.
-pub fn tolerating_unknown(policy: Policy) -> Policy {
-    Policy {
-        tolerates_unknown: true,
-        ..policy
-    }
-}
-
 /// Whether an unknown protocol is forwarded although `--on-unknown` is `close`, because it could evade no limit.
 pub fn tolerates_unknown(policy: &Policy) -> bool {
-    policy.tolerates_unknown && policy.only_observes()
-}
-
-/// Returns the policy with the name of the limits file from which it was made.
-pub fn with_source_path(policy: Policy, source_path: Option<PathBuf>) -> Policy {
-    Policy {
-        source_path,
-        ..policy
-    }
-}
-
-/// How the limits of a policy were configured, for the operator's tools.
-#[derive(Debug, Default)]
-pub struct Provenance {
-    /// Equal for policies with the same limits.
-    pub digest: String,
-    /// The flags of the command line that a limits file could have too, each as one word.
-    pub flags: Vec<String>,
-}
-
-/// Returns the policy with the description of its limits.
-pub fn with_provenance(policy: Policy, provenance: Provenance) -> Policy {
-    Policy {
-        provenance,
-        ..policy
-    }
+    policy.options.tolerates_unknown && policy.only_observes()
 }
 
 /// How the limits of a policy were configured.
 pub fn provenance(policy: &Policy) -> &Provenance {
-    &policy.provenance
-}
-
-/// The name of the limits file from which the policy was made.
-pub fn source_path(policy: &Policy) -> Option<&Path> {
-    policy.source_path.as_deref()
+    &policy.options.provenance
 }
 
 /// The quota of each kind that applies to a client. Under [`AddressSyntax::Topic`], its vhost may be implied.
@@ -154,7 +74,7 @@ pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSynta
 
 /// Whether the vhost of an MQTT client is the server name of TLS.
 pub fn has_server_names(policy: &Policy) -> bool {
-    policy.has_server_names
+    policy.options.has_server_names
 }
 
 /// The limit of messages without a rule.
@@ -186,10 +106,3 @@ pub const PROTOCOL_SYNTAXES: [(&str, AddressSyntax); 3] = [
 pub fn all_syntaxes() -> [AddressSyntax; PROTOCOL_SYNTAXES.len()] {
     PROTOCOL_SYNTAXES.map(|(_, syntax)| syntax)
 }
-
-#[allow(missing_docs, reason = "it names its successor")]
-#[deprecated = "use `KeeperRule`"]
-pub type Guard = KeeperRule;
-#[allow(missing_docs, reason = "it names its successor")]
-#[deprecated = "use `KeeperRule`"]
-pub type GuardRule = KeeperRule;

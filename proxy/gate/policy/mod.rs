@@ -22,13 +22,13 @@ mod decide;
 mod deprecated;
 pub(crate) mod internal;
 mod matcher;
+mod options;
 mod pattern;
 pub(crate) mod rules;
 #[cfg(test)]
 mod tests;
 
 use std::net::IpAddr;
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 #[doc(hidden)]
@@ -57,6 +57,7 @@ use decide::limits::OTHER;
 use decide::size_rules::SizeRules;
 use matcher::clients::{Clients, Reading};
 use matcher::rule_set::RuleSet;
+use options::{ClientRules, PolicyOptions};
 use rules::subject::{AmqpSize, Both};
 
 /// The configured limits, shared by all connections.
@@ -66,43 +67,19 @@ pub struct Policy {
     clients: Arc<Clients>,
     /// The rules for sizes.
     sizes: Both<SizeRules>,
-    /// Whether the vhost of an MQTT client is the server name of TLS.
-    has_server_names: bool,
     /// The action on a message over its limit.
     on_oversize: OnOversize,
     /// Whether limits are enforced.
     mode: Mode,
-    /// The users that may only log in from a loopback address.
-    local_users: Vec<String>,
-    /// Whether the broker sees the names in the certificates of clients.
-    has_issuer: bool,
-    /// Whether clients with and without a certificate share a listener.
-    has_optional_certificates: bool,
+    /// The rules that choose the action for certain clients.
+    actions: Option<RuleSet<ClientRule<OnOversize>>>,
     /// The rules for the clients to which no limit is advertised.
     unadvertised: Option<RuleSet<ClientRule<()>>>,
     /// The rules for the clients whose messages are all logged.
     debugged: Option<RuleSet<ClientRule<()>>>,
-    /// Whether the messages of all clients are.
-    debugs_all: bool,
-    /// The rules that choose the action for certain clients.
-    actions: Option<RuleSet<ClientRule<OnOversize>>>,
+    options: PolicyOptions,
     /// Only for `deprecated`.
     actions_as_sizes: OnceLock<Box<deprecated::AsSizes>>,
-    /// The least limit of a management address that no rule names.
-    management: Option<Limit>,
-    /// Whether control data that is only streamed may be as large as the messages of its client.
-    has_auto_control_size: bool,
-    /// Which bytes of an AMQP 0-9-1 message are its size.
-    amqp_size: AmqpSize,
-    /// Whether unknown protocols are forwarded for as long as no limit is set.
-    tolerates_unknown: bool,
-    /// The rules for rates and connections.
-    quotas: Option<Quotas>,
-    /// The limits for sending on the command line, one a line, and the text of the limits file.
-    source: (String, Option<Arc<str>>),
-    /// The name of that file.
-    source_path: Option<PathBuf>,
-    provenance: internal::Provenance,
 }
 
 impl Policy {
@@ -117,6 +94,15 @@ impl Policy {
 
     /// Compiles a configuration without checking it for problems.
     pub fn compile(spec: &PolicySpec) -> Self {
+        Self::build(spec, ClientRules::default(), PolicyOptions::default())
+    }
+
+    /// Every policy is made here.
+    pub(crate) fn build(
+        spec: &PolicySpec,
+        for_clients: ClientRules<'_>,
+        options: PolicyOptions,
+    ) -> Self {
         let rules = spec.send_rules.iter().chain(&spec.receive_rules);
         let clients = Arc::new(Clients::new(rules, &spec.groups));
         Self {
@@ -125,126 +111,54 @@ impl Policy {
                 SizeRules::new(rules, default, Arc::clone(&clients))
             }),
             clients,
-            has_server_names: false,
             on_oversize: spec.on_oversize,
             mode: spec.mode,
-            local_users: Vec::new(),
-            has_issuer: false,
-            has_optional_certificates: false,
-            unadvertised: None,
-            debugged: None,
-            debugs_all: false,
-            actions: None,
+            actions: rule_set(for_clients.actions, &spec.groups),
+            unadvertised: rule_set(for_clients.unadvertised, &spec.groups),
+            debugged: rule_set(for_clients.debugged, &spec.groups),
+            options,
             actions_as_sizes: OnceLock::new(),
-            management: None,
-            has_auto_control_size: false,
-            amqp_size: AmqpSize::default(),
-            tolerates_unknown: false,
-            quotas: None,
-            source: Default::default(),
-            source_path: None,
-            provenance: Default::default(),
-        }
-    }
-
-    /// Returns the policy with users that may only log in from a loopback address (`--local-user`).
-    #[doc(hidden)]
-    pub fn with_local_users(self, local_users: Vec<String>) -> Self {
-        Self {
-            local_users,
-            ..self
-        }
-    }
-
-    /// Returns the policy, not advertised to the clients that match a rule from [`unadvertised_spec`].
-    #[doc(hidden)]
-    pub fn with_unadvertised(self, rules: Vec<Rule>, groups: &[Group]) -> Self {
-        let rules = Vec::from_iter(rules.into_iter().map(|rule| ClientRule::like(&rule, ())));
-        internal::with_unadvertised(self, &rules, groups)
-    }
-
-    /// Returns the policy for `--max-control-size auto`.
-    #[doc(hidden)]
-    pub fn with_auto_control_size(self) -> Self {
-        Self {
-            has_auto_control_size: true,
-            ..self
         }
     }
 
     /// Whether control data that is only streamed may be as large as the messages of its client.
     pub(crate) fn has_auto_control_size(&self) -> bool {
-        self.has_auto_control_size
+        self.options.has_auto_control_size
     }
 
     /// Which bytes of an AMQP 0-9-1 message are its size.
     #[inline]
     pub(crate) fn amqp_size(&self) -> AmqpSize {
-        self.amqp_size
-    }
-
-    /// Marks the policy as one for MQTT clients whose vhost is the server name of TLS, which RabbitMQ ignores.
-    #[doc(hidden)]
-    pub fn with_server_names(mut self) -> Self {
-        self.has_server_names = true;
-        self
-    }
-
-    /// Marks the policy as one for a broker that sees the names in certificates (`--upstream-tls-issuer`).
-    #[doc(hidden)]
-    pub fn with_issuer(self) -> Self {
-        Self {
-            has_issuer: true,
-            ..self
-        }
+        self.options.amqp_size
     }
 
     /// Whether the broker sees the names in the certificates of clients.
     #[doc(hidden)]
     pub fn has_issuer(&self) -> bool {
-        self.has_issuer
+        self.options.has_issuer
     }
 
     /// Whether only a certificate proves this user name. Where certificates are optional, a client could otherwise
     /// leave its certificate out, and claim the subject of another.
     pub(crate) fn needs_certificate_for(&self, user: &str) -> bool {
-        self.has_optional_certificates && pattern::is_attribute(user)
-    }
-
-    /// Returns the policy with rules for rates and connections.
-    #[doc(hidden)]
-    pub fn with_quotas(self, quotas: Option<Quotas>) -> Self {
-        Self { quotas, ..self }
-    }
-
-    /// Returns the policy with the flags from which it was made.
-    #[doc(hidden)]
-    pub fn with_source(self, command_line: String, file: Option<Arc<str>>) -> Self {
-        let source = (command_line, file);
-        Self { source, ..self }
-    }
-
-    /// The limits for sending on the command line, one a line, and the text of the limits file.
-    #[doc(hidden)]
-    pub fn source(&self) -> (&str, Option<&str>) {
-        (&self.source.0, self.source.1.as_deref())
+        self.options.has_optional_certificates && pattern::is_attribute(user)
     }
 
     /// The rules for rates and connections, if there are any.
     #[doc(hidden)]
     pub fn quotas(&self) -> Option<&Quotas> {
-        self.quotas.as_ref()
+        self.options.quotas.as_ref()
     }
 
     /// Whether the login of a client with this address must be read before it is forwarded.
     #[doc(hidden)]
     pub fn checks_login(&self, peer: IpAddr) -> bool {
-        !self.local_users.is_empty() && !peer.to_canonical().is_loopback()
+        !self.options.local_users.is_empty() && !peer.to_canonical().is_loopback()
     }
 
     /// Whether a user may only log in from a loopback address.
     pub(crate) fn is_local_user(&self, name: &str) -> bool {
-        self.local_users.iter().any(|user| user == name)
+        self.options.local_users.iter().any(|user| user == name)
     }
 
     /// The action on a message over its limit, unless a rule chooses another one for its client.
@@ -261,7 +175,7 @@ impl Policy {
     pub fn only_observes(&self) -> bool {
         let is_unlimited = |&direction: &Direction| self.sizes.get(direction).is_unlimited();
         self.mode == Mode::DryRun
-            || Direction::ALL.iter().all(is_unlimited) && self.quotas.is_none()
+            || Direction::ALL.iter().all(is_unlimited) && self.quotas().is_none()
     }
 
     /// Finds the limits for a client. This is done once per connection.
@@ -283,15 +197,21 @@ impl Policy {
 
     /// The names that a client has sent. A server name of TLS is a vhost only for the kinds of rules that name it.
     fn reading<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
-        Reading::sent(*who, syntax, |_| self.has_server_names)
+        Reading::sent(*who, syntax, |_| self.options.has_server_names)
     }
 
     /// The names of a client as quotas read them. A tenant that a size rule names by its server name must not use up the allowance of
     /// the vhost `/`.
     fn reading_for_quotas<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
-        let is_ignored = |vhost: &str| self.has_server_names && !self.clients.names_vhost(vhost);
+        let is_ignored =
+            |vhost: &str| self.options.has_server_names && !self.clients.names_vhost(vhost);
         Reading::sent(*who, syntax, is_ignored)
     }
+}
+
+/// None without rules, so that a connection need not search them.
+fn rule_set<V: Clone>(rules: &[ClientRule<V>], groups: &[Group]) -> Option<RuleSet<ClientRule<V>>> {
+    (!rules.is_empty()).then(|| RuleSet::of(rules, groups))
 }
 
 /// Makes labels from configured texts without duplicates, and adds `other`.

@@ -1,5 +1,7 @@
 //! What only a clock can show about rates.
 
+use gate::internal::{ClientRules, PolicyOptions, build_policy};
+use gate::policy::PolicySpec;
 use gate::policy::{Quota, QuotaKind, Quotas};
 
 use super::losses::lost_bytes;
@@ -16,11 +18,20 @@ fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<
         rule: "--rate".into(),
     };
     let none = || Limit::new(ByteSize(0), "");
-    let policy = Policy::new(none(), none(), OnOversize::Reject, mode);
+    let spec = PolicySpec {
+        mode,
+        ..PolicySpec::new(none(), none())
+    };
+    let options = PolicyOptions {
+        quotas: Quotas::new(vec![quota], &[]),
+        ..PolicyOptions::default()
+    };
     let shared = Setting::default().shared();
-    shared.settings.replace(Settings::new(
-        policy.with_quotas(Quotas::new(vec![quota], &[])),
-    ));
+    shared.settings.replace(Settings::new(build_policy(
+        &spec,
+        ClientRules::default(),
+        options,
+    )));
     shared
 }
 

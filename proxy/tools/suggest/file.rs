@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use gate::VerdictKind;
-use gate::internal::{KeeperRule, source_path};
+use gate::internal::{KeeperRule, provenance};
 use gate::policy::{Direction, Policy};
 
 use super::outliers::is_large;
@@ -45,7 +45,10 @@ pub(in crate::tools) struct Suggested {
 
 /// The limits file of a policy, fitted to the traffic.
 pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
-    let (typed, text) = policy.source();
+    let (typed, text) = (
+        &*provenance(policy).send_limits,
+        provenance(policy).file.as_deref(),
+    );
     // The rules of the command line come first, as they do in the policy.
     let mut configured = SendRules::default();
     let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
@@ -276,7 +279,8 @@ fn send_limit(target: Target) -> Option<SendLimit> {
 
 /// The suggestion begins with the file in force, so it lacks an edit that has not been loaded.
 fn edited_on_disk(policy: &Policy) -> Option<String> {
-    let (path, in_force) = source_path(policy).zip(policy.source().1)?;
+    let provenance = provenance(policy);
+    let (path, in_force) = provenance.path.as_deref().zip(provenance.file.as_deref())?;
     differs_on_disk(path, in_force).then(|| {
         format!(
             "{REMARK} WARNING: {path:?} differs from the limits in force, and this file would overwrite that edit. \

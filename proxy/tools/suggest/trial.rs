@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use gate::internal::{ClientRules, PolicyOptions, build_policy, has_server_names};
 use gate::internal::{RuleId, deciding_rules};
 use gate::policy::{AddressSyntax, ByteSize, Group, Limit, Policy, PolicySpec, Rule, Selector};
 
@@ -35,10 +36,11 @@ impl<K: Copy> Trial<K> {
             keys.push(key);
             spec.send_rules.push(rule);
         }
-        let mut policy = Policy::compile(&spec);
-        if gate::internal::has_server_names(in_force) {
-            policy = policy.with_server_names();
-        }
+        let options = PolicyOptions {
+            has_server_names: has_server_names(in_force),
+            ..PolicyOptions::default()
+        };
+        let policy = build_policy(&spec, ClientRules::default(), options);
         Self {
             keys,
             spec,

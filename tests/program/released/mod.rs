@@ -23,6 +23,7 @@ mod commit_d762efa {
 }
 
 mod argh_traits;
+#[allow(deprecated, reason = "it tests these items")]
 mod explain;
 #[allow(deprecated, reason = "it tests these items")]
 mod rules_as_sizes;

@@ -79,7 +79,8 @@ impl Policy {
     /// Whether each message of a client is to be logged.
     pub(crate) fn is_debugged(&self, names: &ClientNames<'_>) -> bool {
         let rules = self.debugged.as_ref();
-        self.debugs_all || rules.is_some_and(|rules| self.rules_for(rules, names).next().is_some())
+        self.options.debugs_all
+            || rules.is_some_and(|rules| self.rules_for(rules, names).next().is_some())
     }
 
     /// The first rule for each reading of a client's names.

@@ -180,7 +180,10 @@ impl Limits {
         if self.syntax != AddressSyntax::Node || !self.management_nodes.contain(address) {
             return None;
         }
-        let (sizes, least) = (self.sizes(direction), self.policy.management.as_ref()?);
+        let (sizes, least) = (
+            self.sizes(direction),
+            self.policy.options.management.as_ref()?,
+        );
         let is_kept = sizes.names_management(rule) || sizes.limit(rule).allows(least.size.0);
         (!is_kept).then_some(least)
     }

@@ -3,16 +3,7 @@
 //! These requests are messages only in form. A limit for real messages must not make a token expire, so they
 //! get at least the control size.
 
-use crate::policy::{AddressPattern, ByteSize, Limit, Policy};
-
-impl Policy {
-    /// Returns the policy with at least this size for management addresses (`--max-control-size`).
-    #[doc(hidden)]
-    pub fn with_management_size(self, size: ByteSize) -> Self {
-        let management = Some(Limit::new(size, "--max-control-size"));
-        Self { management, ..self }
-    }
-}
+use crate::policy::AddressPattern;
 
 /// The addresses that count as management addresses.
 #[derive(Clone, Copy, Debug)]

@@ -180,8 +180,8 @@ fn clients_match_as_people_write_their_names() {
         ("vhost:*", "bob", None, false),
     ] {
         let groups = ["*/g=alice, bob, CN=camera*", "%2F/h=bob", "named.*/i=x"];
-        let policy =
-            Policy::compile(&spec(0, &[&format!("{rule}=16")], &groups)).with_server_names();
+        let mut policy = Policy::compile(&spec(0, &[&format!("{rule}=16")], &groups));
+        policy.options.has_server_names = true;
         let limits = Arc::new(policy).identify(
             &Identity {
                 user: Some(user),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::internal::{ClientRules, PolicyOptions};
 use data_encoding::BASE64URL_NOPAD;
 
 use super::words::packet;
@@ -15,12 +16,28 @@ use crate::protocols::tests::support::Terms;
 use crate::protocols::{Opening, Settings};
 
 fn policy() -> Policy {
+    policy_with(&[], Issuer::None)
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Issuer {
+    None,
+    Present,
+}
+
+fn policy_with(local_users: &[&str], issuer: Issuer) -> Policy {
     let limit = Limit::new(ByteSize(100), "default");
     let rules = ["user:loader=900", "user:tiny=20", "user:CN=camera=500"];
-    Policy::compile(&PolicySpec {
+    let spec = PolicySpec {
         send_rules: rules.map(|it| limit_spec("--limit", it).unwrap()).into(),
         ..PolicySpec::new(limit.clone(), limit)
-    })
+    };
+    let options = PolicyOptions {
+        local_users: local_users.iter().map(|&user| user.into()).collect(),
+        has_issuer: issuer == Issuer::Present,
+        ..PolicyOptions::default()
+    };
+    Policy::build(&spec, ClientRules::default(), options)
 }
 
 fn guard(policy: Policy, subject: Option<&str>) -> Guard {
@@ -105,8 +122,7 @@ fn a_token_replaces_an_empty_name_unless_it_is_for_a_local_user() {
             Login::sasl("AMQPLAIN", table.as_bytes()),
             Login::named(&format!("/:{user}"), Some(user)).with_password(password.as_bytes()),
         ] {
-            let result =
-                guard(policy().with_local_users(vec!["guest".into()]), None).log_in(&login);
+            let result = guard(policy_with(&["guest"], Issuer::None), None).log_in(&login);
             assert_eq!(result.err(), refusal.map(Breach::Login), "{login:?}");
         }
     }
@@ -116,7 +132,12 @@ fn a_token_replaces_an_empty_name_unless_it_is_for_a_local_user() {
 fn a_subject_lowers_limits_also_beside_a_certificate_and_in_a_bearer_mechanism() {
     let token = token("tiny");
     assert_eq!(
-        mqtt_limit(policy().with_issuer(), Some("CN=camera"), "", ["a", &token]),
+        mqtt_limit(
+            policy_with(&[], Issuer::Present),
+            Some("CN=camera"),
+            "",
+            ["a", &token]
+        ),
         20
     );
     for mechanism in ["XOAUTH2", "OAUTHBEARER"] {
@@ -167,14 +188,20 @@ fn a_name_beside_another_proof_raises_no_limit() {
     assert_eq!(sasl_limit("SCRAM-SHA-1", "n,,n=loader,r=1"), 900);
     let (login, camera) = (["loader", "p"], Some("CN=camera"));
     assert_eq!(mqtt_limit(policy(), None, "\x15\0\x01m", login), 100);
-    assert_eq!(mqtt_limit(policy().with_issuer(), camera, "", login), 500);
-    assert_eq!(mqtt_limit(policy().with_issuer(), None, "", login), 900);
+    assert_eq!(
+        mqtt_limit(policy_with(&[], Issuer::Present), camera, "", login),
+        500
+    );
+    assert_eq!(
+        mqtt_limit(policy_with(&[], Issuer::Present), None, "", login),
+        900
+    );
     assert_eq!(mqtt_limit(policy(), camera, "", login), 900);
 }
 
 #[test]
 fn an_issued_certificate_logs_in_unless_it_names_a_local_user() {
-    let local = || policy().with_local_users(vec!["guest".into(), "O=Admins".into()]);
+    let local = |issuer| policy_with(&["guest", "O=Admins"], issuer);
     for (subject, mechanism, message, refusal) in [
         (Some("CN=camera,O=guest"), "EXTERNAL", "", None),
         (Some("O=Acme,CN=guest"), "EXTERNAL", "", Some(LocalUser)),
@@ -184,7 +211,7 @@ fn an_issued_certificate_logs_in_unless_it_names_a_local_user() {
         (Some("CN=camera"), "ANONYMOUS", "", Some(NoUser)),
         (None, "EXTERNAL", "camera", Some(Unreadable)),
     ] {
-        let result = guard(local().with_issuer(), subject)
+        let result = guard(local(Issuer::Present), subject)
             .log_in(&Login::sasl(mechanism, message.as_bytes()));
         assert_eq!(
             result.err(),
@@ -192,6 +219,7 @@ fn an_issued_certificate_logs_in_unless_it_names_a_local_user() {
             "{subject:?} {mechanism}"
         );
     }
-    let result = guard(local(), Some("CN=camera")).log_in(&Login::sasl("EXTERNAL", b""));
+    let result =
+        guard(local(Issuer::None), Some("CN=camera")).log_in(&Login::sasl("EXTERNAL", b""));
     assert_eq!(result, Err(Breach::Login(Unreadable)));
 }

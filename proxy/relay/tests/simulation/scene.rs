@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy, Quota, QuotaKind, Quotas};
+use gate::internal::{ClientRules, PolicyOptions, build_policy};
+use gate::policy::PolicySpec;
+use gate::policy::{ByteSize, Limit, Mode, OnOversize, Quota, QuotaKind, Quotas};
 use gate::protocols::{Advertise, Settings};
 
 /// Everything about a connection that is fixed before it begins.
@@ -112,8 +114,16 @@ impl Scene {
             period: Duration::from_secs(1),
             rule: kind.name().into(),
         });
-        let policy = Policy::new(limit(), limit(), self.on_oversize, self.mode);
-        let mut settings = Settings::new(policy.with_quotas(Quotas::new(quotas.collect(), &[])));
+        let spec = PolicySpec {
+            on_oversize: self.on_oversize,
+            mode: self.mode,
+            ..PolicySpec::new(limit(), limit())
+        };
+        let options = PolicyOptions {
+            quotas: Quotas::new(quotas.collect(), &[]),
+            ..PolicyOptions::default()
+        };
+        let mut settings = Settings::new(build_policy(&spec, ClientRules::default(), options));
         settings.advertise = self.advertise;
         settings
     }

@@ -82,7 +82,8 @@ fn source(observed: &Observed, process: u64) -> format::Source {
 }
 
 fn limits(policy: &Policy) -> format::Limits {
-    let (provenance, (_, text)) = (provenance(policy), policy.source());
+    let provenance = provenance(policy);
+    let text = provenance.file.as_deref();
     let flags = Vec::from_iter(provenance.flags.iter().map(|it| without_signatures(it)));
     let file =
         text.map(|text| String::from_iter(text.split_inclusive('\n').map(without_signatures)));

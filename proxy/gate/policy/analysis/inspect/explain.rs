@@ -158,7 +158,7 @@ impl Policy {
             limit = winner.limit();
         }
         let raised = address.and_then(|it| limits.management(direction, chosen, it.as_bytes()));
-        if let Some(least) = raised.and(self.management.as_ref()) {
+        if let Some(least) = raised.and(self.options.management.as_ref()) {
             matching.insert(0, (limit, MANAGEMENT.to_owned()));
             limit = lasting(least);
         }

@@ -13,6 +13,7 @@ use super::messages::Messages;
 use super::union::{Origin, UnitedRule};
 use crate::policy::matcher::clients::DEFAULT_VHOST;
 use crate::policy::matcher::rule_set::RuleId;
+use crate::policy::options::{ClientRules, PolicyOptions};
 use crate::policy::pattern::Pattern;
 use crate::policy::rules::subject::VhostSource;
 use crate::policy::rules::subject::split_user;
@@ -175,10 +176,11 @@ impl<'a> Compiled<'a> {
             groups: list.groups.to_vec(),
             ..PolicySpec::new(limit(list.default.unwrap_or(0)), limit(0))
         };
-        let mut policy = Policy::compile(&spec);
-        if list.mqtt_vhost == VhostSource::ServerName {
-            policy = policy.with_server_names();
-        }
+        let options = PolicyOptions {
+            has_server_names: list.mqtt_vhost == VhostSource::ServerName,
+            ..PolicyOptions::default()
+        };
+        let policy = Policy::build(&spec, ClientRules::default(), options);
         Self {
             list,
             policy: Arc::new(policy),

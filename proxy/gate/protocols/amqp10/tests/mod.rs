@@ -11,9 +11,10 @@ use std::sync::Arc;
 use super::presettled::{DROPPED, PresettledOutcome, RESTORED, UNSETTLED};
 use super::{METRICS, Presettled};
 use crate::contract::Side;
-use crate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
+use crate::internal::{ClientRules, PolicyOptions};
+use crate::policy::{ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec};
 use crate::protocols::tests::support::Harness;
-use crate::protocols::tests::support::with_chosen_actions;
+use crate::protocols::tests::support::client_rules;
 use crate::protocols::{Advertise, OnUnknown, Opening, Settings};
 
 /// Pre-settled deliveries that were sent to the broker unsettled and have no outcome.
@@ -88,13 +89,24 @@ impl Terms {
     /// A gate without any input.
     fn open(self) -> Harness {
         let limit = |size, rule: &str| Limit::new(ByteSize(size), rule);
-        let policy = Policy::new(
-            limit(self.limit, "--max-message-size"),
-            limit(self.receive_limit, "--max-receive-size"),
-            self.on_oversize,
-            self.mode,
-        );
-        self.open_with(with_chosen_actions(policy, self.actions), None, None)
+        let spec = PolicySpec {
+            on_oversize: self.on_oversize,
+            mode: self.mode,
+            ..PolicySpec::new(
+                limit(self.limit, "--max-message-size"),
+                limit(self.receive_limit, "--max-receive-size"),
+            )
+        };
+        let actions = &client_rules(self.actions.iter().copied());
+        let for_clients = ClientRules {
+            actions,
+            ..ClientRules::default()
+        };
+        self.open_with(
+            Policy::build(&spec, for_clients, PolicyOptions::default()),
+            None,
+            None,
+        )
     }
 
     /// A gate with this policy, for a client with this server name and certificate subject.

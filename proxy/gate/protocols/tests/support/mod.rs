@@ -8,7 +8,7 @@ use std::sync::Arc;
 pub(crate) use self::harness::Harness;
 use crate::contract::{Ending, Hints, Meter, Recorder, Refusal, RelayGate, Report, Side, Step};
 use crate::internal::{
-    AmqpSize, ClientRule, JudgedMessage, Observer, Remedy, open_gate, with_actions, with_amqp_size,
+    AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions, Remedy, open_gate,
 };
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
@@ -112,7 +112,7 @@ impl Terms {
             .groups
             .iter()
             .map(|text| group_spec(text).expect("a group"));
-        let policy = Policy::compile(&PolicySpec {
+        let spec = PolicySpec {
             send: Limit::new(send, "--max-message-size"),
             receive: Limit::new(receive, "--max-receive-size"),
             send_rules: rules("--limit", self.rules),
@@ -120,20 +120,19 @@ impl Terms {
             groups: groups.collect(),
             on_oversize: self.on_oversize,
             mode: self.mode,
-        });
-        let policy =
-            policy.with_local_users(self.local_users.iter().map(|&it| it.into()).collect());
-        let unadvertised = self
-            .unadvertised
-            .iter()
-            .map(|text| unadvertised_spec(text).expect("selectors"));
-        let policy = policy.with_unadvertised(unadvertised.collect(), &[]);
-        let policy = with_chosen_actions(policy, self.actions);
-        let policy = with_amqp_size(policy, self.amqp_size);
-        let policy = match self.is_control_auto {
-            true => policy.with_auto_control_size(),
-            false => policy,
         };
+        let for_clients = ClientRules {
+            actions: &client_rules(self.actions.iter().copied()),
+            unadvertised: &client_rules(self.unadvertised.iter().map(|&text| (text, ()))),
+            debugged: &[],
+        };
+        let options = PolicyOptions {
+            local_users: self.local_users.iter().map(|&it| it.into()).collect(),
+            amqp_size: self.amqp_size,
+            has_auto_control_size: self.is_control_auto,
+            ..PolicyOptions::default()
+        };
+        let policy = Policy::build(&spec, for_clients, options);
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,
@@ -257,12 +256,11 @@ pub(crate) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
     Vec::from_iter(harness.hints().iter().map(|hints| hints.remedy))
 }
 
-/// A policy with these values of `--on-oversize-for`.
-pub(crate) fn with_chosen_actions(policy: Policy, actions: &[(&str, OnOversize)]) -> Policy {
-    let rules = actions.iter().map(|(text, action)| {
-        ClientRule::like(&unadvertised_spec(text).expect("selectors"), *action)
-    });
-    with_actions(policy, &Vec::from_iter(rules), &[])
+/// Rules from their selectors and their values.
+pub(crate) fn client_rules<'a, V>(rules: impl Iterator<Item = (&'a str, V)>) -> Vec<ClientRule<V>> {
+    let rule =
+        |(text, value)| ClientRule::like(&unadvertised_spec(text).expect("selectors"), value);
+    rules.map(rule).collect()
 }
 
 impl Deref for TestGate {

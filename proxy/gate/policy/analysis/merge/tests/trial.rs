@@ -72,19 +72,20 @@ fn trial(rules: [&[&str]; 2]) -> Option<Vec<Difference>> {
     differences(&lists(&files), &union(&files).0)
 }
 
+fn by_server_names(mut policy: Policy) -> Arc<Policy> {
+    policy.options.has_server_names = true;
+    Arc::new(policy)
+}
+
 /// Checks one merge. Returns the number of messages whose difference only the trial has found, or `None`
 /// if it was not tried.
 fn check(merge: u32) -> Option<usize> {
     let files = Vec::from_iter((0..pick(merge, &[2, 2, 3])).map(|side| file(merge, side)));
     let (rules, merged) = union(&files);
-    let merged = Arc::new(merged.with_server_names());
+    let merged = by_server_names(merged);
     let found = differences(&lists(&files), &rules)?;
     let found = Vec::from_iter(found.iter().map(|it| (it.rule, it.effect, it.syntax)));
-    let policies = Vec::from_iter(
-        files
-            .iter()
-            .map(|it| Arc::new(Policy::compile(it).with_server_names())),
-    );
+    let policies = Vec::from_iter(files.iter().map(|it| by_server_names(Policy::compile(it))));
     let (clients, mut count) = (Vec::from_iter(clients()), 0);
     for (syntax, prefixes) in [
         (Topic, TOPIC_PREFIXES),

@@ -2,8 +2,22 @@
 //! advertisement.
 
 use super::*;
+use crate::internal::{ClientRules, PolicyOptions};
 use crate::policy::{ByteSize, Limit, Policy, PolicySpec, limit_spec};
 use crate::protocols::Advertise;
+
+/// A gate that allows 300 bytes for management addresses.
+fn with_room_for_management(spec: &PolicySpec) -> Harness {
+    let options = PolicyOptions {
+        management: Some(Limit::new(ByteSize(300), "--max-control-size")),
+        ..PolicyOptions::default()
+    };
+    Terms::USUAL.open_with(
+        Policy::build(spec, ClientRules::default(), options),
+        None,
+        None,
+    )
+}
 
 /// A gate with a limit of 100 bytes in each direction, and these rules for messages to the broker.
 ///
@@ -287,12 +301,11 @@ fn management_addresses_get_the_control_size_unless_a_rule_names_them() {
     ] {
         let default = Limit::new(ByteSize(100), "");
         let rules = vec![limit_spec("--limit", rule).unwrap()];
-        let policy = Policy::compile(&PolicySpec {
+        let gate = with_room_for_management(&PolicySpec {
             send_rules: rules.clone(),
             receive_rules: rules,
             ..PolicySpec::new(default.clone(), default)
         });
-        let gate = Terms::USUAL.open_with(policy.with_management_size(ByteSize(300)), None, None);
         let mut raw = Raw::begun(gate, Start::USUAL, None);
         for (name, handle, role) in [("out", OUT, Role::Sender), ("in", IN, Role::Receiver)] {
             raw.attach(&Attach {
@@ -325,9 +338,7 @@ fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
     for broker in [rabbitmq_hello(), Vec::new()] {
         for address in addresses {
             let limit = Limit::new(ByteSize(100), "");
-            let policy = Policy::compile(&PolicySpec::new(limit.clone(), limit));
-            let gate =
-                Terms::USUAL.open_with(policy.with_management_size(ByteSize(300)), None, None);
+            let gate = with_room_for_management(&PolicySpec::new(limit.clone(), limit));
             let mut raw = Raw { gate };
             raw.passes(
                 Side::Client,

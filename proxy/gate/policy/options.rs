@@ -1,0 +1,61 @@
+//! The parts of a policy beyond its [`PolicySpec`](super::PolicySpec), which is released and so cannot get further fields.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::decide::client_rules::ClientRule;
+use super::rules::subject::AmqpSize;
+use super::{Limit, OnOversize, Quotas};
+
+/// The rules that choose something for a whole client.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClientRules<'a> {
+    /// `--on-oversize-for`.
+    pub actions: &'a [ClientRule<OnOversize>],
+    /// `--no-advertise-to`.
+    pub unadvertised: &'a [ClientRule<()>],
+    /// `--debug-for`.
+    pub debugged: &'a [ClientRule<()>],
+}
+
+/// The settings that a policy keeps as they are given.
+#[derive(Debug, Default)]
+pub struct PolicyOptions {
+    /// The rules for rates and connections.
+    pub quotas: Option<Quotas>,
+    /// The least limit of a management address that no rule names.
+    pub management: Option<Limit>,
+    /// Whether control data that is only streamed may be as large as the messages of its client.
+    pub has_auto_control_size: bool,
+    /// Which bytes of an AMQP 0-9-1 message are its size.
+    pub amqp_size: AmqpSize,
+    /// Whether the vhost of an MQTT client is the server name of TLS, which RabbitMQ ignores.
+    pub has_server_names: bool,
+    /// The users that may only log in from a loopback address.
+    pub local_users: Vec<String>,
+    /// Whether the broker sees the names in the certificates of clients.
+    pub has_issuer: bool,
+    /// Whether clients with and without a certificate share a listener.
+    pub has_optional_certificates: bool,
+    /// Whether unknown protocols are forwarded for as long as no limit is set.
+    pub tolerates_unknown: bool,
+    /// Whether the messages of all clients are logged.
+    pub debugs_all: bool,
+    /// How the limits were configured.
+    pub provenance: Provenance,
+}
+
+/// How the limits of a policy were configured, for the operator's tools.
+#[derive(Debug, Default)]
+pub struct Provenance {
+    /// Equal for policies with the same limits.
+    pub digest: String,
+    /// The flags of the command line that a limits file could have too, each as one word.
+    pub flags: Vec<String>,
+    /// The flags of the command line that limit sending, one on each line.
+    pub send_limits: String,
+    /// The text of the limits file.
+    pub file: Option<Arc<str>>,
+    /// The name of that file.
+    pub path: Option<PathBuf>,
+}
