@@ -15,7 +15,6 @@ mod aliases;
 mod args;
 mod argv;
 mod completions;
-mod deprecated;
 mod derived;
 mod extra_args;
 mod flags;
@@ -47,7 +46,7 @@ pub use values::{Shell, server_name};
 use self::flags::Holder;
 use self::passwords::{without_password, without_url_password};
 
-pub use deprecated::*;
+pub use crate::deprecated::cli::*;
 
 /// A command line with valid flags.
 #[derive(Clone, Debug, PartialEq, Eq)]

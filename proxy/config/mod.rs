@@ -5,7 +5,6 @@
 //! answers becomes known only at run time.
 
 mod actions;
-mod deprecated;
 mod digest;
 pub(crate) mod limits;
 pub(crate) mod limits_file;

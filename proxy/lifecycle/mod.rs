@@ -4,7 +4,6 @@
 //! moves it from stage to stage when [`Signals`] receives a signal. The relay decides how each
 //! connection ends.
 
-mod deprecated;
 mod drain;
 mod expiry;
 mod notices;
@@ -23,7 +22,7 @@ use tokio_util::task::TaskTracker;
 
 use self::notices::{NoticeBoard, Sleepers};
 
-pub use deprecated::*;
+pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;

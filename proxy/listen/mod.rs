@@ -5,7 +5,6 @@
 
 mod accept;
 mod client_hello;
-mod deprecated;
 mod forwarded_for;
 mod health_check;
 mod incoming;
@@ -39,8 +38,8 @@ pub use proxy_header::{ProxyHeaderMatch, match_proxy_header};
 pub use redirect::Redirect;
 pub use websocket::HandshakeRefusal;
 
+pub use crate::deprecated::listen::*;
 use crate::transport::tune;
-pub use deprecated::*;
 
 /// Whether several sockets of this program listen on the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

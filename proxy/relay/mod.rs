@@ -7,7 +7,6 @@
 
 mod buffers;
 mod closing;
-mod deprecated;
 mod detect;
 mod dial;
 mod directions;
@@ -57,12 +56,12 @@ use self::task::run_relay;
 use self::time_share::Ticket;
 pub(crate) use self::time_share::TimeShare;
 use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
+pub use crate::deprecated::relay::*;
 use crate::lifecycle::Lifecycle;
 use crate::memory::{FirstBuffers, Memory, Reservation, Room};
 use crate::telemetry::{Metrics, Milestone};
 use crate::transport::Socket;
 use crate::upstream::{ConnectError, Route};
-pub use deprecated::*;
 
 /// State and settings that all connections share.
 #[derive(Debug)]

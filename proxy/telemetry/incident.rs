@@ -57,7 +57,7 @@ impl Incident<'_> {
     }
 
     /// Returns the message of the line and its main detail.
-    pub(super) fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
+    pub(crate) fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
         let fault = |kind, side: Side, error: &str| {
             let (side, error) = (side.as_str(), &*bounded(error));
             connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");

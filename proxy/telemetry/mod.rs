@@ -6,7 +6,6 @@
 mod brokers;
 mod ceiling;
 mod debug;
-mod deprecated;
 mod incident;
 mod journal;
 mod labels;
@@ -27,11 +26,11 @@ mod sizes;
 mod text;
 
 pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
+pub use crate::deprecated::telemetry::*;
 pub use crate::names::{ClientKey, ConnectionFields};
 pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 pub(crate) use brokers::BrokerState;
 pub(crate) use debug::{MessageLine, Milestone};
-pub use deprecated::*;
 pub(crate) use incident::Incident;
 pub use metrics::{Metrics, UPSTREAM_REASONS};
 pub(crate) use notices::report_notice;

@@ -17,7 +17,6 @@
 
 mod classes;
 mod clients;
-mod deprecated;
 mod histogram;
 mod history;
 mod intake;

@@ -5,7 +5,6 @@
 //! [`canonical`] form.
 
 mod decrypt;
-mod deprecated;
 pub mod descriptors;
 pub(crate) mod expected_panic;
 pub(crate) mod pipes;
@@ -24,7 +23,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-pub use deprecated::*;
+pub use crate::deprecated::transport::*;
 pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;

@@ -3,7 +3,6 @@
 //! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
 //! complete TLS. Probes take the same steps without a client.
 
-mod deprecated;
 mod mismatch;
 mod own;
 mod probe;
@@ -34,12 +33,12 @@ use self::resolve::BrokerName;
 use self::socket::{DialPurpose, NoLocalPort, open};
 use self::tls::connect_tls;
 use crate::config::{Destination, Upstream, UpstreamTls};
+pub use crate::deprecated::upstream::*;
 use crate::listen::ListenerSettings;
 use crate::memory::ClientCost;
 use crate::transport::{
     BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
 };
-pub use deprecated::*;
 
 /// How the clients of a listener are connected to their broker.
 #[derive(Debug)]

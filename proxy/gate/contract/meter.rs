@@ -30,8 +30,8 @@ pub struct Meter {
 
 #[expect(clippy::indexing_slicing, reason = "an entry for each variant")]
 impl Meter {
-    /// [`Meter::allowed`] reports every message to the broker above this size, because each of their addresses may need a
-    /// rule. Of smaller messages it reports only a few.
+    /// `suggest` has to know the address of every message to the broker above this size, because it may need a rule. Of
+    /// smaller messages, a few samples are enough.
     #[doc(hidden)]
     pub const MAX_UNNOTED: u64 = 8 << 10;
 
@@ -45,18 +45,6 @@ impl Meter {
     pub fn message(&mut self, direction: Direction, verdict: VerdictKind, size: u64) {
         self.messages[direction as usize][verdict as usize] += 1;
         self.sizes[direction as usize].observe(size);
-    }
-
-    /// Counts a message within its limit. The address is needed only if the message is large.
-    #[inline]
-    pub fn allowed<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
-        self.message(direction, VerdictKind::Allowed, size);
-        self.report_if_large(direction, size, address);
     }
 
     /// Whether a message of this size is counted without its address.
@@ -80,44 +68,7 @@ impl Meter {
     pub(super) fn set_noted_from(&mut self, direction: Direction, size: u64) {
         self.noted_from[direction as usize] = size;
     }
-
-    /// Copies an allowed message into a [`Report::Large`], for the released interface.
-    #[inline]
-    pub(super) fn report_if_large<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
-        if !self.is_small(direction, size) {
-            self.report_large(direction, size, address().as_ref());
-        }
-    }
-
-    #[cold]
-    fn report_large(&mut self, direction: Direction, size: u64, address: &[u8]) {
-        let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
-        let has_enough = match direction {
-            // Each address of large messages may need a rule.
-            Direction::ToBroker if size > Self::MAX_UNNOTED => false,
-            Direction::ToBroker => self.reports.len() >= MAX_SMALL_REPORTS,
-            Direction::ToClient => true,
-        };
-        if has_enough {
-            self.set_noted_from(direction, size.saturating_add(1));
-        }
-        self.reports.push(Report::Large(LargeMessage {
-            direction,
-            size,
-            address: String::from_utf8_lossy(address).into_owned(),
-        }));
-    }
 }
-
-/// The reports of a meter after which a small message is reported only if it is larger than the one before.
-const MAX_SMALL_REPORTS: usize = 32;
-/// The most bytes of an address that a [`LargeMessage`] has.
-const LONGEST_ADDRESS: usize = 1024;
 
 /// A metric that only one protocol has, in the list of its [`Protocol`](crate::protocols::Protocol).
 #[derive(Debug)]

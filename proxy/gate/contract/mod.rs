@@ -8,7 +8,6 @@
 //! The relay calls a gate through `relay_gate`, and other programs through [`Gate`].
 
 mod ceiling;
-mod deprecated;
 pub(crate) mod hints;
 mod login;
 mod meter;
@@ -21,8 +20,6 @@ mod step;
 
 #[doc(hidden)]
 pub use ceiling::Ceiling;
-#[allow(deprecated, reason = "it only passes the item on")]
-pub use deprecated::set_note_scope;
 pub(crate) use hints::{Hints, MissedAnswer, Remedy};
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};
@@ -37,6 +34,8 @@ pub(crate) use recorder::Recorder;
 pub(crate) use relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
 pub use released::Gate;
 pub(crate) use released::adapt;
+#[allow(deprecated, reason = "it only passes the item on")]
+pub use released::set_note_scope;
 pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 

@@ -1,4 +1,4 @@
-//! [`Gate`], the released interface for other programs. The relay does not use it, so a reader can skip this file.
+//! [`Gate`], the released interface for other programs, and all that only serves it. The relay uses none of this, so a reader can skip this file.
 //!
 //! It is frozen: new calls belong to [`RelayGate`], to which [`Adapter`] passes these.
 
@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use super::recorder::Observer;
 use super::{
-    Ceiling, Ending, Facts, Hints, Identity, Limits, LoginOutcome, Meter, MissedAnswer, Notice,
-    Paced, PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Report, Side, Step, Steps,
-    Termination, VerdictKind,
+    Ceiling, Direction, Ending, Facts, Hints, Identity, LargeMessage, Limits, LoginOutcome, Meter,
+    MissedAnswer, Notice, Paced, PeerClose, Phase, Recorder, Refusal, RelayGate, Remedy, Report,
+    Side, Step, Steps, Termination, VerdictKind,
 };
 use crate::policy::internal::JudgedMessage;
 use crate::protocols::Opaque;
@@ -343,3 +343,59 @@ impl Gate for Opaque {
         None
     }
 }
+
+impl Meter {
+    /// Counts a message within its limit. The address is needed only if the message is large.
+    #[inline]
+    pub fn allowed<A: AsRef<[u8]>>(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        address: impl FnOnce() -> A,
+    ) {
+        self.message(direction, VerdictKind::Allowed, size);
+        self.report_if_large(direction, size, address);
+    }
+
+    /// Copies an allowed message into a [`Report::Large`].
+    #[inline]
+    fn report_if_large<A: AsRef<[u8]>>(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        address: impl FnOnce() -> A,
+    ) {
+        if !self.is_small(direction, size) {
+            self.report_large(direction, size, address().as_ref());
+        }
+    }
+
+    #[cold]
+    fn report_large(&mut self, direction: Direction, size: u64, address: &[u8]) {
+        let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
+        let has_enough = match direction {
+            // Each address of large messages may need a rule.
+            Direction::ToBroker if size > Self::MAX_UNNOTED => false,
+            Direction::ToBroker => self.reports.len() >= MAX_SMALL_REPORTS,
+            Direction::ToClient => true,
+        };
+        if has_enough {
+            self.set_noted_from(direction, size.saturating_add(1));
+        }
+        self.reports.push(Report::Large(LargeMessage {
+            direction,
+            size,
+            address: String::from_utf8_lossy(address).into_owned(),
+        }));
+    }
+}
+
+/// The reports of a meter after which a small message is reported only if it is larger than the one before.
+const MAX_SMALL_REPORTS: usize = 32;
+/// The most bytes of an address that a [`LargeMessage`] has.
+const LONGEST_ADDRESS: usize = 1024;
+
+/// Has no effect. The gate no longer recognizes repeated messages across meters.
+#[doc(hidden)]
+#[deprecated = "skip repeated reports where they are read"]
+pub fn set_note_scope(_scope: u64) {}
