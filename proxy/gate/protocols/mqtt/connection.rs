@@ -1,13 +1,13 @@
 //! One MQTT connection: its state, the answers to send, and how it ends.
 //!
-//! The packets of the two sides are read in `from_client` and `from_broker`.
+//! The packets of the two sides are read in `packets`.
 
 use std::time::Instant;
 
+use super::Fault;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
 use super::ending::{PACKET_TOO_LARGE, PendingClose};
-use super::packets::Fault;
 use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
 use super::refuse::{Answer, Answers, QUOTA_EXCEEDED, SUCCESS};
@@ -103,16 +103,6 @@ impl Connection {
             watched_from: u32::MAX,
             long_delivery: None,
             paho_java: None,
-        }
-    }
-
-    /// Applies the Keep Alive. A broker waits half as long again (MQTT 5.0 §3.1.2.10), so a sign of life
-    /// may be late by a quarter.
-    pub(super) fn set_keep_alive(&mut self, seconds: u16) {
-        for peer in [&mut self.sides.client, &mut self.sides.broker] {
-            peer.walk
-                .keep_alive
-                .set_period(u32::from(seconds) * 1_000, 4);
         }
     }
 

@@ -2,9 +2,9 @@
 
 use parsers::mqtt::reason_name;
 
+use super::Fault;
 use super::Halt;
 use super::connection::{Connection, Stage};
-use super::packets::Fault;
 use super::refuse::Answer;
 use crate::contract::{Ending, Meter, Reason, Side, Termination};
 use crate::guard::{Breach, size_exceeded};

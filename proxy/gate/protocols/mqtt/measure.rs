@@ -2,16 +2,26 @@
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::packet_len;
+use parsers::mqtt::{FixedHeader, Publish, packet_len};
 
 use super::aliases::{Aliases, ReceiverAlias};
-use super::connection::Connection;
-use super::publish::PublishHead;
+use super::client::Client;
+use super::peer::Peer;
 use super::{Halt, MessageSize};
 use crate::contract::Side;
-use crate::guard::Excess;
+use crate::guard::{Excess, Guard};
 use crate::policy::{ByteSize, Limit, OnOversize};
 use crate::walk::arrived;
+
+/// A PUBLISH with a known topic.
+#[derive(Clone, Copy)]
+pub(super) struct PublishHead<'a> {
+    pub(super) from: Side,
+    pub(super) header: &'a FixedHeader,
+    pub(super) publish: &'a Publish<'a>,
+    /// The bytes of the packet that have arrived, possibly with later packets.
+    pub(super) packet: &'a [u8],
+}
 
 /// A PUBLISH with its sizes.
 pub(super) struct Measured<'a> {
@@ -59,16 +69,20 @@ impl<'a> Topic<'a> {
     }
 }
 
-impl Connection {
+impl<'a> Measured<'a> {
     /// Measures a PUBLISH once its properties have arrived.
-    pub(super) fn measure<'a>(&'a self, head: &PublishHead<'a>) -> Result<Measured<'a>, Halt> {
+    pub(super) fn of(
+        head: &PublishHead<'a>,
+        sender: &'a Peer,
+        guard: &Guard,
+    ) -> Result<Self, Halt> {
         let PublishHead {
             from,
             header,
             publish,
             packet,
         } = *head;
-        let (topic, alias) = self.topic(head)?;
+        let (topic, alias) = topic(head, sender, guard)?;
         // The bytes that an alias has saved.
         let topic_len = match topic {
             Topic::Known(topic) => topic.len() - publish.topic.len(),
@@ -80,11 +94,11 @@ impl Connection {
             0 => header.packet_len(),
             _ => packet_len(whole),
         };
-        let counts = self.guard.settings().mqtt.message_size;
+        let counts = guard.settings().mqtt.message_size;
         // Properties can be as long as a packet. Without this, a limit for payloads could be evaded with
         // them.
         let beyond = publish.head_len(header).saturating_sub(LONGEST_HEAD);
-        let size = match self.counts_topics(from) {
+        let size = match counts_topics(guard, from) {
             true => counts.of(whole_len, whole, publish.payload_len.max(beyond)),
             // The alias may have been read only for the log, and following a client must not change its metrics.
             false => counts.of(
@@ -104,7 +118,7 @@ impl Connection {
             AliasUse::NeedsRepair(_) => whole_len,
             _ => header.packet_len(),
         };
-        Ok(Measured {
+        Ok(Self {
             alias,
             topic,
             len,
@@ -113,66 +127,22 @@ impl Connection {
         })
     }
 
-    /// Whether the topic behind an alias counts towards the size, because there is a limit, now or after a reload.
-    #[inline]
-    pub(super) fn counts_topics(&self, from: Side) -> bool {
-        self.guard.settings().may_change || self.guard.has_limit(from)
-    }
-
-    /// Finds the topic of a PUBLISH, which may stand behind an alias.
-    fn topic<'a>(&'a self, head: &PublishHead<'a>) -> Result<(Topic<'a>, AliasUse), Halt> {
-        let publish = head.publish;
-        let sender = self.sides.of(head.from);
-        let own = Topic::Known(publish.topic);
-        if publish.properties_len > self.guard.max_control_size() {
-            return Ok(match publish.topic {
-                _ if !sender.has_aliases => (own, AliasUse::None),
-                [] => (Topic::Unread, AliasUse::None),
-                _ => (own, AliasUse::MaySet),
-            });
-        }
-        let alias = match publish.properties_len {
-            0 => None,
-            _ => arrived(publish.topic_alias(head.header, head.packet))?,
-        };
-        let Some(alias) = alias.filter(|_| sender.has_aliases) else {
-            return Ok((own, AliasUse::None));
-        };
-        if !publish.topic.is_empty() {
-            return Ok((own, AliasUse::Sets(alias)));
-        }
-        let Some((known, kept)) = sender
-            .aliases
-            .as_ref()
-            .and_then(|aliases| aliases.get(alias))
-        else {
-            // The receiver will refuse an alias that was never set.
-            return Ok((own, AliasUse::None));
-        };
-        let topic = kept.map_or(Topic::Forgotten(known.topic_len.into()), Topic::Known);
-        Ok(match known.receiver {
-            ReceiverAlias::Known => (topic, AliasUse::None),
-            ReceiverAlias::Unknown => (topic, AliasUse::NeedsRepair(alias)),
-        })
-    }
-
     /// Judges a PUBLISH, and chooses what is done about an excess; `None` if it may pass.
     pub(super) fn excess(
         &self,
         head: &PublishHead<'_>,
-        measured: &Measured<'_>,
+        client: &Client,
+        guard: &Guard,
     ) -> Option<(Excess, OnOversize)> {
-        let client = self.client.as_ref()?;
-        let limits = self.guard.limits()?;
+        let limits = guard.limits()?;
         let direction = head.from.direction();
-        let is_judged_by_topic = || {
-            limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, measured.judged)
-        };
-        let needs_repair = matches!(measured.alias, AliasUse::NeedsRepair(_));
+        let is_judged_by_topic =
+            || limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, self.judged);
+        let needs_repair = matches!(self.alias, AliasUse::NeedsRepair(_));
         // The topic is needed, but not known.
-        let missing = match measured.topic {
+        let missing = match self.topic {
             Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => {
-                let most = self.guard.max_control_size();
+                let most = guard.max_control_size();
                 Some((head.publish.properties_len, most, "--max-control-size"))
             }
             Topic::Forgotten(len) if needs_repair || is_judged_by_topic() => {
@@ -185,16 +155,62 @@ impl Connection {
             let verdict = limits.weigh(&limit, u64::MAX);
             return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
-        let verdict = limits.judge(direction, measured.topic.text(), measured.judged);
-        let excess = Excess::of(verdict, measured.size);
+        let verdict = limits.judge(direction, self.topic.text(), self.judged);
+        let excess = Excess::of(verdict, self.size);
         if excess.is_some() || head.from == Side::Client {
-            return excess.zip(Some(self.guard.on_oversize()));
+            return excess.zip(Some(guard.on_oversize()));
         }
         // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
         // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
-        let verdict = client.own_verdict(limits, measured.len);
-        Excess::of(verdict, measured.len as u64).zip(Some(OnOversize::Reject))
+        let verdict = client.own_verdict(limits, self.len);
+        Excess::of(verdict, self.len as u64).zip(Some(OnOversize::Reject))
     }
+}
+
+/// Whether the topic behind an alias counts towards the size, because there is a limit, now or after a reload.
+#[inline]
+pub(super) fn counts_topics(guard: &Guard, from: Side) -> bool {
+    guard.settings().may_change || guard.has_limit(from)
+}
+
+/// Finds the topic of a PUBLISH, which may stand behind an alias.
+fn topic<'a>(
+    head: &PublishHead<'a>,
+    sender: &'a Peer,
+    guard: &Guard,
+) -> Result<(Topic<'a>, AliasUse), Halt> {
+    let publish = head.publish;
+    let own = Topic::Known(publish.topic);
+    if publish.properties_len > guard.max_control_size() {
+        return Ok(match publish.topic {
+            _ if !sender.has_aliases => (own, AliasUse::None),
+            [] => (Topic::Unread, AliasUse::None),
+            _ => (own, AliasUse::MaySet),
+        });
+    }
+    let alias = match publish.properties_len {
+        0 => None,
+        _ => arrived(publish.topic_alias(head.header, head.packet))?,
+    };
+    let Some(alias) = alias.filter(|_| sender.has_aliases) else {
+        return Ok((own, AliasUse::None));
+    };
+    if !publish.topic.is_empty() {
+        return Ok((own, AliasUse::Sets(alias)));
+    }
+    let Some((known, kept)) = sender
+        .aliases
+        .as_ref()
+        .and_then(|aliases| aliases.get(alias))
+    else {
+        // The receiver will refuse an alias that was never set.
+        return Ok((own, AliasUse::None));
+    };
+    let topic = kept.map_or(Topic::Forgotten(known.topic_len.into()), Topic::Known);
+    Ok(match known.receiver {
+        ReceiverAlias::Known => (topic, AliasUse::None),
+        ReceiverAlias::Unknown => (topic, AliasUse::NeedsRepair(alias)),
+    })
 }
 
 /// Bytes before the payload that are not counted if only the payload counts.

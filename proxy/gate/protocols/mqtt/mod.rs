@@ -3,15 +3,16 @@
 //! The topic and the length of a PUBLISH decide on it. If it is over its limit, it is dropped as it
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
 //! The receiver checks whether a packet is valid, and the policy holds the limits.
+//!
+//! `packets` reads each packet, and passes it to `handshake` or `publish`. `measure` finds the size and the verdict of a
+//! PUBLISH that may be refused, and `refuse` queues the answer. `ending` closes the connection.
 
 mod aliases;
 mod broker_acks;
 mod client;
 mod connection;
 mod ending;
-mod fast_path;
-mod from_broker;
-mod from_client;
+mod handshake;
 mod measure;
 mod outstanding;
 mod paced;
@@ -21,14 +22,12 @@ mod peer;
 mod pings;
 mod publish;
 mod refuse;
-mod repair;
 #[cfg(test)]
 mod tests;
 
 use parsers::Parsed;
 use parsers::mqtt::connect_start;
 
-use self::packets::Fault;
 use self::refuse::Answer;
 use super::{Opening, Recognition};
 use crate::contract::RelayGate;
@@ -55,8 +54,25 @@ pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
 /// Why a run of packets ends before the next one.
 type Halt = walk::Halt<Box<Answer>, Fault>;
 
+/// Why the messages of a side can no longer be counted.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum Fault {
+    /// The end of a packet or the topic of a message cannot be found.
+    #[error(transparent)]
+    Packet(#[from] parsers::mqtt::Fault),
+    /// The protocol name or its length is unknown. Some brokers may accept it all the same.
+    #[error("CONNECT with an unknown protocol name or length")]
+    UnreadableConnect,
+    /// A second CONNECT could name another client, and its Will is another message.
+    #[error("second CONNECT on one connection")]
+    SecondConnect,
+}
+
 impl<T> From<parsers::mqtt::Fault> for walk::Halt<T, Fault> {
     fn from(fault: parsers::mqtt::Fault) -> Self {
         Self::Malformed(Fault::Packet(fault))
     }
 }
+
+/// No control packet is longer (MQTT 5.0 §1.5.5).
+const LONGEST_PACKET: usize = 268_435_460;

@@ -1,27 +1,16 @@
-//! Reads the next packet of a side.
+//! Reads the next packet of a side. It leaves CONNECT and CONNACK to `handshake`, and a PUBLISH to `publish`.
 
-use parsers::mqtt::{FixedHeader, PacketType, Version, fixed_header, publish};
+use parsers::internal::server_reference;
+use parsers::mqtt::{FixedHeader, PacketType, Version, common_publish, fixed_header, publish};
 
-use super::Halt;
+use super::client::Client;
 use super::connection::{Connection, Stage};
-use super::publish::PublishHead;
+use super::ending::disconnect_reason;
+use super::measure::PublishHead;
 use super::refuse::Answer;
-use crate::contract::{Recorder, Side};
+use super::{Fault, Halt};
+use crate::contract::{Meter, Notice, Recorder, Side, VerdictKind};
 use crate::walk::arrived;
-
-/// Why the messages of a side can no longer be counted.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Fault {
-    /// The end of a packet or the topic of a message cannot be found.
-    #[error(transparent)]
-    Packet(#[from] parsers::mqtt::Fault),
-    /// The protocol name or its length is unknown. Some brokers may accept it all the same.
-    #[error("CONNECT with an unknown protocol name or length")]
-    UnreadableConnect,
-    /// A second CONNECT could name another client, and its Will is another message.
-    #[error("second CONNECT on one connection")]
-    SecondConnect,
-}
 
 impl Connection {
     /// Reads the first packets of `input`. Returns their length if they are forwarded unchanged.
@@ -64,6 +53,42 @@ impl Connection {
         Ok(len)
     }
 
+    /// Counts a run of small, complete QoS 0 messages that are within every limit, and returns its length. It counts exactly
+    /// as [`Connection::publish`] does, which handles everything else.
+    #[inline(never)]
+    fn fast_path(&self, from: Side, version: Version, input: &[u8], meter: &mut Meter) -> usize {
+        let (Some(client), Some(limits), Stage::Connected { .. }) =
+            (&self.client, self.guard.limits(), self.stage)
+        else {
+            return 0;
+        };
+        let direction = from.direction();
+        let counts = self.guard.settings().mqtt.message_size;
+        // A larger message is judged or observed by its topic.
+        let largest = limits.floor(direction).min(meter.largest_small(direction));
+        if largest == 0 {
+            // The observer asks for all messages, also for empty ones.
+            return 0;
+        }
+        let longest = match from {
+            Side::Client => u32::MAX,
+            Side::Broker => client.maximum_packet_size.min(self.watched_from),
+        };
+        let mut rest = input;
+        while let Some(packet) = common_publish(version, rest)
+            && let Some(behind) = rest.get(packet.packet_len..)
+        {
+            let len = packet.packet_len;
+            let size = counts.of(len, len - packet.header_len, packet.payload_len);
+            if len > longest as usize || size > largest {
+                break;
+            }
+            meter.message(direction, VerdictKind::Allowed, size);
+            rest = behind;
+        }
+        input.len() - rest.len()
+    }
+
     /// Reads the first packet of `packet`. Returns its length if it is forwarded.
     #[inline]
     fn packet(
@@ -92,13 +117,117 @@ impl Connection {
         }
     }
 
-    /// Drops a PUBREL for a refused PUBLISH, and answers it.
-    pub(super) fn pubrel(
+    /// A packet from the client other than PUBLISH.
+    fn client_control(
         &mut self,
-        from: Side,
         header: &FixedHeader,
         packet: &[u8],
-    ) -> Result<(), Halt> {
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        use PacketType as P;
+        let mut acknowledged = None;
+        let mut reason = 0;
+        match header.packet_type {
+            P::Connect => return Err(Halt::Malformed(Fault::SecondConnect)),
+            P::Pubrel => self.pubrel(Side::Client, header, packet)?,
+            P::Puback | P::Pubrec if self.answers_broker || self.long_delivery.is_some() => {
+                acknowledged = packet_id(header, packet)?;
+            }
+            P::Subscribe
+                if self.answers_broker && self.client.as_ref().is_some_and(Client::is_v5) =>
+            {
+                arrived(self.delivery_refusal.subscribe(
+                    header,
+                    packet,
+                    self.guard.max_control_size(),
+                ))?;
+            }
+            P::Disconnect => reason = reason_code(header, packet)?,
+            _ => {}
+        }
+        let len = header.packet_len();
+        self.guard.admit(Side::Client, len)?;
+        let limit = self.guard.streamed_ceiling(len);
+        self.guard.control(Side::Client, len, limit, meter)?;
+        if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
+            broker_acks.acknowledged(header.packet_type, id);
+        }
+        if let Some(delivery) = &self.long_delivery {
+            let is_unharmed = header.packet_type == P::Pingreq
+                || header.packet_type == P::Disconnect && reason < 0x80;
+            if is_unharmed || acknowledged.is_some_and(|id| delivery.is_acknowledged_by(id)) {
+                self.long_delivery = None;
+            }
+        }
+        match header.packet_type {
+            P::Pubrel => self.answers.forwarded(),
+            P::Pingreq if self.paho_java.as_mut().is_some_and(|it| it.requested()) => {
+                self.pings.requested_earlier()
+            }
+            P::Pingreq => self.pings.requested(),
+            P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
+            _ => {}
+        }
+        Ok(len)
+    }
+
+    /// A packet from the broker other than PUBLISH.
+    fn broker_control(
+        &mut self,
+        version: Version,
+        header: &FixedHeader,
+        packet: &[u8],
+        meter: &mut Meter,
+    ) -> Result<usize, Halt> {
+        use PacketType as P;
+        // All fields are read before the length check reports anything.
+        let (mut answer, mut reason) = (None, None);
+        match header.packet_type {
+            P::Connack if !matches!(self.stage, Stage::Connected { .. }) => {
+                answer = two_bytes(header, packet)?
+            }
+            P::Disconnect if version == Version::V5 => reason = Some(reason_code(header, packet)?),
+            P::Pubrel => self.pubrel(Side::Broker, header, packet)?,
+            _ => {}
+        }
+        let len = header.packet_len();
+        if let Some(USE_ANOTHER_SERVER | SERVER_MOVED) = answer.map(|[_, code]| code).or(reason) {
+            self.note_server_reference(header, packet)?;
+        }
+        let limit = self.guard.streamed_ceiling(len);
+        self.guard.control(Side::Broker, len, limit, meter)?;
+        match header.packet_type {
+            P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
+            P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),
+            _ => {}
+        }
+        if let Some(answer) = answer {
+            self.connack(version, header, packet, answer)?;
+        }
+        if let Some(reason) = reason {
+            self.disconnected(Side::Broker, disconnect_reason(reason));
+        }
+        Ok(len)
+    }
+
+    /// A client that follows a Server Reference may bypass sizegate.
+    #[cold]
+    fn note_server_reference(&mut self, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
+        let len = header.packet_len();
+        if len <= self.guard.max_control_size()
+            && let Some(reference) =
+                server_reference(header, packet.get(..len).ok_or(Halt::NeedMore(len))?)
+        {
+            let reference = String::from_utf8_lossy(reference);
+            let addresses = reference.split_whitespace().map(str::to_owned);
+            self.guard
+                .notify(Notice::OtherAddresses(addresses.collect()));
+        }
+        Ok(())
+    }
+
+    /// Drops a PUBREL for a refused PUBLISH, and answers it.
+    fn pubrel(&mut self, from: Side, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
         match packet_id(header, packet)? {
             Some(id) if self.sides.of_mut(from).refused.remove(id) => {
                 let answer = Box::new(Answer::Pubcomp { id });
@@ -110,12 +239,12 @@ impl Connection {
 }
 
 /// The packet identifier after the fixed header; none if the packet is too short.
-pub(super) fn packet_id(header: &FixedHeader, packet: &[u8]) -> Result<Option<u16>, Halt> {
-    Ok(two_octets(header, packet)?.map(u16::from_be_bytes))
+fn packet_id(header: &FixedHeader, packet: &[u8]) -> Result<Option<u16>, Halt> {
+    Ok(two_bytes(header, packet)?.map(u16::from_be_bytes))
 }
 
 /// The two bytes after the fixed header; none if the packet is shorter.
-pub(super) fn two_octets(header: &FixedHeader, packet: &[u8]) -> Result<Option<[u8; 2]>, Halt> {
+fn two_bytes(header: &FixedHeader, packet: &[u8]) -> Result<Option<[u8; 2]>, Halt> {
     match packet.get(header.len..header.len + 2) {
         _ if header.remaining_length < 2 => Ok(None),
         Some(&[first, second]) => Ok(Some([first, second])),
@@ -124,10 +253,14 @@ pub(super) fn two_octets(header: &FixedHeader, packet: &[u8]) -> Result<Option<[
 }
 
 /// The reason code of a DISCONNECT; without one it is 0 (MQTT 5.0 §3.14.2.1).
-pub(super) fn reason_code(header: &FixedHeader, packet: &[u8]) -> Result<u8, Halt> {
+fn reason_code(header: &FixedHeader, packet: &[u8]) -> Result<u8, Halt> {
     match packet.get(header.len) {
         _ if header.remaining_length == 0 => Ok(0),
         Some(&code) => Ok(code),
         None => Err(Halt::NeedMore(header.len + 1)),
     }
 }
+
+/// The reason codes of a redirect (MQTT 5.0 §4.11).
+const USE_ANOTHER_SERVER: u8 = 0x9C;
+const SERVER_MOVED: u8 = 0x9D;

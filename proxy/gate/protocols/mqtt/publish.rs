@@ -3,28 +3,20 @@
 //! The topic alias is only read if it matters: if there is a limit, now or later, because the topic counts
 //! towards the size; if the log follows the client; and after a refused PUBLISH set an alias.
 
-use parsers::mqtt::{FixedHeader, Publish, QoS};
+use std::num::NonZeroU16;
 
-use super::Halt;
+use parsers::mqtt::{Publish, QoS, publish_head};
+
 use super::connection::Connection;
-use super::measure::{AliasUse, Measured};
+use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
 use super::peer::{Fate, LongProperties};
 use super::refuse::Answer;
-use crate::contract::{Hints, Recorder, Side, VerdictKind};
+use super::{Halt, LONGEST_PACKET};
+use crate::contract::{Ceiling, Hints, Meter, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
 use crate::quirks::paho_java_5::LongDelivery;
 use crate::walk::LastFrame;
-
-/// A PUBLISH with a known topic.
-#[derive(Clone, Copy)]
-pub(super) struct PublishHead<'a> {
-    pub(super) from: Side,
-    pub(super) header: &'a FixedHeader,
-    pub(super) publish: &'a Publish<'a>,
-    /// The bytes of the packet that have arrived, possibly with later packets.
-    pub(super) packet: &'a [u8],
-}
 
 impl Connection {
     /// Reads a PUBLISH. Returns its length if it is forwarded.
@@ -41,7 +33,7 @@ impl Connection {
         let stream = self.sides.of(from);
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
-        let needs_topic = || self.counts_topics(from) || limits.is_debugged();
+        let needs_topic = || counts_topics(&self.guard, from) || limits.is_debugged();
         if may_have_alias && (stream.aliases.is_some() || needs_topic()) {
             return self.judge_with_properties(head, recorder);
         }
@@ -76,8 +68,9 @@ impl Connection {
         head: &PublishHead<'_>,
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        let measured = self.measure(head)?;
-        let excess = self.excess(head, &measured);
+        let measured = Measured::of(head, self.sides.of(head.from), &self.guard)?;
+        let excess =
+            (self.client.as_ref()).and_then(|client| measured.excess(head, client, &self.guard));
         if !excess
             .as_ref()
             .is_some_and(|(excess, _)| excess.is_denied())
@@ -178,6 +171,39 @@ impl Connection {
             AliasUse::NeedsRepair(alias) => Err(self.repair(head, alias, recorder)),
             AliasUse::None | AliasUse::Sets(_) | AliasUse::MaySet => Ok(len),
         }
+    }
+
+    /// Inserts the topic into a PUBLISH whose alias the receiver does not know.
+    ///
+    /// The PUBLISH that set the alias was refused. So the sender believes that the alias is set, but the receiver has never
+    /// seen its topic.
+    #[cold]
+    fn repair(&mut self, head: &PublishHead<'_>, alias: NonZeroU16, meter: &mut Meter) -> Halt {
+        let PublishHead {
+            from,
+            header,
+            publish,
+            packet,
+        } = *head;
+        let mut octets = Vec::new();
+        let sender = self.sides.of_mut(from);
+        let known = sender.aliases.as_ref().and_then(|it| it.get(alias));
+        let written = known.and_then(|(_, topic)| topic).and_then(|topic| {
+            let properties = publish.properties(header, packet)?;
+            publish_head(&mut octets, header, publish, topic, properties)
+        });
+        if written.is_none() {
+            sender.walk.abandon_frame();
+            self.guard
+                .record_exceeded(Ceiling::new("bytes of an MQTT packet", LONGEST_PACKET));
+            return self.too_large(from, "No packet is long enough for its topic".into());
+        }
+        if let Some(aliases) = &mut sender.aliases {
+            aliases.receiver_knows(alias);
+        }
+        let len = octets.len() + publish.payload_len;
+        self.guard.admitted(from, len, meter);
+        Halt::replace(publish.head_len(header), octets, publish.payload_len)
     }
 
     /// Records that a PUBLISH is forwarded.
