@@ -120,6 +120,21 @@ impl Connection {
         self.send(Side::Broker, channel, &frame);
     }
 
+    /// Sends the broker the close of a channel that has waited for confirms.
+    pub(super) fn release_close(&mut self, channel: Channel) {
+        if let Some(state) = self.channels.get_mut(channel) {
+            state.confirm_wait.end();
+        }
+        self.send_parked(Side::Broker, channel);
+    }
+
+    /// Sends all waiting closes. A client that closes its connection still learns why its channel was closed.
+    pub(super) fn release_closes(&mut self) {
+        for channel in self.channels.waiting() {
+            self.release_close(channel);
+        }
+    }
+
     /// Handles a client's method on a channel that is closed towards the broker. Returns whether it is forwarded.
     pub(super) fn discarded_method(
         &mut self,

@@ -1,4 +1,4 @@
-//! One AMQP 0-9-1 connection: the state of both sides and of the channels.
+//! One AMQP 0-9-1 connection: the state of both sides and of the channels, and their timers.
 //!
 //! `walk` reads the streams frame by frame, and `frames` decides on each frame.
 
@@ -9,11 +9,12 @@ use std::time::Instant;
 use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 
 use super::Halt;
+use super::channel::ConfirmWait;
 use super::channels::Channels;
+use super::ending::PendingClose;
 use super::leftovers::RefusedContents;
 use super::streak::Streak;
 use super::texts::{CloseReason, RESOURCE_ERROR};
-use super::waits::PendingClose;
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
@@ -177,6 +178,53 @@ impl Connection {
         Ok(())
     }
 
+    /// The refused contents of a side. The first call takes them from the channels.
+    pub(super) fn refused_contents(&mut self, from: Side) -> &mut RefusedContents {
+        let refused = &mut self.sides.of_mut(from).refused;
+        refused.get_or_insert_with(|| Box::new(RefusedContents::of(&self.channels, from)))
+    }
+
+    /// When the next wait ends.
+    #[cold]
+    fn next_wait_tick(&mut self, now: Instant) -> Option<Instant> {
+        let wait = self.is_accepted().then_some(ConfirmWait::MAX);
+        let close = self.pending_close.as_mut();
+        earliest(
+            close.and_then(|close| close.timer.set(wait, now)),
+            self.channels.next_tick(now),
+        )
+    }
+
+    /// Ends the waits whose time is over.
+    fn end_waits(&mut self, now: Instant) {
+        for channel in self.channels.waiting() {
+            if let Some(why) = self
+                .channels
+                .get_mut(channel)
+                .and_then(|state| state.take_overdue_commit(now))
+            {
+                self.refuse_channel(channel, why);
+            }
+        }
+        if self
+            .pending_close
+            .as_mut()
+            .is_some_and(|close| close.timer.is_over(now))
+        {
+            self.close_now();
+        }
+        for channel in self.channels.waiting() {
+            let Some(state) = self.channels.get_mut(channel) else {
+                continue;
+            };
+            if let Some(nack) = state.nack_wait.take_due(now) {
+                self.send_nack(channel, nack.number);
+            } else if state.confirm_wait.is_over(now) {
+                self.release_close(channel);
+            }
+        }
+    }
+
     /// Ends a connection that exceeds the number of things that sizegate keeps track of.
     pub(super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
         if let Some(ending) = self.exceed(ceiling) {
@@ -267,7 +315,7 @@ impl FrameHandler for Connection {
     }
 
     fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
-        self.leftover_frame(from, input)
+        self.refused_contents(from).leftover(input)
     }
 
     fn may_send(&self, to: Side) -> bool {

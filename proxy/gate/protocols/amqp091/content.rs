@@ -9,7 +9,7 @@ use parsers::amqp091::{
 };
 
 use super::Halt;
-use super::channel::{CloseState, Content, Fate};
+use super::channel::{Content, Fate};
 use super::connection::Connection;
 use super::frames::fault;
 use super::handshake::unexpected;
@@ -300,24 +300,9 @@ impl Connection {
             return Ok(());
         }
         let content = std::mem::take(state.contents.of_mut(from));
-        let is_open = state.close_state.is_open();
-        // After a refusal, the client does not know about the close yet, and still waits for answers.
-        let is_awaited = is_open || matches!(state.close_state, CloseState::Refused(_));
         self.send_parked(from.other(), channel);
-        if is_awaited && let Content::Body(Fate::Dropped(replies), _) = content {
-            self.send(Side::Client, channel, &replies.client);
-            if let Some(nack) = replies.nack {
-                self.send_or_hold_nack(channel, nack);
-            }
-            if is_open {
-                self.settle(channel, &replies.settles);
-                if let Some(delivery) = replies.in_transaction {
-                    self.refused_in_transaction(channel, delivery);
-                }
-            }
-            if let Some(dropped_get) = &replies.dropped_get {
-                self.repeat_get(channel, dropped_get);
-            }
+        if let Content::Body(Fate::Dropped(replies), _) = content {
+            self.answer(channel, *replies);
         }
         self.weigh(channel)
     }

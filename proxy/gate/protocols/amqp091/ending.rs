@@ -7,7 +7,17 @@ use super::connection::{Connection, Layer};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side, Termination};
 use crate::guard::Breach;
+use crate::timer::Timer;
 use crate::walk::FrameHandler;
+
+/// The end of a connection that waits for the broker, as a channel does in [`ConfirmWait`](super::channel::ConfirmWait). Meanwhile the client is not read.
+#[derive(Debug)]
+pub(super) struct PendingClose {
+    ending: Ending,
+    why: CloseReason,
+    /// Runs once the broker has accepted the client.
+    pub(super) timer: Timer,
+}
 
 impl Termination for Connection {
     fn drain(&mut self) {
@@ -83,6 +93,40 @@ impl Connection {
                 self.set_ending(ending);
             }
             Breach::Unread => self.set_ending(ending),
+        }
+    }
+
+    /// Ends the connection because of a side's message or frame over its limit. If that side is the client, the end
+    /// waits until the broker has accepted it, and has confirmed its publishes.
+    pub(super) fn end_for_oversize(&mut self, side: Side, why: CloseReason) {
+        let ending = Ending::by(side, Reason::Oversize);
+        if side == Side::Client && self.is_client_open() && self.awaits_broker() {
+            let timer = Timer::default();
+            self.pending_close
+                .get_or_insert_with(|| Box::new(PendingClose { ending, why, timer }));
+        } else {
+            self.end(ending, &why);
+        }
+    }
+
+    fn awaits_broker(&self) -> bool {
+        !self.is_accepted()
+            || self
+                .channels
+                .iter()
+                .any(|(_, state)| state.has_unconfirmed())
+    }
+
+    /// Ends the connection if its pending close has nothing left to wait for.
+    pub(super) fn close_if_confirmed(&mut self) {
+        if self.pending_close.is_some() && !self.awaits_broker() {
+            self.close_now();
+        }
+    }
+
+    pub(super) fn close_now(&mut self) {
+        if let Some(close) = self.pending_close.take() {
+            self.end(close.ending, &close.why);
         }
     }
 

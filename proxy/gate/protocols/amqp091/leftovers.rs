@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 
 use parsers::amqp091::{Channel, FrameType, frame_header};
 
-use super::Halt;
-use super::connection::Connection;
-use super::paced::{BASIC_PUBLISH, METHOD_ID};
+use super::channels::Channels;
+use super::{BASIC_PUBLISH, Halt, METHOD_ID};
 use crate::contract::Side;
 use crate::walk::{Leftover, arrived};
 
@@ -22,31 +21,29 @@ pub(super) struct RefusedContents {
     is_method_next: bool,
 }
 
-impl Connection {
-    /// The refused contents of a side. The first call takes them from the channels.
-    pub(super) fn refused_contents(&mut self, from: Side) -> &mut RefusedContents {
-        let channels = &self.channels;
-        self.sides.of_mut(from).refused.get_or_insert_with(|| {
-            let dropping = channels.iter().filter(|(_, it)| it.drops_content(from));
-            Box::new(RefusedContents {
-                channels: dropping.map(|(channel, _)| channel).collect(),
-                is_method_next: false,
-            })
-        })
+impl RefusedContents {
+    /// The contents of a side that its channels are dropping.
+    pub(super) fn of(channels: &Channels, from: Side) -> Self {
+        let dropping = channels
+            .iter()
+            .filter(|(_, state)| state.drops_content(from));
+        Self {
+            channels: dropping.map(|(channel, _)| channel).collect(),
+            is_method_next: false,
+        }
     }
 
     /// See [`FrameHandler::leftover`](crate::walk::FrameHandler::leftover).
-    pub(super) fn leftover_frame(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
+    pub(super) fn leftover(&mut self, input: &[u8]) -> Result<Leftover, Halt> {
         let header = arrived(frame_header(input)?)?;
-        let refused = self.refused_contents(from);
         let is_loss = match header.frame_type {
-            FrameType::Header | FrameType::Body => !refused.channels.contains(&header.channel),
+            FrameType::Header | FrameType::Body => !self.channels.contains(&header.channel),
             FrameType::Method if header.end_at() >= METHOD_ID.end => {
                 let id = input.get(METHOD_ID).ok_or(Halt::NeedMore(METHOD_ID.end))?;
-                if std::mem::take(&mut refused.is_method_next) {
+                if std::mem::take(&mut self.is_method_next) {
                     false
                 } else {
-                    refused.channels.remove(&header.channel);
+                    self.channels.remove(&header.channel);
                     CONTENT_METHODS.contains(&id)
                 }
             }
@@ -55,9 +52,7 @@ impl Connection {
         let len = header.frame_len() as u64;
         Ok(Leftover { len, is_loss })
     }
-}
 
-impl RefusedContents {
     /// Adds a content whose method has been dropped.
     pub(super) fn add(&mut self, channel: Channel) {
         self.channels.insert(channel);

@@ -1,10 +1,10 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method, encode};
+use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method};
 use parsers::internal::{BASIC_QOS, basic_qos};
 
 use super::Halt;
-use super::channel::{ChannelMode, Confirms, Content, DroppedGet};
+use super::channel::{ChannelMode, Confirms, Content};
 use super::channels::Channels;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
@@ -149,33 +149,6 @@ impl Connection {
         match is_replaced {
             true => Err(Halt::drop(frame.len())),
             false => Ok(()),
-        }
-    }
-
-    /// Settles a delivery on the client's behalf. In a transaction the frame is kept, because a rollback
-    /// undoes it.
-    pub(super) fn settle(&mut self, channel: Channel, settles: &[u8]) {
-        self.send(Side::Broker, channel, settles);
-        let state = self.channels.get_mut(channel);
-        if let Some(ChannelMode::Tx(transaction)) = state.map(|state| &mut state.mode) {
-            transaction.keep(settles);
-        }
-    }
-
-    /// Repeats a basic.get after its answer was dropped, unless this closed the channel. If the new
-    /// answer would arrive out of order, the client is sent get-empty instead.
-    pub(super) fn repeat_get(&mut self, channel: Channel, dropped_get: &DroppedGet) {
-        let Some(state) = self.channels.get_mut(channel) else {
-            return;
-        };
-        let mut frame = Vec::new();
-        if !state.consumers.can_repeat_get(dropped_get) {
-            encode::basic_get_empty(&mut frame, channel);
-            self.send(Side::Client, channel, &frame);
-        } else if state.close_state.is_open() {
-            state.consumers.get(&dropped_get.get());
-            encode::basic_get(&mut frame, channel, &dropped_get.get());
-            self.send(Side::Broker, channel, &frame);
         }
     }
 

@@ -5,9 +5,10 @@
 //! handles exchanges, queues, bindings and properties, and the policy holds the limits.
 //!
 //! `frames` reads each frame and passes it to `handshake`, `methods` or `content`. `content` judges a message, and
-//! `oversize` refuses it. Its nack follows its last frame, unless `waits` holds it back.
+//! `oversize` refuses it and chooses the answer. After the last frame of the message, `answers` sends that answer.
 //! The state that they change is in `channel`, which knows nothing of the connection.
 
+mod answers;
 mod channel;
 mod channels;
 mod closing;
@@ -26,7 +27,6 @@ mod streak;
 #[cfg(test)]
 mod tests;
 mod texts;
-mod waits;
 
 pub use crate::settings::repeats::Repeats;
 
@@ -62,3 +62,7 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
     Box::new(connection::Connection::new(opening))
 }
+
+/// Where a method frame has its class and its method.
+const METHOD_ID: std::ops::Range<usize> = 7..11;
+const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];

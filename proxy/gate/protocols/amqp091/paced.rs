@@ -5,6 +5,7 @@ use parsers::amqp091::{FrameType, frame_header};
 
 use super::connection::{Connection, Layer};
 use super::texts::{CONNECTION_FORCED, CloseReason};
+use super::{BASIC_PUBLISH, METHOD_ID};
 use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason};
 use crate::text::cut;
 use crate::walk::PacedHandler;
@@ -61,8 +62,5 @@ impl PacedHandler for Connection {
     }
 }
 
-/// Where a method frame has its class and its method.
-pub(super) const METHOD_ID: std::ops::Range<usize> = 7..11;
 const BASIC_CANCEL: &[u8] = &[0, 60, 0, 30];
-pub(super) const BASIC_PUBLISH: &[u8] = &[0, 60, 0, 40];
 const CONNECTION_CLOSE: &[u8] = &[0, 10, 0, 50];
