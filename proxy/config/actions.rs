@@ -3,7 +3,7 @@
 use gate::internal::{ClientRule, clients_spec};
 use gate::policy::{ByteSize, Group, OnOversize, Selector};
 
-use super::limits::parse_each;
+use super::problem::parse_each;
 use super::quotas::for_clients;
 use super::{Problem, Warning};
 use crate::cli::{self, CommandLine, ON_OVERSIZE_FOR};

@@ -1,7 +1,6 @@
 //! Reads the rules of all kinds and the groups of a command line, and compiles them.
 
 use std::collections::HashMap;
-use std::iter::repeat;
 use std::sync::Arc;
 
 use certs::internal::ClientAuth;
@@ -11,6 +10,7 @@ use gate::policy::{
 };
 use gate::protocols::mqtt::VhostSource;
 
+use super::problem::parse_each;
 use super::{Problem, Warning, actions, digest, quotas};
 use crate::cli::{CommandLine, typed_flags};
 
@@ -75,24 +75,6 @@ fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
         });
     }
     spec
-}
-
-/// Parses the values of a repeatable flag. Each error becomes a problem with the line of its value.
-pub(super) fn parse_each<T, E: Into<Problem>>(
-    line: &CommandLine,
-    flag: &str,
-    texts: &[String],
-    problems: &mut Vec<Problem>,
-    mut parse: impl FnMut(&str) -> Result<T, E>,
-) -> Vec<T> {
-    let mut values = Vec::new();
-    for (text, number) in texts.iter().zip(line.lines_of(flag).chain(repeat(None))) {
-        match parse(text) {
-            Ok(value) => values.push(value),
-            Err(error) => problems.push(error.into().at(line, number)),
-        }
-    }
-    values
 }
 
 /// Compiles the rules of a command line without problems.

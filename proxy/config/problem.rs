@@ -1,6 +1,7 @@
 //! Configuration problems.
 
 use std::fmt;
+use std::iter::repeat;
 
 use gate::policy::{LimitSpecError, UndeclaredGroup};
 
@@ -84,4 +85,22 @@ impl From<Problems> for EarlyExit {
     fn from(problems: Problems) -> Self {
         Self::configuration(problems.0.iter().map(Problem::to_string))
     }
+}
+
+/// Parses the values of a repeatable flag. Each error becomes a problem with the line of its value.
+pub(super) fn parse_each<T, E: Into<Problem>>(
+    line: &CommandLine,
+    flag: &str,
+    texts: &[String],
+    problems: &mut Vec<Problem>,
+    mut parse: impl FnMut(&str) -> Result<T, E>,
+) -> Vec<T> {
+    let mut values = Vec::new();
+    for (text, number) in texts.iter().zip(line.lines_of(flag).chain(repeat(None))) {
+        match parse(text) {
+            Ok(value) => values.push(value),
+            Err(error) => problems.push(error.into().at(line, number)),
+        }
+    }
+    values
 }

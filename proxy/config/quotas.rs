@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gate::policy::{ByteSize, Group, Quota, QuotaKind, Selector};
 
-use super::limits::parse_each;
+use super::problem::parse_each;
 use super::{Problem, Warning};
 use crate::cli::{CommandLine, ambiguous_month, duration};
 

@@ -5,6 +5,7 @@
 //! left to `decide`.
 
 pub(super) mod clients;
+mod ids;
 pub(super) mod precedence;
 pub(super) mod rule_set;
 mod scope_index;

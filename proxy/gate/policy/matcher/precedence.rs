@@ -10,7 +10,7 @@
 
 use std::cmp::Reverse;
 
-use super::rule_set::RuleId;
+use super::ids::RuleId;
 use crate::policy::pattern::{Fit, Pattern, VhostPattern};
 use crate::policy::rules::rule::Selector;
 

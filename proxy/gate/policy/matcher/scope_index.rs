@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use ipnet::IpNet;
 
-use super::scopes::ScopeId;
+use super::ids::ScopeId;
 use crate::policy::pattern::{Glob, PatternMap, UserMap, VhostPattern};
 use crate::policy::{GroupName, Identity, Selector};
 

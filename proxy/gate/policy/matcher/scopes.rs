@@ -8,7 +8,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::clients::{Clients, KnownClient, Member};
-use super::rule_set::{RuleId, with_ids};
+pub(in crate::policy) use super::ids::ScopeId;
+use super::ids::{RuleId, with_ids};
 use super::scope_index::ScopeIndex;
 use crate::policy::Selector;
 use crate::policy::pattern::Fit;
@@ -31,10 +32,6 @@ struct Scope {
     /// The required group membership, if the rule has a group selector.
     member: Option<Member>,
 }
-
-/// The number of a scope.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(in crate::policy) struct ScopeId(u32);
 
 /// A rule for the clients of one scope.
 #[derive(Clone, Copy, Debug)]

@@ -6,9 +6,9 @@
 
 use std::collections::HashSet;
 
+use super::ids::{RuleId, ScopeId};
 use super::precedence::Precedence;
-use super::rule_set::RuleId;
-use super::scopes::{ScopeId, ScopedRule};
+use super::scopes::ScopedRule;
 use crate::policy::AddressSyntax;
 use crate::policy::pattern::{AddressMap, with_key};
 use crate::policy::rules::rule::address_of;

@@ -11,7 +11,6 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ConfirmWait;
 use super::channels::Channels;
-use super::ending::PendingClose;
 use super::leftovers::RefusedContents;
 use super::streak::Streak;
 use super::texts::{CloseReason, RESOURCE_ERROR};
@@ -19,7 +18,7 @@ use crate::contract::{Ceiling, Ending, Meter, PerSide, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
-use crate::timer::earliest;
+use crate::timer::{Timer, earliest};
 use crate::walk::{Decision, FrameHandler, Leftover, Stream};
 
 /// The gate of one AMQP 0-9-1 connection.
@@ -107,6 +106,15 @@ pub(super) struct Partial {
     pub(super) passes: bool,
     /// The size of the allowed message that it completes.
     pub(super) completes: Option<u64>,
+}
+
+/// The end of a connection that waits for the broker, as a channel does in [`ConfirmWait`]. Meanwhile the client is not read.
+#[derive(Debug)]
+pub(super) struct PendingClose {
+    pub(super) ending: Ending,
+    pub(super) why: CloseReason,
+    /// Runs once the broker has accepted the client.
+    pub(super) timer: Timer,
 }
 
 impl Peer {

@@ -3,21 +3,12 @@
 use parsers::amqp091::Malformed;
 
 use super::channels::Channels;
-use super::connection::{Connection, Layer};
+use super::connection::{Connection, Layer, PendingClose};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side, Termination};
 use crate::guard::Breach;
 use crate::timer::Timer;
 use crate::walk::FrameHandler;
-
-/// The end of a connection that waits for the broker, as a channel does in [`ConfirmWait`](super::channel::ConfirmWait). Meanwhile the client is not read.
-#[derive(Debug)]
-pub(super) struct PendingClose {
-    ending: Ending,
-    why: CloseReason,
-    /// Runs once the broker has accepted the client.
-    pub(super) timer: Timer,
-}
 
 impl Termination for Connection {
     fn drain(&mut self) {

@@ -8,12 +8,13 @@ use std::collections::VecDeque;
 
 use parsers::mqtt::{PacketType, QoS, acknowledgement};
 
+use super::Stage;
 use super::client::Client;
-use super::connection::Stage;
+use super::codes::SUCCESS;
 use super::outstanding::AcknowledgedBy::{self, Sizegate, SizegateRepeated};
 use super::outstanding::Outstanding;
 use super::peer::Peer;
-use super::refuse::{Answer, SUCCESS, bare_answer};
+use super::refuse::{Answer, bare_answer};
 
 /// The broker's PUBLISHes without an acknowledgement, and the PUBRELs that sizegate has to answer.
 #[derive(Debug, Default)]

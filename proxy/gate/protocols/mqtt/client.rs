@@ -2,9 +2,8 @@
 
 use parsers::mqtt::{Connect, Credentials, QoS, Version, connack, disconnect};
 
-use super::VhostSource;
-use super::connection::Stage;
-use super::ending::NOT_AUTHORIZED;
+use super::codes::NOT_AUTHORIZED;
+use super::{Stage, VhostSource};
 use crate::contract::{Limits, Side, VerdictKind};
 use crate::guard::{Breach, Guard, Login};
 use crate::policy::{ByteSize, Limit, OnOversize, Verdict};

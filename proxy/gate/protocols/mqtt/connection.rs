@@ -4,14 +4,13 @@
 
 use std::time::Instant;
 
-use super::Fault;
 use super::broker_acks::BrokerAcks;
 use super::client::{Client, OWN_MAXIMUM};
-use super::ending::{PACKET_TOO_LARGE, PendingClose};
+use super::codes::{PACKET_TOO_LARGE, QUOTA_EXCEEDED, SUCCESS};
 use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
-use super::refuse::{Answer, Answers, QUOTA_EXCEEDED, SUCCESS};
-use super::{Halt, VhostSource};
+use super::refuse::{Answer, Answers};
+use super::{Fault, Halt, Stage, VhostSource};
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Phase, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
 use crate::policy::AddressSyntax;
@@ -55,29 +54,16 @@ pub(super) struct Connection {
     pub(super) paho_java: Option<Box<PahoJava>>,
 }
 
-/// The state of a connection.
-///
-/// ```text
-///                  CONNECT               CONNACK 0
-/// AwaitingConnect ---------> Connecting -----------> Connected --+
-///                                |                               | DISCONNECT
-///                                | CONNACK other than 0          v  of either side
-///                                +---------------------> Disconnected
-/// ```
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// The client has not sent a CONNECT.
-    AwaitingConnect,
-    /// The CONNECT was forwarded, and the broker has not answered.
-    Connecting,
-    /// The broker has accepted the client.
-    Connected {
-        /// CONNACK's Session Present: packet identifiers of an earlier connection may be in use.
-        resumed: bool,
-    },
-    /// A side sent DISCONNECT, the broker refused the client, or the connection is forwarded unread.
-    /// sizegate sends nothing more.
-    Disconnected,
+/// A decision to end the connection.
+#[derive(Debug)]
+pub(super) struct PendingClose {
+    pub(super) ending: Ending,
+    /// Whether it waits until the broker has accepted the client and answered its earlier packets. RabbitMQ drops
+    /// the messages that it has not acknowledged when a connection ends.
+    pub(super) awaits_answers: bool,
+    /// The reason code and the text of the last packet to the client.
+    pub(super) why: Option<(u8, String)>,
+    pub(super) is_sent: bool,
 }
 
 impl Connection {
@@ -139,8 +125,11 @@ impl Connection {
         if self.close_is_due() {
             self.answers.stop_waiting();
         }
+        let Peer { refused, walk, .. } = &mut self.sides.client;
         if let (Stage::Connected { resumed }, Some(client)) = (self.stage, &self.client)
-            && !self.answers.write(client, resumed, &mut self.sides.client)
+            && !self
+                .answers
+                .write(client, resumed, refused, &mut walk.to_send)
         {
             let limit = client.maximum_packet_size as usize;
             self.guard.record_exceeded(Ceiling::new(OWN_MAXIMUM, limit));

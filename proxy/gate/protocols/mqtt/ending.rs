@@ -1,26 +1,12 @@
 //! How a connection ends, and with which reason code.
 
-use parsers::mqtt::reason_name;
-
-use super::Fault;
-use super::Halt;
-use super::connection::{Connection, Stage};
+use super::codes::{MALFORMED_PACKET, NOT_AUTHORIZED, PACKET_TOO_LARGE};
+use super::connection::{Connection, PendingClose};
 use super::refuse::Answer;
+use super::{Fault, Halt, Stage};
 use crate::contract::{Ending, Meter, Reason, Side, Termination};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::FrameHandler;
-
-/// A decision to end the connection.
-#[derive(Debug)]
-pub(super) struct PendingClose {
-    pub(super) ending: Ending,
-    /// Whether it waits until the broker has accepted the client and answered its earlier packets. RabbitMQ drops
-    /// the messages that it has not acknowledged when a connection ends.
-    pub(super) awaits_answers: bool,
-    /// The reason code and the text of the last packet to the client.
-    pub(super) why: Option<(u8, String)>,
-    pub(super) is_sent: bool,
-}
 
 impl Termination for Connection {
     fn drain(&mut self) {
@@ -84,26 +70,5 @@ impl Connection {
             why,
             is_sent: false,
         }));
-    }
-}
-
-/// CONNACK "Not authorized" (MQTT 5.0 §2.4).
-pub(super) const NOT_AUTHORIZED: u8 = 0x87;
-/// CONNACK and DISCONNECT "Packet too large" (MQTT 5.0 §2.4).
-pub(super) const PACKET_TOO_LARGE: u8 = 0x95;
-/// CONNACK and DISCONNECT "Malformed Packet" (MQTT 5.0 §2.4).
-const MALFORMED_PACKET: u8 = 0x81;
-
-/// The reason of a DISCONNECT for the log; a normal one needs none.
-pub(super) fn disconnect_reason(code: u8) -> Option<Box<str>> {
-    let name = reason_name(code).unwrap_or_default();
-    (code != 0).then(|| format!("0x{code:02X} {name}").trim_end().into())
-}
-
-/// The reason of a CONNACK that refuses a client: a return code of MQTT 3.x, or a reason code.
-pub(super) fn refusal_reason(code: u8) -> Box<str> {
-    match disconnect_reason(code) {
-        Some(reason) if code >= 0x80 => reason,
-        _ => format!("return code {code}").into(),
     }
 }

@@ -10,9 +10,9 @@ use parsers::mqtt::{
 };
 
 use super::client::{Client, log_in};
-use super::connection::{Connection, Stage};
-use super::ending::refusal_reason;
-use super::{Fault, Halt, LONGEST_PACKET, MessageSize};
+use super::codes::refusal_reason;
+use super::connection::Connection;
+use super::{Fault, Halt, LONGEST_PACKET, MessageSize, Stage};
 use crate::contract::{Direction, Hints, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;

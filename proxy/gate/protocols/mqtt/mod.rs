@@ -10,6 +10,7 @@
 mod aliases;
 mod broker_acks;
 mod client;
+mod codes;
 mod connection;
 mod ending;
 mod handshake;
@@ -49,6 +50,31 @@ pub(super) fn recognise(octets: &[u8]) -> Recognition {
 /// Makes the gate of a connection.
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
     Box::new(connection::Connection::new(opening))
+}
+
+/// The state of a connection.
+///
+/// ```text
+///                  CONNECT               CONNACK 0
+/// AwaitingConnect ---------> Connecting -----------> Connected --+
+///                                |                               | DISCONNECT
+///                                | CONNACK other than 0          v  of either side
+///                                +---------------------> Disconnected
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// The client has not sent a CONNECT.
+    AwaitingConnect,
+    /// The CONNECT was forwarded, and the broker has not answered.
+    Connecting,
+    /// The broker has accepted the client.
+    Connected {
+        /// CONNACK's Session Present: packet identifiers of an earlier connection may be in use.
+        resumed: bool,
+    },
+    /// A side sent DISCONNECT, the broker refused the client, or the connection is forwarded unread.
+    /// sizegate sends nothing more.
+    Disconnected,
 }
 
 /// Why a run of packets ends before the next one.

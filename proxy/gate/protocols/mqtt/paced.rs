@@ -3,7 +3,8 @@
 use parsers::Parsed;
 use parsers::mqtt::{PacketType, fixed_header};
 
-use super::connection::{Connection, Stage};
+use super::Stage;
+use super::connection::Connection;
 use crate::contract::{FrameKind, FrameRole, Outline};
 use crate::walk::PacedHandler;
 

@@ -4,11 +4,11 @@ use parsers::internal::server_reference;
 use parsers::mqtt::{FixedHeader, PacketType, Version, common_publish, fixed_header, publish};
 
 use super::client::Client;
-use super::connection::{Connection, Stage};
-use super::ending::disconnect_reason;
+use super::codes::{SERVER_MOVED, USE_ANOTHER_SERVER, disconnect_reason};
+use super::connection::Connection;
 use super::measure::PublishHead;
 use super::refuse::Answer;
-use super::{Fault, Halt};
+use super::{Fault, Halt, Stage};
 use crate::contract::{Meter, Notice, Recorder, Side, VerdictKind};
 use crate::walk::arrived;
 
@@ -260,7 +260,3 @@ fn reason_code(header: &FixedHeader, packet: &[u8]) -> Result<u8, Halt> {
         None => Err(Halt::NeedMore(header.len + 1)),
     }
 }
-
-/// The reason codes of a redirect (MQTT 5.0 §4.11).
-const USE_ANOTHER_SERVER: u8 = 0x9C;
-const SERVER_MOVED: u8 = 0x9D;

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement};
 
 use super::client::Client;
-use super::peer::Peer;
+use super::codes::{PACKET_IDENTIFIER_NOT_FOUND, QUOTA_EXCEEDED, SUCCESS};
+use super::packet_ids::PacketIds;
 use crate::guard::Excess;
 use crate::timer::Timer;
 
@@ -137,12 +138,16 @@ impl Answers {
     }
 
     /// Writes the due answers. Returns `false` if one is larger than the client accepts. `resumed` is CONNACK's
-    /// Session Present.
-    pub(super) fn write(&mut self, client: &Client, resumed: bool, to: &mut Peer) -> bool {
+    /// Session Present, and `refused` holds the QoS 2 messages whose PUBREL sizegate has to answer.
+    pub(super) fn write(
+        &mut self,
+        client: &Client,
+        resumed: bool,
+        refused: &mut PacketIds,
+        out: &mut Vec<u8>,
+    ) -> bool {
         use PacketType::{Puback, Pubcomp, Pubrec};
 
-        let refused = &mut to.refused;
-        let out = &mut to.walk.to_send;
         while self.is_due()
             && let Some(waiting) = &mut self.waiting
             && let Some((_, answer)) = waiting.queue.pop_front()
@@ -226,9 +231,3 @@ pub(super) fn bare_answer(
 
 /// How long answers wait for a broker that acknowledges nothing.
 const MAX_WAIT: Duration = Duration::from_secs(3);
-
-pub(super) const SUCCESS: u8 = 0x00;
-pub(super) const PACKET_IDENTIFIER_NOT_FOUND: u8 = 0x92;
-/// "An implementation or administrative imposed limit has been exceeded": the best of the codes that are
-/// allowed in PUBACK and PUBREC (MQTT 5.0 §3.4.2.1). 0x95 is not allowed there.
-pub(super) const QUOTA_EXCEEDED: u8 = 0x97;
