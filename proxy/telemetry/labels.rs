@@ -5,11 +5,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use gate::policy::{Direction, Policy, QuotaKind};
+use gate::policy::{Direction, Policy};
 use prometheus::IntCounterVec;
 use prometheus::core::Collector;
 
 use super::metrics::{OTHER, UNKNOWN};
+use super::quotas::Restraint;
 use crate::names::without_signatures;
 
 /// The pairs of vhost and group whose counters start at zero. Each name list ends with `other`.
@@ -68,18 +69,8 @@ pub(super) fn follow_quotas(throttled: &IntCounterVec, policy: &Policy) {
     let rules = Vec::from_iter(rules.chain([OTHER.to_owned()]));
     remove_unlisted(throttled, "rule", &rules, |count| count == 0.0);
     for quota in quotas().filter(|quota| quota.amount > 0).take(MAX_QUOTAS) {
-        let events: &[&str] = match quota.kind {
-            QuotaKind::Connections => &["held", "closed", "would-hold"],
-            QuotaKind::Messages | QuotaKind::Bytes => &[
-                "delayed",
-                "full",
-                "ended-delayed",
-                "would-delay",
-                "would-fill",
-            ],
-        };
-        for event in events {
-            throttled.with_label_values(&[*event, &*without_signatures(&quota.rule)]);
+        for event in Restraint::events_of(quota.kind) {
+            throttled.with_label_values(&[event, &*without_signatures(&quota.rule)]);
         }
     }
 }

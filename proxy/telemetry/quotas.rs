@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gate::policy::{Identity, Mode};
+use gate::policy::{Identity, Mode, QuotaKind};
 
 use super::Metrics;
 use super::report::connection_line;
@@ -35,20 +35,46 @@ pub(crate) enum Restraint {
     OneAddress,
 }
 
+impl Restraint {
+    /// The values of the label `event` that a quota of this kind can cause.
+    pub(super) fn events_of(kind: QuotaKind) -> impl Iterator<Item = &'static str> {
+        let restraints: &[Self] = match kind {
+            QuotaKind::Connections => &[Self::Held, Self::HoldExpired],
+            QuotaKind::Messages | QuotaKind::Bytes => {
+                &[Self::Delayed, Self::Overflow(None), Self::Ended(None)]
+            }
+        };
+        let words =
+            |restraint: &Self| [Mode::Enforce, Mode::DryRun].map(|mode| restraint.words(mode));
+        restraints
+            .iter()
+            .flat_map(words)
+            .flatten()
+            .map(|(event, _)| event)
+    }
+
+    /// The label `event` and the log message; none if it is not counted.
+    fn words(&self, mode: Mode) -> Option<(&'static str, &'static str)> {
+        Some(match (self, mode) {
+            (Self::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
+            (Self::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
+            (Self::Held, Mode::Enforce) => ("held", "client held"),
+            (Self::Held, Mode::DryRun) => ("would-hold", "client would be held"),
+            (Self::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
+            (Self::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
+            (Self::HoldExpired, _) => ("closed", "held client closed"),
+            (Self::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
+            (Self::OneAddress, _) => return None,
+        })
+    }
+}
+
 impl QuotaEvent {
     /// Counts and logs the event, and lists it in `sizegate top`.
     #[cold]
     pub(crate) fn report(&self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
-        let (event, message) = match (&self.restraint, self.mode) {
-            (Restraint::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
-            (Restraint::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
-            (Restraint::Held, Mode::Enforce) => ("held", "client held"),
-            (Restraint::Held, Mode::DryRun) => ("would-hold", "client would be held"),
-            (Restraint::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
-            (Restraint::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
-            (Restraint::HoldExpired, _) => ("closed", "held client closed"),
-            (Restraint::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
-            (Restraint::OneAddress, _) => return self.report_one_address(metrics, fields),
+        let Some((event, message)) = self.restraint.words(self.mode) else {
+            return self.report_one_address(metrics, fields);
         };
         let rule = &*self.rule;
         metrics
