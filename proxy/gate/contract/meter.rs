@@ -36,8 +36,8 @@ impl Meter {
     pub const MAX_UNNOTED: u64 = 8 << 10;
 
     /// Counts bytes that were held back and are forwarded now.
-    pub fn released(&mut self, direction: Direction, octets: u64) {
-        self.released[direction as usize] += octets;
+    pub fn released(&mut self, direction: Direction, bytes: u64) {
+        self.released[direction as usize] += bytes;
     }
 
     /// Counts a message with its verdict.

@@ -363,6 +363,6 @@ impl<T, F> Halt<T, F> {
 pub(crate) fn arrived<V, T, F>(parsed: Parsed<V>) -> Result<V, Halt<T, F>> {
     match parsed {
         Parsed::Value(value) => Ok(value),
-        Parsed::NeedMore(octets) => Err(Halt::NeedMore(octets)),
+        Parsed::NeedMore(bytes) => Err(Halt::NeedMore(bytes)),
     }
 }

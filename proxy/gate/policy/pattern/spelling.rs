@@ -115,7 +115,7 @@ fn decoded(address: Cow<'_, [u8]>, is_encoded: fn(&[u8; 2]) -> bool) -> Cow<'_, 
     if !address.contains(&b'%') {
         return address;
     }
-    let mut octets = Vec::with_capacity(address.len());
+    let mut bytes = Vec::with_capacity(address.len());
     let mut rest = &address[..];
     while let Some((&octet, behind)) = rest.split_first() {
         rest = behind;
@@ -123,13 +123,13 @@ fn decoded(address: Cow<'_, [u8]>, is_encoded: fn(&[u8; 2]) -> bool) -> Cow<'_, 
         match digits {
             Some((digits, behind)) if is_encoded(digits) => {
                 let [high, low] = digits.map(|digit| char::from(digit).to_digit(16).unwrap_or(0));
-                octets.extend(u8::try_from(high * 16 + low));
+                bytes.extend(u8::try_from(high * 16 + low));
                 rest = behind;
             }
-            _ => octets.push(octet),
+            _ => bytes.push(octet),
         }
     }
-    Cow::Owned(octets)
+    Cow::Owned(bytes)
 }
 
 fn is_hex(digits: &[u8; 2]) -> bool {

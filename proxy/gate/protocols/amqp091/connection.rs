@@ -155,14 +155,14 @@ impl Connection {
     }
 
     /// Sends frames to a side on an open channel, now or as soon as possible.
-    pub(super) fn send(&mut self, to: Side, channel: Channel, octets: &[u8]) {
+    pub(super) fn send(&mut self, to: Side, channel: Channel, bytes: &[u8]) {
         let Some(state) = self.channels.get_mut(channel) else {
             return;
         };
         if state.must_wait(to) {
-            state.outbox.park(to, octets);
+            state.outbox.park(to, bytes);
         } else if let Some(to_send) = self.sides.of_mut(to).outgoing() {
-            to_send.extend_from_slice(octets);
+            to_send.extend_from_slice(bytes);
         }
     }
 

@@ -99,8 +99,8 @@ impl Connection {
         let behind = input.get(len..).unwrap_or_default();
         let (next, content) = match look_ahead(channel, behind) {
             Ok(Some(found)) => found,
-            Err(Halt::NeedMore(octets)) if self.guard.may_refuse(from) => {
-                return Err(Halt::NeedMore(len + octets));
+            Err(Halt::NeedMore(bytes)) if self.guard.may_refuse(from) => {
+                return Err(Halt::NeedMore(len + bytes));
             }
             _ => return self.hold(from, channel, input, len),
         };
@@ -111,12 +111,12 @@ impl Connection {
             size: counted_size(&self.guard, content.message_size(), content.body_size),
             body_size: content.body_size,
             header: next,
-            octets: behind,
+            bytes: behind,
             before: len,
         };
         match self.judge(&incoming, recorder) {
             // A method only waits for a content header within the limit.
-            Err(Halt::NeedMore(octets)) if octets > self.guard.max_control_size() => {
+            Err(Halt::NeedMore(bytes)) if bytes > self.guard.max_control_size() => {
                 self.hold(from, channel, input, len)
             }
             fate => self.content_is_due(from, channel, fate?, len),
@@ -201,7 +201,7 @@ impl Connection {
                 size: counted_size(&self.guard, content.message_size(), content.body_size),
                 body_size: content.body_size,
                 header: *header,
-                octets: input,
+                bytes: input,
                 before: 0,
             };
             let fate = self.judge(&incoming, recorder)?;

@@ -37,7 +37,7 @@ pub(super) struct IncomingContent<'a> {
     pub(super) body_size: u64,
     /// The frame of the content header, and the bytes of it that have arrived.
     pub(super) header: FrameHeader,
-    pub(super) octets: &'a [u8],
+    pub(super) bytes: &'a [u8],
     /// Bytes of `input` before it.
     pub(super) before: usize,
 }
@@ -47,7 +47,7 @@ impl<'a> IncomingContent<'a> {
     pub(super) fn properties(&self) -> Result<&'a [u8], Halt> {
         let properties = ContentHeader::PROPERTIES_AT..self.header.end_at();
         let needed = self.before + self.header.frame_len();
-        self.octets.get(properties).ok_or(Halt::NeedMore(needed))
+        self.bytes.get(properties).ok_or(Halt::NeedMore(needed))
     }
 }
 

@@ -41,8 +41,8 @@ use crate::walk;
 
 /// Whether a client's first bytes are a protocol header of AMQP 0-9-1, 0-9, 0-8 or an unknown version.
 /// Brokers answer an unknown version with the header of a version that they support (AMQP 0-9-1 §4.2.2).
-pub(super) fn recognise(octets: &[u8]) -> Recognition {
-    match protocol_header(octets) {
+pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+    match protocol_header(bytes) {
         Parsed::Value(Some(header)) if !header.is_amqp10() => Recognition::Ours,
         Parsed::Value(_) => Recognition::Foreign,
         Parsed::NeedMore(_) => Recognition::Perhaps,

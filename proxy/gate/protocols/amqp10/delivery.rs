@@ -21,7 +21,7 @@ pub(super) struct Delivery {
     /// The receiver's delivery-id, once the first frame has been forwarded.
     received_id: Option<u32>,
     /// Payload bytes of all frames so far.
-    octets: u64,
+    bytes: u64,
     /// Payload bytes of the latest frame.
     latest: u32,
     /// The size that the message announces.
@@ -107,7 +107,7 @@ impl Delivery {
     /// The size for the limit: the announced size, or the received size if that is larger. Bytes that
     /// sizegate removes are not counted, and neither is the mark that it adds.
     pub(super) fn size(&self) -> u64 {
-        self.octets
+        self.bytes
             .max(self.announced.size())
             .saturating_sub(self.shortening)
     }
@@ -116,7 +116,7 @@ impl Delivery {
     pub(super) fn cause(&self, transfer: &Transfer<'_>) -> Option<Cause> {
         let precision = match self.announced {
             _ if !transfer.more => Precision::Exact,
-            Announced::Whole(size) if self.octets < size => Precision::Exact,
+            Announced::Whole(size) if self.bytes < size => Precision::Exact,
             Announced::Whole(_) | Announced::AtLeast(_) => Precision::LowerBound,
         };
         Some(Cause::too_large(self.size(), precision, self.exceeded()?))
@@ -124,12 +124,12 @@ impl Delivery {
 
     /// The received size. After the last frame, this is the size of the message.
     pub(super) fn size_so_far(&self) -> u64 {
-        self.octets.saturating_sub(self.shortening)
+        self.bytes.saturating_sub(self.shortening)
     }
 
     /// Counts a frame.
     pub(super) fn count(&mut self, transfer: &Transfer<'_>, payload_len: usize) {
-        self.octets += payload_len as u64;
+        self.bytes += payload_len as u64;
         self.latest = payload_len as u32;
         self.settled |= transfer.settled == Some(true);
         self.is_aborted |= transfer.aborted;
@@ -188,7 +188,7 @@ impl Delivery {
 
     /// The announced bytes of a refused delivery that this many further frames will bring.
     pub(super) fn refused_within(&self, frames: u64) -> u64 {
-        let missing = self.announced.size().saturating_sub(self.octets);
+        let missing = self.announced.size().saturating_sub(self.bytes);
         match self.is_refused && !self.is_aborted {
             true => missing.min(frames.saturating_mul(self.latest.into())),
             false => 0,

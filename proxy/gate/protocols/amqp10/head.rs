@@ -58,9 +58,9 @@ pub(super) fn head<'a>(
     }
     let whole = match message_size(&payload) {
         Parsed::Value(size) => size,
-        Parsed::NeedMore(octets) if octets > ceiling => None,
-        Parsed::NeedMore(octets) if octets <= len => {
-            return Err(Halt::NeedMore(incoming.transfer.payload_at + octets));
+        Parsed::NeedMore(bytes) if bytes > ceiling => None,
+        Parsed::NeedMore(bytes) if bytes <= len => {
+            return Err(Halt::NeedMore(incoming.transfer.payload_at + bytes));
         }
         Parsed::NeedMore(_) if payload.len() < len => return Err(Halt::NeedMore(incoming.len())),
         Parsed::NeedMore(_) => {
@@ -94,7 +94,7 @@ fn spread(
         }
         let header = match frame_header(frame) {
             Ok(Parsed::Value(header)) => header,
-            Ok(Parsed::NeedMore(octets)) => return Err(Halt::NeedMore(at + octets)),
+            Ok(Parsed::NeedMore(bytes)) => return Err(Halt::NeedMore(at + bytes)),
             Err(_) => return Ok(None),
         };
         let end = at + header.frame_len();

@@ -43,8 +43,8 @@ use crate::walk;
 pub type OnOpaque = OnUnknown;
 
 /// Whether a client's first bytes are a protocol header of AMQP 1.0.
-pub(super) fn recognise(octets: &[u8]) -> Recognition {
-    match protocol_header(octets) {
+pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+    match protocol_header(bytes) {
         Parsed::Value(Some(header)) => match header.protocol() {
             Protocol::Amqp10 | Protocol::Sasl => Recognition::Ours,
             Protocol::Tls | Protocol::Amqp091 | Protocol::Other => Recognition::Foreign,

@@ -146,9 +146,9 @@ fn short(rule: &str) -> &str {
 
 /// The close for a broker.
 pub(super) fn normal_close() -> Vec<u8> {
-    let mut octets = Vec::new();
-    encode::close(&mut octets, &Close { error: None });
-    octets
+    let mut bytes = Vec::new();
+    encode::close(&mut bytes, &Close { error: None });
+    bytes
 }
 
 /// The close that gives a client the reason.
@@ -158,9 +158,9 @@ pub(super) fn close(condition: &str, text: &str, info: &[(&str, InfoValue<'_>)])
         description: Some(text),
         info,
     };
-    let mut octets = Vec::new();
-    encode::close(&mut octets, &Close { error: Some(error) });
-    octets
+    let mut bytes = Vec::new();
+    encode::close(&mut bytes, &Close { error: Some(error) });
+    bytes
 }
 
 /// The close for a message over its limit, in the format of Apache Qpid Dispatch.

@@ -113,25 +113,25 @@ pub(super) fn front(
     }
     let rest = incoming.len().checked_sub(taken)?;
     let payload_len = start.len() + rest;
-    let mut octets = fields.head(body, payload_len)?;
-    if octets.len() + payload_len > wanted.ceiling
+    let mut bytes = fields.head(body, payload_len)?;
+    if bytes.len() + payload_len > wanted.ceiling
         && !wanted.is_first
         && incoming.transfer.delivery_tag.is_none()
     {
         // The id may be left out of all frames but the first (AMQP 1.0 §2.7.5).
         fields.id = Some(null());
-        octets = fields.head(body, payload_len)?;
+        bytes = fields.head(body, payload_len)?;
     }
-    if octets.len() + payload_len <= wanted.ceiling {
-        octets.append(&mut start);
-        return Some((Decision::replace(taken, octets, rest), None));
+    if bytes.len() + payload_len <= wanted.ceiling {
+        bytes.append(&mut start);
+        return Some((Decision::replace(taken, bytes, rest), None));
     }
     fields.more = Some(boolean(true));
     let room = wanted.ceiling.checked_sub(fields.head(body, 0)?.len())?;
-    octets = fields.head(body, room)?;
+    bytes = fields.head(body, room)?;
     let behind = start.split_off(start.len().min(room));
     let now = room - start.len();
-    octets.append(&mut start);
+    bytes.append(&mut start);
     let continuation = Transfer {
         delivery_id: None,
         delivery_tag: None,
@@ -147,7 +147,7 @@ pub(super) fn front(
     encode::transfer_head(&mut next, body.header.channel, &continuation, payload_len);
     next.extend_from_slice(&behind);
     let second = Decision::replace(0, next, rest - now);
-    Some((Decision::replace(taken, octets, now), Some(second)))
+    Some((Decision::replace(taken, bytes, now), Some(second)))
 }
 
 /// The header and the performative of a frame with this payload length, and with new values for these fields.

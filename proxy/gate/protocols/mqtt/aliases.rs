@@ -16,7 +16,7 @@ pub(super) struct Aliases {
     /// The topics that are kept.
     topics: BTreeMap<NonZeroU16, Box<[u8]>>,
     /// The memory of the topics in bytes; at most [`Aliases::CEILING`].
-    octets: usize,
+    bytes: usize,
 }
 
 /// What is always known about an alias.
@@ -62,15 +62,15 @@ impl Aliases {
             return;
         }
         if let Some(old) = self.topics.remove(&alias) {
-            self.octets -= old.len() + EACH;
+            self.bytes -= old.len() + EACH;
         }
-        let octets = self.octets + topic.len() + EACH;
-        if topic.len() <= Self::LONGEST && octets <= Self::CEILING {
-            self.octets = octets;
+        let bytes = self.bytes + topic.len() + EACH;
+        if topic.len() <= Self::LONGEST && bytes <= Self::CEILING {
+            self.bytes = bytes;
             self.topics.insert(alias, topic.into());
         }
         debug_assert!(self.topics.len() <= self.set.len());
-        debug_assert!((self.topics.len() * EACH..=Self::CEILING).contains(&self.octets));
+        debug_assert!((self.topics.len() * EACH..=Self::CEILING).contains(&self.bytes));
     }
 
     /// Records that the receiver now knows the alias.
@@ -116,8 +116,8 @@ mod tests {
             aliases.set(alias(number), &topic, ReceiverAlias::Known);
         }
         let taken = aliases.topics.values().map(|topic| topic.len() + EACH);
-        assert_eq!(taken.sum::<usize>(), aliases.octets);
-        assert!(aliases.octets <= Aliases::CEILING);
+        assert_eq!(taken.sum::<usize>(), aliases.bytes);
+        assert!(aliases.bytes <= Aliases::CEILING);
         for number in 1..=u16::MAX {
             let (known, topic) = aliases.get(alias(number)).unwrap();
             assert_eq!(known.topic_len, number % 2_000);

@@ -127,9 +127,9 @@ impl Connection {
             }
             let own = maximum_packet_size(header, whole);
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);
-            let takes = |octets: &Vec<u8>| {
+            let takes = |bytes: &Vec<u8>| {
                 let client = self.client.as_ref();
-                octets.len() <= len || client.is_some_and(|client| client.takes(octets.len()))
+                bytes.len() <= len || client.is_some_and(|client| client.takes(bytes.len()))
             };
             if let Some(ceiling) = self.largest_packet().filter(lowers)
                 && let Some(lowered) =

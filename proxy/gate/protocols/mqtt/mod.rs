@@ -38,8 +38,8 @@ use crate::walk;
 /// Whether a client's first bytes are a CONNECT. This includes a CONNECT that cannot be read, because a
 /// broker may accept it and messages may follow. A TLS ClientHello (`16 03`) would be too short for a
 /// CONNECT.
-pub(super) fn recognise(octets: &[u8]) -> Recognition {
-    match (connect_start(octets), octets) {
+pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+    match (connect_start(bytes), bytes) {
         (Parsed::Value(Some(_)), _) => Recognition::Ours,
         (Parsed::Value(None), [0x10..=0x1F, second, ..]) if *second != 0x03 => Recognition::Ours,
         (Parsed::Value(None), _) => Recognition::Foreign,

@@ -185,12 +185,12 @@ impl Connection {
             publish,
             packet,
         } = *head;
-        let mut octets = Vec::new();
+        let mut bytes = Vec::new();
         let sender = self.sides.of_mut(from);
         let known = sender.aliases.as_ref().and_then(|it| it.get(alias));
         let written = known.and_then(|(_, topic)| topic).and_then(|topic| {
             let properties = publish.properties(header, packet)?;
-            publish_head(&mut octets, header, publish, topic, properties)
+            publish_head(&mut bytes, header, publish, topic, properties)
         });
         if written.is_none() {
             sender.walk.abandon_frame();
@@ -201,9 +201,9 @@ impl Connection {
         if let Some(aliases) = &mut sender.aliases {
             aliases.receiver_knows(alias);
         }
-        let len = octets.len() + publish.payload_len;
+        let len = bytes.len() + publish.payload_len;
         self.guard.admitted(from, len, meter);
-        Halt::replace(publish.head_len(header), octets, publish.payload_len)
+        Halt::replace(publish.head_len(header), bytes, publish.payload_len)
     }
 
     /// Records that a PUBLISH is forwarded.

@@ -133,7 +133,7 @@ impl Connection {
         let ceiling = self.guard.max_control_size();
         let header = match frame_header(input) {
             Ok(Parsed::Value(header)) => header,
-            Ok(Parsed::NeedMore(octets)) => return Step::More(octets),
+            Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
             Err(_) => {
                 // The answer cannot be found in malformed bytes.
                 self.sides.broker.layer = Layer::Closed;
@@ -145,7 +145,7 @@ impl Connection {
                 Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Close => {
                     self.sides.broker.layer = Layer::Closed;
                 }
-                Ok(Parsed::NeedMore(octets)) => return Step::More(octets),
+                Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
                 Ok(Parsed::Value(_)) | Err(_) => {}
             }
         }

@@ -54,7 +54,7 @@ impl LinkLimit {
         let direction = incoming.from.direction();
         let arrived = |field| match field {
             Parsed::Value(text) => Ok(text),
-            Parsed::NeedMore(octets) => Err(Halt::NeedMore(incoming.transfer.payload_at + octets)),
+            Parsed::NeedMore(bytes) => Err(Halt::NeedMore(incoming.transfer.payload_at + bytes)),
         };
         let to =
             || arrived(message_to(&head.payload, head.len, ceiling)).map(Option::unwrap_or_default);
