@@ -1,10 +1,51 @@
-//! Decides what happens to each byte: bytes, state and settings go in, steps come out. No socket, no
-//! task, no clock.
+//! Decides what happens to each byte of a connection. Bytes go in, and [`Step`]s come out.
 //!
-//! `contract` is the interface to the relay. `protocols` finds the messages in the bytes, with their
-//! sizes and addresses, and writes refusals. `policy` finds the limit of a message. `guard` holds
-//! the rules that all protocols share, and `walk` carries out their decisions. `quirks` recognizes
-//! particular libraries and brokers.
+//! A gate has no socket, no task and no clock. Its caller reads the bytes, asks for a step, and carries it out.
+//!
+//! # The way of one PUBLISH
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
+//! use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
+//! use gate::{Meter, Report, Side, Step};
+//!
+//! let limit = || Limit::new(ByteSize(100), "--max-message-size");
+//! let policy = Policy::new(limit(), limit(), OnOversize::Reject, Mode::Enforce);
+//! let settings = &Arc::new(Settings::new(policy));
+//! let opening = Opening { settings, peer: [192, 0, 2, 1].into(), server_name: None, subject: None };
+//!
+//! // The first bytes show the protocol: this is a CONNECT of MQTT 5.
+//! let connect = b"\x10\x0E\0\x04MQTT\x05\x02\0\0\0\0\x01c";
+//! let mqtt = PROTOCOLS.iter().find(|protocol| (protocol.recognise)(connect) == Recognition::Ours);
+//! let mut gate = (mqtt.expect("a protocol").open)(&opening);
+//! let (mut meter, mut inject) = (Meter::default(), Vec::new());
+//! let mut step = |from, input: &[u8]| gate.step(from, input, &mut meter, &mut inject);
+//!
+//! // The login passes unchanged. From now on, the gate knows the client and its limit.
+//! assert_eq!(step(Side::Client, connect), Step::Forward(16));
+//! assert_eq!(step(Side::Broker, b"\x20\x03\0\0\0"), Step::Forward(5));
+//!
+//! // A PUBLISH of 128 bytes begins, with QoS 1. Its head is enough for the verdict.
+//! assert_eq!(step(Side::Client, b"\x32\x7E\0\x01t\0\x01\0"), Step::Withhold(8));
+//! // The payload is dropped as it arrives, so no message is ever held in memory.
+//! assert_eq!(step(Side::Client, &[0; 120]), Step::Withhold(120));
+//! assert_eq!(step(Side::Client, &[]), Step::More(2), "the fixed header of the next packet");
+//!
+//! // Only now is the sender answered. The answer joins the stream from the broker, between two of its packets.
+//! assert_eq!(step(Side::Broker, &[]), Step::Inject);
+//! assert_eq!((inject[0], inject[4]), (0x40, 0x97), "a PUBACK with the code for an exceeded quota");
+//!
+//! // The meter has what the caller needs for its log and its metrics.
+//! assert!(matches!(&meter.reports[..], [Report::Refused(refusal)] if refusal.size == 128));
+//! ```
+//!
+//! # Where to read on
+//!
+//! [`contract`] defines the steps, [`protocols`] finds the messages in the bytes and writes the answers, and [`policy`]
+//! finds the limit of a message. The example uses [`Gate`], the interface for other programs. sizegate's own relay gets
+//! the same steps through `RelayGate`, which may change in any release.
 
 pub mod contract;
 mod guard;

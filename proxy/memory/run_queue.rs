@@ -19,11 +19,13 @@ pub(crate) struct RunQueue {
 impl RunQueue {
     /// Call this before a task is added.
     pub(crate) fn prepare(&mut self) {
+        // Fillers that have not run yet count as alive. Without subtracting them, each growth would cause the next one.
         let alive = Handle::current().metrics().num_alive_tasks();
         let tasks = (alive + 1).saturating_sub(Arc::strong_count(&self.fillers));
         if tasks < self.prepared {
             return;
         }
+        // The queue doubles its size, as any `VecDeque` does. The fillers end at their first turn, and leave the room behind.
         self.prepared = (tasks + 1).next_power_of_two();
         for _ in 0..self.prepared {
             let filler = Arc::clone(&self.fillers);

@@ -476,6 +476,7 @@ impl Observer for ConnectionRecord {
     }
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, _: &mut Meter) {
+        // The line needs the client's names, which the gate can only be asked for after its step.
         self.unlogged.push(Unlogged::OverLimit(refusal, hints));
     }
 }

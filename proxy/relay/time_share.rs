@@ -85,6 +85,7 @@ impl Queue {
 async fn await_other_tasks() {
     yield_now().await;
     // tokio continues the tasks that have yielded in reverse order. A task that wakes itself runs behind all of them.
+    // tokio does not promise this order. With another one, the handshakes would get less time, but none would hang.
     let mut has_woken = false;
     poll_fn(|cx| {
         if std::mem::replace(&mut has_woken, true) {

@@ -134,7 +134,8 @@ impl Sampler {
     ) {
         // The sampler may have begun anew since it took the message.
         self.raise(direction, size);
-        // A sample that finds something pays for another one, so that a new fleet is known soon.
+        // A sample that was new to the tables is given back to the budget. Otherwise, the budget would delay learning the
+        // addresses of a new fleet.
         if novelty == Novelty::New && is_budgeted(direction, size) {
             shared.budget.add(1);
         }

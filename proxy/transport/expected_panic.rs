@@ -1,4 +1,8 @@
 //! Calls of a library that panics where it should return an error.
+//!
+//! nix panics if the kernel answers `getsockopt` with fewer bytes than were asked for, as older kernels and some sandboxes
+//! do. Without `unsafe`, there is no other way to make that call. So the panic is caught, and a flag of the thread keeps the
+//! panic hook from logging it as a defect. This needs a build that unwinds, as all of sizegate's do.
 
 use std::cell::Cell;
 

@@ -1,4 +1,7 @@
 //! The relay's interface to a gate, in five groups. [`RelayGate`] has their calling order.
+//!
+//! To follow a message, read only [`Steps`]. `walk/walker.rs` implements four of the groups once for all protocols. Each
+//! protocol implements [`Termination`] in its `ending.rs`, because each has its own way to close.
 
 use std::time::{Duration, Instant};
 

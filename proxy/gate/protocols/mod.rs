@@ -1,7 +1,7 @@
 //! The protocols that sizegate supports.
 //!
 //! Each has a folder here, which finds the messages, and one in the `parsers` crate, which parses
-//! frames. The relay knows only this list.
+//! frames. The relay knows them only from this file.
 
 pub mod amqp091;
 pub mod amqp10;

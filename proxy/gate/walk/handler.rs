@@ -300,6 +300,9 @@ impl<T> Decision<T> {
 }
 
 /// Why a run of frames ends before the next one.
+///
+/// Most of these are not errors. They travel as `Err` so that `?` can leave a protocol at any depth, while `Ok` always
+/// means the common case: the frame is forwarded unchanged.
 #[derive(Debug)]
 pub(crate) enum Halt<T, F> {
     /// This many bytes of the next frame are needed.

@@ -35,9 +35,12 @@ fn step<P: FrameHandler>(
     recorder: &mut Recorder<'_>,
     inject: &mut Vec<u8>,
 ) -> Step {
+    // New limits have to apply to the very next message, even if the relay has not yet heard of the reload.
     if !input.is_empty() {
         refresh(protocol, recorder);
     }
+    // `walk` may only store a decision, whose first step the next round finds. The order matters: sizegate's own frames
+    // go out only between two decisions, and before the end of the stream.
     for _ in 0..MAX_DECISIONS {
         let step = carry_out(protocol, from, input, recorder, inject)
             .or_else(|| send_frames(protocol, from.other(), recorder, inject))
@@ -46,6 +49,7 @@ fn step<P: FrameHandler>(
         if let Some(step) = step {
             debug_assert!(!matches!(step, Step::Forward(0) | Step::Withhold(0)));
             debug_assert!(step != Step::Inject || !inject.is_empty());
+            // Any byte is a sign of life, so the receiver needs no heartbeat from sizegate for a while.
             if matches!(step, Step::Forward(_) | Step::Inject) {
                 protocol.stream_mut(from.other()).keep_alive.sent();
             }
@@ -58,6 +62,7 @@ fn step<P: FrameHandler>(
 /// The next step once the connection is ending.
 #[inline(always)]
 fn last_step<P: FrameHandler>(protocol: &mut P, from: Side, input: &[u8]) -> Option<Step> {
+    // The log has to say how many bytes of messages are lost, so the frames are still followed.
     if protocol.drops_all(from) {
         leftovers::follow(protocol, from, None);
     }
@@ -123,6 +128,7 @@ fn carry_out<P: FrameHandler>(
         ..
     } = protocol.stream_mut(from)
     {
+        // Bytes that are replaced have all been read, so one step can drop them.
         if decision.drop > 0 && decision.replaces() {
             return Some(Step::Withhold(std::mem::take(&mut decision.drop)));
         }
@@ -143,6 +149,7 @@ fn carry_out<P: FrameHandler>(
         }
         if !decision.inject.is_empty() {
             std::mem::swap(inject, &mut decision.inject);
+            // These bytes stand for a frame of the peer, so they count as its traffic.
             meter.released(from.direction(), inject.len() as u64);
             return Some(Step::Inject);
         }
@@ -152,6 +159,7 @@ fn carry_out<P: FrameHandler>(
         if is_blocked(protocol, from) {
             return None;
         }
+        // All bytes of the decision have moved. Only now may its action run, such as the answer to a refused message.
         let decision = protocol.stream_mut(from).decision.take();
         let then = decision.and_then(|decision| decision.then);
         let next = then.and_then(|then| protocol.proceed(from, then));
@@ -174,6 +182,7 @@ fn count_dropped<P: FrameHandler>(protocol: &mut P, from: Side, bytes: u64) -> u
     debug_assert!(stream.dropping == 0 || stream.decision.is_some());
     if bytes > 0 {
         protocol.stream_mut(from).dropping -= bytes;
+        // The receiver hears nothing during a long refusal, and must not take the sender for dead.
         protocol.stream_mut(from.other()).keep_alive.dropped();
     }
     protocol.stream(from).dropping
@@ -215,17 +224,20 @@ fn walk<P: FrameHandler>(
 ) -> Option<Step> {
     let stream = protocol.stream(from);
     let owed = stream.to_send.len();
+    // Each further frame could add an answer, and a peer that reads none must not make them pile up.
     let owes_too_much = owed > MAX_TO_SEND && (!stream.is_stalled || owed > 2 * MAX_TO_SEND);
     if stream.decision.is_some() || owes_too_much || protocol.must_wait(from) {
         return Some(Step::Wait);
     }
+    // The frame boundaries are lost. That is tolerated only while no message can be refused.
     if protocol.guard().is_unread() {
         return Some(match input.len() {
             0 => Step::More(1),
             len => Step::Forward(len as u64),
         });
     }
-    // Either a run of forwarded frames, or dropped frames with at most one other frame after them.
+    // One step for many small frames costs the relay one write. So this collects either a run of forwarded frames, or
+    // dropped frames with at most one other frame after them.
     let mut run = 0;
     let mut dropped = 0;
     let halt = loop {
@@ -234,6 +246,7 @@ fn walk<P: FrameHandler>(
             break Halt::NeedMore(1);
         }
         match protocol.frame(from, rest, recorder) {
+            // The protocol has counted this frame and must not see it again, so it joins the decision.
             Ok(len) if dropped > 0 => break Halt::replace(0, Vec::new(), len),
             Ok(len) => run += len,
             Err(Halt::Decided(decision)) if run == 0 && decision.only_drops() => {
@@ -247,6 +260,7 @@ fn walk<P: FrameHandler>(
         }
     };
     if dropped > 0 {
+        // Any other halt has changed nothing, and recurs when that frame is read again.
         let mut next = match halt {
             Halt::Decided(next) => next,
             _ => Box::default(),
@@ -263,6 +277,7 @@ fn walk<P: FrameHandler>(
             protocol.stream_mut(from).decision = Some(decision);
             None
         }
+        // The good frames in front of it are forwarded first, however the stream was cut.
         Halt::Malformed(_) | Halt::Breach(_) if run > 0 => None,
         Halt::Malformed(fault) => {
             match protocol.guard().check_unreadable(from) {
@@ -283,6 +298,7 @@ fn walk<P: FrameHandler>(
     if run > 0 {
         return Some(Step::Forward(run as u64));
     }
+    // The relay would sleep after this step, although the last frame has made sizegate's own frames due.
     step.filter(|_| !can_send(protocol, from.other()))
 }
 

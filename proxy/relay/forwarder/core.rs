@@ -80,6 +80,7 @@ impl Core {
         assert_eq!(self.run, Run::Undecided, "one step at a time");
         let mut needed = 0;
         let step = loop {
+            // Under a rate, the gate sees only the frames that may pass now, because it takes what it sees as sent.
             let gate_input = match &mut self.pacer {
                 Some(pacer) => pacer.gate_input(cx, input, gate, recorder, inject),
                 None => GateInput::Bytes(input.len()),
@@ -93,6 +94,7 @@ impl Core {
             let step = match (gate.step(self.from, shown, recorder, inject), gate_input) {
                 (Step::More(_), GateInput::Delay) => return Ruling::Delayed,
                 (Step::More(_), GateInput::Await) => Step::Wait,
+                // The bytes have arrived, and only the pacer has hidden them. Waiting for the socket would hang.
                 (Step::More(len), _) if len <= input.len() => {
                     assert!(
                         len > shown.len(),

@@ -83,9 +83,11 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (channel, len) = (header.channel, header.frame_len());
+        // The broker only sends back a message that sizegate has already allowed.
         if matches!(method, ContentMethod::Return) {
             return self.content_is_due(from, channel, Fate::Passes { uncounted: None }, len);
         }
+        // The shutdown is about to close the connection. The broker then takes this job back, so it must not run here too.
         if from == Side::Broker
             && self.skips_jobs
             && let Some(state) = self.channels.get_mut(channel)
@@ -207,6 +209,7 @@ impl Connection {
             let fate = self.judge(&incoming, recorder)?;
             let passes = self.set_fate(from, channel, fate);
             self.weigh(channel)?;
+            // The kept method has to reach the receiver first. The header is read again after that.
             if passes && !has_passed {
                 self.sides.of_mut(from.other()).stream.release(&frame);
                 return Err(Halt::Wait);
@@ -314,6 +317,7 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
         let (from, method, size) = (incoming.from, incoming.method, incoming.size);
+        // sizegate returns a refused message without its body. A client that resends it must not publish an empty one.
         if incoming.body_size == 0
             && let Some(excess) = self.resent_return(incoming)?
         {
@@ -325,6 +329,7 @@ impl Connection {
             return Err(unexpected());
         };
         let direction = from.direction();
+        // The headers CC and BCC name further routing keys, which may have lower limits.
         let is_copied = matches!(method, ContentMethod::Publish(_))
             && limits.heeds_addresses(direction)
             && !limits.allow_anywhere(direction, size)

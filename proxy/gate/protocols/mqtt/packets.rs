@@ -42,6 +42,7 @@ impl Connection {
             // The broker may not send anything before the CONNECT.
             _ => return Err(Halt::Wait),
         };
+        // These begin a PUBLISH with QoS 0, which needs no bookkeeping.
         if let [0x30 | 0x31, ..] = input {
             let run = self.fast_path(from, version, input, recorder);
             if run > 0 {
@@ -125,6 +126,7 @@ impl Connection {
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
         use PacketType as P;
+        // All fields are read before any state changes, because an incomplete packet is read again.
         let mut acknowledged = None;
         let mut reason = 0;
         match header.packet_type {
@@ -198,6 +200,7 @@ impl Connection {
         self.guard.control(Side::Broker, len, limit, meter)?;
         match header.packet_type {
             P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
+            // This answers a PINGREQ that sizegate has sent, or one that it has already answered itself.
             P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),
             _ => {}
         }

@@ -32,6 +32,7 @@ impl Connection {
         let direction = from.direction();
         let stream = self.sides.of(from);
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
+        // Reading the properties costs time, so a message with an alias takes the long way only if its topic matters.
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let needs_topic = || counts_topics(&self.guard, from) || limits.is_debugged();
         if may_have_alias && (stream.aliases.is_some() || needs_topic()) {
@@ -39,11 +40,14 @@ impl Connection {
         }
         let counts = self.guard.settings().mqtt.message_size;
         let size = counts.of(len, head.header.remaining_length, publish.payload_len);
+        // A client can announce a Maximum Packet Size of its own, which applies beside the operator's limit.
         let fits = from == Side::Client || self.client.as_ref().is_some_and(|it| it.takes(len));
         let verdict = limits.judge(direction, publish.topic, size);
         if !matches!(verdict, Verdict::Allowed) || !fits {
             return self.judge_with_properties(head, recorder);
         }
+        // Before the broker has accepted the client, only a few bytes may pass. The packet may then be read again, so
+        // nothing is counted before this line.
         self.guard.admit(from, len)?;
         if recorder.wants(direction, size) {
             self.report_allowed(from, publish.topic, size, recorder);
@@ -61,7 +65,7 @@ impl Connection {
     }
 
     /// Decides on a PUBLISH that may be over its limit, or that may have a topic alias. Every refusal begins here.
-    /// `measure` reads its properties, because an alias, or what the broker has added, can change the verdict.
+    /// Its properties are read, because an alias, or what the broker has added, can change the verdict.
     #[inline(never)]
     fn judge_with_properties(
         &mut self,
@@ -71,6 +75,7 @@ impl Connection {
         let measured = Measured::of(head, self.sides.of(head.from), &self.guard)?;
         let excess =
             (self.client.as_ref()).and_then(|client| measured.excess(head, client, &self.guard));
+        // A refused packet never reaches the broker, so it need not wait for the broker to accept the client.
         if !excess
             .as_ref()
             .is_some_and(|(excess, _)| excess.is_denied())
@@ -89,6 +94,7 @@ impl Connection {
                 answer: answer(head.publish, excess),
             },
             Some((excess, OnOversize::Detach | OnOversize::Close)) => {
+                // The rest of this packet has its own line in the log, and must not count as lost too.
                 self.sides.of_mut(head.from).ends_with_refusal = true;
                 return Err(self.too_large(head.from, excess.text()));
             }
@@ -157,6 +163,7 @@ impl Connection {
             peer.long_properties = Some(LongProperties::new(publish, fate));
             return before_properties;
         }
+        // The sender will use the alias even if this packet is refused.
         if let AliasUse::Sets(alias) = alias {
             peer.set_alias(alias, publish.topic, &fate);
         }
@@ -192,6 +199,7 @@ impl Connection {
             let properties = publish.properties(header, packet)?;
             publish_head(&mut bytes, header, publish, topic, properties)
         });
+        // With its topic, the packet would be longer than MQTT allows.
         if written.is_none() {
             sender.walk.abandon_frame();
             self.guard
@@ -212,6 +220,7 @@ impl Connection {
         let from = head.from;
         let publish = head.publish;
         let len = head.header.packet_len();
+        // Paho Java applies the advertised size to deliveries too. If the client now leaves, the operator is told why.
         if from == Side::Broker && len > self.watched_from as usize {
             let advertised = std::mem::replace(&mut self.watched_from, u32::MAX);
             self.long_delivery = Some(Box::new(LongDelivery::new(
@@ -223,6 +232,7 @@ impl Connection {
         if let QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) = publish.qos {
             // The identifier is in use again, and now the receiver knows it (MQTT 5.0 §4.3.3).
             self.sides.of_mut(from).refused.remove(id);
+            // Acknowledgements must keep their order, so sizegate's own have to know which others are still due.
             if from == Side::Client {
                 self.answers.forwarded();
             } else if let Some(broker_acks) = self.broker_acks() {
