@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use crate::support::{Mosquitto, Output, Running, Sidecar, field};
+use crate::support::{Mosquitto, Output, RoundTrip, Running, Sidecar, field};
 
 #[test]
 fn each_user_of_a_real_broker_has_its_own_limit() {
@@ -104,7 +104,8 @@ fn mosquitto(program: &str, to: SocketAddr, user: &str, words: &[&str]) -> Outpu
 fn paho_connects_under_a_limit_that_is_too_large_to_advertise() {
     let broker = Mosquitto::start("");
     let sidecar = Sidecar::start(broker.address, &["--max-message-size", "256Mi"]);
-    let to = sidecar.listen().to_string();
-    let seen = Running::client("paho_client.py", &[&to, &to, "large", "[10]", "5"], &[]).json();
-    assert_eq!(seen["received"], serde_json::json!([10]), "{seen}");
+    let options = serde_json::json!({"protocol": 5, "keepalive": 60});
+    let mut paho = RoundTrip::start("paho", &options);
+    let (_, received) = paho.play([sidecar.listen(); 2], "large", &[10]);
+    assert_eq!(received, [10]);
 }

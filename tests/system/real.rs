@@ -6,10 +6,11 @@ use std::thread;
 
 use serde_json::{Value, json};
 
+use crate::support::AfterRefusal::{Continue, Reconnect, Reopen};
 use crate::support::amqp091::{CLOSE, DECLARE_OK, Frame, declare, publish as publish_091};
 use crate::support::mqtt::{self, Connect, PUBREC, PUBREL, Version, ack, sized_publish, subscribe};
 use crate::support::{
-    Certificates, Mosquitto, OtherBroker, Peer, RabbitMq, Release, Running, Sidecar,
+    Certificates, Mosquitto, OtherBroker, Peer, RabbitMq, Release, RoundTrip, Running, Sidecar,
     amqp091_client, field, free_port, wait_for,
 };
 
@@ -21,8 +22,8 @@ const LIMIT: usize = 20_000;
 const CLOSED: &str = "essage size";
 
 /// Each library with its brokers, the MQTT version, and what it reports of a rejected message.
-const LIBRARIES: [(&[Broker], &str, &str, &str); 11] = [
-    (&[Broker::Mosquitto], "paho_client.py", "3", ""),
+const LIBRARIES: [(&[Broker], &str, u8, &str); 11] = [
+    (&[Broker::Mosquitto], "paho", 3, ""),
     (
         &[
             Broker::Mosquitto,
@@ -30,48 +31,28 @@ const LIBRARIES: [(&[Broker], &str, &str, &str); 11] = [
             Broker::Nats,
             Broker::ActiveMq,
         ],
-        "paho_client.py",
-        "4",
+        "paho",
+        4,
         "",
     ),
-    (
-        &[Broker::Mosquitto],
-        "paho_client.py",
-        "5",
-        "Quota exceeded",
-    ),
-    (
-        &[Broker::Mosquitto, Broker::ActiveMq],
-        "mqttjs_client.js",
-        "3",
-        "",
-    ),
+    (&[Broker::Mosquitto], "paho", 5, "Quota exceeded"),
+    (&[Broker::Mosquitto, Broker::ActiveMq], "mqttjs", 3, ""),
     (
         &[Broker::Mosquitto, Broker::Nats, Broker::ActiveMq],
-        "mqttjs_client.js",
-        "4",
+        "mqttjs",
+        4,
         "",
     ),
-    (
-        &[Broker::Mosquitto],
-        "mqttjs_client.js",
-        "5",
-        "Quota exceeded",
-    ),
-    (AMQP, "pika_client.py", "", "NackError"),
-    (AMQP, "aio_pika_client.py", "", "DeliveryError"),
-    (AMQP, "amqplib_client.js", "", "message nacked"),
+    (&[Broker::Mosquitto], "mqttjs", 5, "Quota exceeded"),
+    (AMQP, "pika", 0, "NackError"),
+    (AMQP, "aio_pika", 0, "DeliveryError"),
+    (AMQP, "amqplib", 0, "message nacked"),
+    (AMQP, "proton", 0, "amqp:link:message-size-exceeded"),
     (
         AMQP,
-        "proton_client.py",
-        "",
-        "amqp:link:message-size-exceeded",
-    ),
-    (
-        AMQP,
-        "rhea_client.js",
-        "",
-        "amqp:link:message-size-exceeded",
+        "rhea",
+        0,
+        "amqp:link:message-size-exceeded Message size",
     ),
 ];
 
@@ -99,17 +80,28 @@ fn libraries_learn_of_a_refusal_and_lose_no_other_message() {
         Broker::RabbitMq(release) => RabbitMq::shared(release).address,
     };
     thread::scope(|scope| {
-        for (brokers, script, version, rejected) in LIBRARIES {
+        for (brokers, library, version, rejected) in LIBRARIES {
             for broker in brokers {
-                let play = move |flags: &[&str], reported| {
-                    play((script, version), address(*broker), flags, reported);
-                };
                 scope.spawn(move || {
-                    play(&["--max-receive-size"], "");
-                    play(&["--max-message-size"], rejected);
+                    let to = address(*broker);
+                    let mut clients = RoundTrip::start(library, &options(library, version));
+                    let mut play = |flags: &[&str], reported, after_refusal| {
+                        let case = format!("{library}-{version}-{}{}", to.port(), flags.concat());
+                        let case = case.replace('=', "-");
+                        if let Broker::RabbitMq(release) = broker {
+                            RabbitMq::shared(*release).declare(&case);
+                        }
+                        clients.after_refusal = after_refusal;
+                        play(&mut clients, &case, to, flags, reported);
+                    };
+                    play(&["--max-receive-size"], "", Continue);
+                    play(&["--max-message-size"], rejected, Continue);
                     if AMQP.contains(broker) {
-                        play(&["--max-message-size", "--on-oversize=detach"], CLOSED);
-                        play(&["--max-message-size", "--on-oversize=close"], CLOSED);
+                        let can_reopen = ["pika", "proton"].contains(&library);
+                        let after_detach = if can_reopen { Reopen } else { Reconnect };
+                        let [detach, close] = ["--on-oversize=detach", "--on-oversize=close"];
+                        play(&["--max-message-size", detach], CLOSED, after_detach);
+                        play(&["--max-message-size", close], CLOSED, Reconnect);
                     }
                 });
             }
@@ -117,9 +109,22 @@ fn libraries_learn_of_a_refusal_and_lose_no_other_message() {
     });
 }
 
+/// The options of a library. The keep-alive outlasts a wait on a busy machine, and the frames of AMQP 1.0 are
+/// so small that most messages need several.
+fn options(library: &str, version: u8) -> Value {
+    let name = if version == 3 { "MQIsdp" } else { "MQTT" };
+    match library {
+        "paho" => json!({"protocol": version, "keepalive": 60}),
+        "mqttjs" => json!({"protocolVersion": version, "protocolId": name, "keepalive": 60}),
+        "proton" => json!({"max_frame_size": 4_096, "allowed_mechs": "ANONYMOUS"}),
+        "rhea" => json!({"max_frame_size": 4_096, "reconnect": false}),
+        _ => json!({}),
+    }
+}
+
 /// Sends messages of [`SIZES`] with a library and receives them again, one of the two through a sizegate
 /// with [`LIMIT`] for the first flag. Each message over the limit is refused once.
-fn play((script, version): (&str, &str), broker: SocketAddr, flags: &[&str], reported: &str) {
+fn play(clients: &mut RoundTrip, case: &str, broker: SocketAddr, flags: &[&str], reported: &str) {
     let limit = format!("{}={LIMIT}", flags[0]);
     // Some libraries do not send messages over an advertised limit.
     let own = [&*limit, "--no-advertise", "--linger=1s"];
@@ -128,16 +133,14 @@ fn play((script, version): (&str, &str), broker: SocketAddr, flags: &[&str], rep
         "--max-message-size" => ("send", [sidecar.listen(), broker]),
         _ => ("receive", [broker, sidecar.listen()]),
     };
-    let case = format!("{script}-{version}-{}-{}", broker.port(), flags.join("-"));
-    let name = case.replace(|char: char| !char.is_alphanumeric(), "-");
-    let seen = send_and_receive(script, addresses, &name, &SIZES, version, &[]);
-    let within: Vec<_> = SIZES.iter().filter(|size| **size <= LIMIT).collect();
-    assert_eq!(seen["received"], json!(within), "{case}");
-    for (size, outcome) in SIZES.iter().zip(seen["sent"].as_array().unwrap()) {
-        let reported = Some(reported).filter(|it| *size > LIMIT && !it.is_empty());
-        match reported {
-            Some(text) => assert!(outcome.to_string().contains(text), "{case}: {seen}"),
-            None => assert_eq!(*outcome, Value::Null, "{case}: {seen}"),
+    let (errors, received) = clients.play(addresses, case, &SIZES);
+    let within: Vec<_> = SIZES.into_iter().filter(|size| *size <= LIMIT).collect();
+    assert_eq!(received, within, "{case}");
+    for (size, error) in SIZES.into_iter().zip(&errors) {
+        if size > LIMIT && !reported.is_empty() {
+            assert!(error.contains(reported), "{case}: {errors:?}");
+        } else {
+            assert_eq!(error, "", "{case}: {errors:?}");
         }
     }
     sidecar.metric_becomes("sizegate_connections_active", &[], 0.0);
@@ -146,39 +149,19 @@ fn play((script, version): (&str, &str), broker: SocketAddr, flags: &[&str], rep
     assert_eq!(denied, 2.0, "{case}: each refused message was sent once");
 }
 
-/// The output of the program for a library.
-fn send_and_receive(
-    script: &str,
-    [send, receive]: [SocketAddr; 2],
-    name: &str,
-    sizes: &[usize],
-    version: &str,
-    variables: &[(&str, &str)],
-) -> Value {
-    let (send, receive) = (send.to_string(), receive.to_string());
-    let sizes = json!(sizes).to_string();
-    let arguments = [&*send, &receive, name, &sizes, version];
-    Running::client(script, &arguments, variables).json()
-}
-
 #[test]
 fn presettled_messages_are_accepted_by_the_broker_and_settled_for_their_receiver() {
     const MESSAGES: usize = 2_000;
-    let broker = RabbitMq::shared(Release::V4).address;
-    let [from, to] = [(); 2].map(|()| Sidecar::start(broker, &["--presettled", "unsettled"]));
+    let broker = RabbitMq::shared(Release::V4);
+    broker.declare("settled");
+    let flags = ["--presettled", "unsettled"];
+    let [from, to] = [(); 2].map(|()| Sidecar::start(broker.address, &flags));
     let mut sizes = vec![10; MESSAGES];
     sizes[MESSAGES - 1] = 1;
-    let addresses = [from.listen(), to.listen()];
-    let settled = [("SETTLED", "1")];
-    let seen = send_and_receive(
-        "proton_client.py",
-        addresses,
-        "settled",
-        &sizes,
-        "",
-        &settled,
-    );
-    assert_eq!(seen["received"], json!(sizes));
+    let mut proton = RoundTrip::start("proton", &options("proton", 0));
+    proton.is_acknowledged = false;
+    let (_, received) = proton.play([from.listen(), to.listen()], "settled", &sizes);
+    assert_eq!(received, sizes);
     from.metric_becomes("sizegate_presettled_accepted_total", &[], MESSAGES as f64);
     to.metric_becomes("sizegate_presettled_restored_total", &[], MESSAGES as f64);
 }
@@ -344,18 +327,15 @@ fn paho_and_mosquitto_use_tls_with_certificates_through_sizegate() {
         "--no-advertise",
     ]);
     let sidecar = Sidecar::start(upstream, &flags);
-    let folder = certificates.file("");
-    let addresses = [sidecar.listen(); 2];
-    let sizes = [10, 60_000, 30_000, 1];
-    let seen = send_and_receive(
-        "paho_client.py",
-        addresses,
-        "tls",
-        &sizes,
-        "5",
-        &[("TLS", &folder)],
-    );
-    assert_eq!(seen["received"], json!([10, 30_000, 1]), "{seen}");
+    let mut options = options("paho", 5);
+    options["certfile"] = certificates.file("alice.crt").into();
+    options["keyfile"] = certificates.file("alice.key").into();
+    // paho's own 5 s are too short for a TLS handshake on a busy machine.
+    options["connect_timeout"] = 60.into();
+    let mut paho = RoundTrip::start("paho", &options);
+    paho.ca = Some(ca);
+    let (errors, received) = paho.play([sidecar.listen(); 2], "tls", &[10, 60_000, 30_000, 1]);
+    assert_eq!(received, [10, 30_000, 1], "{errors:?}");
     let line = sidecar.nth_line("message refused", 1);
     assert_eq!(field(&line, "user"), "CN=alice,O=Acme");
 }

@@ -1,4 +1,4 @@
-"""Runs one Python client library for the yardstick: driver.py LIBRARY
+"""Runs one Python client library for the yardstick and the system tests: driver.py LIBRARY [OPTIONS]
 
 Each line of standard input is a command in JSON, `[name, arguments...]`. The answer is one line with the command's
 `value`, the `errors` that the application has seen since the last answer, and whether its connection, channel, session
@@ -11,6 +11,7 @@ or link has been closed (`cut`). Between two commands the program does not read 
     sync                                waits until the broker has answered a request, so that errors have arrived
     subscribe ADDRESS PREFETCH          with a prefetch of 0, messages are not acknowledged
     receive COUNT SECONDS               the starts of up to COUNT messages, until none has arrived for this long
+    take                                waits for a message and acknowledges it; the value is its size
     ack                                 acknowledges the oldest received message
     ack_all_but_the_oldest              acknowledges the others out of order, as a pool of threads does
     ack_during_send ADDRESS TEXT SIZE   acknowledges the oldest while another worker waits for its `send`
@@ -19,10 +20,14 @@ or link has been closed (`cut`). Between two commands the program does not read 
     own ADDRESS                         declares a queue that exists only as long as the connection
     poll ADDRESS                        asks a queue for a message, and does not keep it
     begin, commit                       a transaction
+    reopen                              replaces a closed channel or link, on the same connection
     close
 
 driver.js, driver.php, tests/clients/java and tests/clients/go have the same commands.
 Each library has only the commands of its scenarios. Those of a single library are described in its own file.
+
+In Python and Node.js, each `connect` starts afresh, so one process can play several scenes. OPTIONS is a JSON object
+with further settings for the connection, which the library's file reads.
 """
 
 import collections
@@ -36,6 +41,7 @@ class Driver:
     """What all libraries share. `wait` lets the library handle its socket for a moment."""
 
     def __init__(self) -> None:
+        self.options: dict = json.loads(sys.argv[2]) if len(sys.argv) > 2 else {}
         self.errors: list[str] = []
         self.cut = False
         self.bodies: collections.deque[bytes] = collections.deque()
@@ -77,11 +83,20 @@ class Driver:
                 self.wait(0.2)
         return starts
 
+    def take(self) -> int:
+        while not self.bodies:
+            self.wait(0.2)
+        if self.unacknowledged:
+            self.ack()
+        return len(self.bodies.popleft())
+
 
 def main() -> None:
-    driver = importlib.import_module(f"use_{sys.argv[1]}").Library()
+    module = importlib.import_module(f"use_{sys.argv[1]}")
     for line in sys.stdin:
         name, *arguments = json.loads(line)
+        if name == "connect":
+            driver = module.Library()
         command, value = getattr(driver, name), None
         try:
             value = command(*arguments)

@@ -1,12 +1,12 @@
-// MQTT.js with MQTT 3.1.1, its default: see driver.py.
+// MQTT.js with MQTT 3.1.1, its default: see driver.py. The options are those of `mqtt.connect`.
 
 const fs = require('fs');
 const mqtt = require('mqtt');
 
-module.exports = (seen, protocolVersion = 4) => ({
+module.exports = (seen, options) => ({
     async connect(host, port, ca, acknowledged) {
         this.url = `${ca ? 'mqtts' : 'mqtt'}://${host}:${port}`;
-        this.options = { protocolVersion, keepalive: 15, ...(ca && { ca: fs.readFileSync(ca) }) };
+        this.options = { protocolVersion: 4, keepalive: 15, ...(ca && { ca: fs.readFileSync(ca) }), ...options };
         this.qos = Number(acknowledged);
         this.client = await this.open();
         this.client.on('message', (_, payload) => seen.bodies.push(payload));

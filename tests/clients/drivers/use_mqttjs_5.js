@@ -1,3 +1,3 @@
 // MQTT.js with MQTT 5.0: see driver.py.
 
-module.exports = (seen) => require('./use_mqttjs.js')(seen, 5);
+module.exports = (seen, options) => require('./use_mqttjs.js')(seen, { protocolVersion: 5, ...options });

@@ -1,4 +1,7 @@
-"""paho-mqtt with MQTT 3.1.1, its default: see driver.py."""
+"""paho-mqtt with MQTT 3.1.1, its default: see driver.py.
+
+The options are `protocol`, `keepalive`, `connect_timeout`, `certfile` and `keyfile`.
+"""
 
 import threading
 
@@ -12,20 +15,23 @@ class Library(Driver):
 
     def connect(self, host, port, ca, acknowledged):
         self.broker, self.ca = (host, port), ca
-        self.client = self.new_client()
+        self.protocol = self.options.get("protocol", self.protocol)
+        # Otherwise paho would hide a refused CONNECT, by trying again with an older version.
+        self.client = self.new_client(reconnect_on_failure=False)
+        self.client.connect_timeout = self.options.get("connect_timeout", 5)
         self.qos, self.answered = int(acknowledged), set()
         self.client.on_message = lambda _client, _data, message: self.bodies.append(message.payload)
         self.client.on_publish = self.on_publish
         self.client.on_subscribe = self.client.on_unsubscribe = lambda _client, _data, mid, *_: self.answered.add(mid)
-        self.client.connect(host, port, keepalive=15)
+        self.client.connect(host, port, keepalive=self.options.get("keepalive", 15))
         self.until(self.client.is_connected)
 
-    def new_client(self):
+    def new_client(self, **settings):
         # Version 1 has no such argument.
         api = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
-        client = mqtt.Client(*api, protocol=self.protocol)
+        client = mqtt.Client(*api, protocol=self.protocol, **settings)
         if self.ca:
-            client.tls_set(self.ca)
+            client.tls_set(self.ca, self.options.get("certfile"), self.options.get("keyfile"))
         return client
 
     def on_publish(self, _client, _data, mid, reason=None, properties=None):

@@ -10,8 +10,12 @@ class Library(Driver):
     def connect(self, host, port, ca, acknowledged):
         tls = pika.SSLOptions(ssl.create_default_context(cafile=ca), host) if ca else None
         self.connection = pika.BlockingConnection(pika.ConnectionParameters(host, port, ssl_options=tls))
-        self.channel = self.connection.channel()
-        if acknowledged:
+        self.acknowledged = acknowledged
+        self.reopen()
+
+    def reopen(self):
+        self.channel, self.cut = self.connection.channel(), False
+        if self.acknowledged:
             self.channel.confirm_delivery()
 
     def is_cut_by(self, error):

@@ -1,4 +1,4 @@
-"""Qpid Proton's blocking connection: see driver.py."""
+"""Qpid Proton's blocking connection: see driver.py. The options are arguments of `BlockingConnection`."""
 
 import contextlib
 import itertools
@@ -17,9 +17,12 @@ class Library(Driver):
             tls.set_trusted_ca_db(ca)
             tls.set_peer_authentication(proton.SSLDomain.VERIFY_PEER)
         url = f"{'amqps' if ca else 'amqp'}://guest:guest@{host}:{port}"
-        self.connection = BlockingConnection(url, ssl_domain=tls, allowed_mechs="PLAIN")
+        self.connection = BlockingConnection(url, ssl_domain=tls, **{"allowed_mechs": "PLAIN", **self.options})
         self.acknowledged, self.senders, self.receiver = acknowledged, {}, None
         self.names = map(str, itertools.count())
+
+    def reopen(self):
+        self.senders, self.cut = {}, False
 
     def is_cut_by(self, error):
         return not isinstance(error, Rejected)
@@ -63,6 +66,7 @@ class Library(Driver):
     def subscribe(self, address, prefetch):
         options = None if prefetch else AtMostOnce()
         self.receiver = self.connection.create_receiver(f"/amq/queue/{address}", prefetch or 100, options=options)
+        self.unacknowledged = self.receiver.fetcher.unsettled
 
     def ack(self):
         self.receiver.accept()

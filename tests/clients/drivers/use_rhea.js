@@ -1,14 +1,18 @@
-// rhea: see driver.py.
+// rhea: see driver.py. The options are `websocket` and those of `rhea.connect`.
 
 const fs = require('fs');
 const { once } = require('events');
 const rhea = require('rhea');
 
-module.exports = (seen) => ({
+module.exports = (seen, { websocket, ...options }) => ({
     senders: {},
     async connect(host, port, ca, acknowledged) {
         const tls = ca ? { transport: 'tls', ca: [fs.readFileSync(ca)], servername: 'localhost' } : {};
-        this.connection = rhea.connect({ host, port, username: 'guest', password: 'guest', ...tls });
+        if (websocket) {
+            const protocols = ['binary', 'AMQPWSB10', 'amqp'];
+            options.connection_details = rhea.websocket_connect(require('ws'))(`ws://${host}:${port}`, protocols, {});
+        }
+        this.connection = rhea.connect({ host, port, username: 'guest', password: 'guest', ...tls, ...options });
         for (const part of ['connection', 'session', 'sender']) {
             this.connection.on(`${part}_error`, (context) => {
                 seen.error(context[part].error);

@@ -1,4 +1,4 @@
-//! The Java and Go libraries of the yardstick. `tests/clients/drivers/driver.py` describes their commands.
+//! The client libraries of the yardstick. `tests/clients/drivers/driver.py` describes their commands.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -7,30 +7,43 @@ use std::process::{ChildStdin, Command};
 use serde_json::{Value, json};
 
 use super::Running;
+use super::program::interpreted;
 
 /// A running library.
 #[derive(Debug)]
 pub struct Driver {
     process: Running,
     commands: ChildStdin,
+    is_cut: bool,
 }
 
 impl Driver {
     /// Starts a library of `tests/clients/java`.
     pub fn java(library: &str) -> Self {
-        Self::start(JAVA, &["Driver", library])
+        Self::start(Command::new(JAVA), &["Driver", library])
     }
 
     /// Starts a library of `tests/clients/go`.
     pub fn go(library: &str) -> Self {
-        Self::start(GO, &[library])
+        Self::start(Command::new(GO), &[library])
     }
 
-    fn start(program: &str, arguments: &[&str]) -> Self {
-        let mut command = Command::new(program);
+    /// Starts a library of `tests/clients/drivers`, with options for its connections.
+    pub fn interpreted(library: &str, options: &Value) -> Self {
+        let is_node = ["mqttjs", "amqplib", "rhea"].contains(&library);
+        let program = if is_node { "driver.js" } else { "driver.py" };
+        let command = interpreted(&format!("drivers/{program}"));
+        Self::start(command, &[library, &options.to_string()])
+    }
+
+    fn start(mut command: Command, arguments: &[&str]) -> Self {
         command.args(arguments);
         let (process, commands) = Running::with_input(command);
-        Self { process, commands }
+        Self {
+            process,
+            commands,
+            is_cut: false,
+        }
     }
 
     /// Connects, so that each message gets a confirm, an acknowledgement or an outcome.
@@ -43,11 +56,19 @@ impl Driver {
     #[track_caller]
     #[expect(clippy::needless_pass_by_value, reason = "commands are literals")]
     pub fn call(&mut self, command: Value) -> (Value, String) {
-        writeln!(self.commands, "{command}").unwrap();
+        // driver.js needs each command in one write.
+        let line = format!("{command}\n");
+        self.commands.write_all(line.as_bytes()).unwrap();
         let mut answer: Value = serde_json::from_str(&self.process.line_with("}")).unwrap();
+        self.is_cut = answer["cut"] == true;
         let errors = answer["errors"].as_array().unwrap().iter();
         let errors = errors.map(|error| error.as_str().unwrap()).collect();
         (answer["value"].take(), errors)
+    }
+
+    /// Whether the connection, channel, session or link was closed after the last command.
+    pub fn is_cut(&self) -> bool {
+        self.is_cut
     }
 
     /// Runs a command that causes no error, and returns its value.

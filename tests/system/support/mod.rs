@@ -7,6 +7,7 @@ mod other_brokers;
 mod program;
 mod prometheus;
 mod rabbitmq;
+mod round_trip;
 
 pub use ::support::*;
 pub use driver::Driver;
@@ -15,3 +16,4 @@ pub use other_brokers::OtherBroker;
 pub use program::{Output, Running, installed, python};
 pub use prometheus::Prometheus;
 pub use rabbitmq::{RabbitMq, Release};
+pub use round_trip::{AfterRefusal, RoundTrip};

@@ -37,20 +37,8 @@ impl Running {
 
     /// Starts a program of `tests/clients/scripts` with these arguments and environment variables.
     pub fn client(script: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
-        let is_python = script.ends_with(".py");
-        let mut command = Command::new(if is_python {
-            python()
-        } else {
-            "node".to_owned()
-        });
-        if !is_python {
-            let modules = installed("SIZEGATE_TEST_NODE", "target/test-node/node_modules");
-            command.env("NODE_PATH", modules);
-        }
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients/scripts");
-        command.arg(folder.join(script)).args(arguments);
-        command.env("PYTHONDONTWRITEBYTECODE", "1");
-        command.envs(variables.iter().copied());
+        let mut command = interpreted(&format!("scripts/{script}"));
+        command.args(arguments).envs(variables.iter().copied());
         Self::start_by(command)
     }
 
@@ -138,6 +126,22 @@ impl Drop for Running {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// The command that runs a Python or Node.js program of `tests/clients`.
+pub fn interpreted(program: &str) -> Command {
+    let mut command;
+    if program.ends_with(".py") {
+        command = Command::new(python());
+        command.env("PYTHONDONTWRITEBYTECODE", "1");
+    } else {
+        let modules = installed("SIZEGATE_TEST_NODE", "target/test-node/node_modules");
+        command = Command::new("node");
+        command.env("NODE_PATH", modules);
+    }
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients");
+    command.arg(folder.join(program));
+    command
 }
 
 /// The Python interpreter with the client libraries.

@@ -11,9 +11,10 @@ use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
+use super::amqp091::{DECLARE_OK, Frame, declare};
 use super::network::Host;
 use super::program::installed;
-use super::{DEADLINE, amqp10::SASL_HEADER, free_port, wait_within};
+use super::{DEADLINE, amqp10::SASL_HEADER, amqp091_client, free_port, wait_within};
 
 /// A running RabbitMQ with its own node, name service and folders.
 ///
@@ -142,6 +143,13 @@ impl RabbitMq {
     /// The log of the broker.
     pub fn log(&self) -> String {
         fs::read_to_string(self.folder.path().join("output")).unwrap_or_default()
+    }
+
+    /// Declares a durable queue.
+    pub fn declare(&self, queue: &str) {
+        let mut client = amqp091_client(self.address, queue);
+        client.send(declare(queue, true));
+        Frame::expect(&mut client, DECLARE_OK);
     }
 
     /// The number of messages in each queue.
