@@ -12,7 +12,7 @@ fn celery_without_confirms_raises_under_a_rule_for_its_user() {
     ];
     let sidecar = Sidecar::start(RabbitMq::shared(Release::V4).address, &flags);
     let arguments = [&sidecar.listen().to_string(), "celery-plain", "30000"];
-    let seen = Running::client("celery_sender.py", &arguments, &[]).json();
+    let seen = Running::client("celery_sender.py", &arguments).json();
     let error = seen["error"].as_str().unwrap_or_default();
     assert!(
         error.ends_with("20000, set by --max-message-size"),

@@ -33,14 +33,8 @@ fn follow(protocol: &str, broker: SocketAddr) {
     let file = tempfile::NamedTempFile::new().unwrap();
     let sidecar = Sidecar::start(broker, &["--limits-file", file.path().to_str().unwrap()]);
     let [listen, broker] = [sidecar.listen(), broker].map(|it| it.to_string());
-    let lost = |sensor| {
-        Running::client(
-            "site_traffic.py",
-            &[protocol, &listen, &broker, sensor],
-            &[],
-        )
-        .json()
-    };
+    let lost =
+        |sensor| Running::client("site_traffic.py", &[protocol, &listen, &broker, sensor]).json();
     assert_eq!(lost("usual"), json!([]));
 
     let suggested = program().args(["suggest", &listen]).output().unwrap();

@@ -45,7 +45,7 @@ fn expect_own_rights(certificates: &Certificates, protocol: &str, port: u16) {
         let words = [protocol, &port.to_string(), &certificates.file("")];
         let rights =
             json!({"alice": ["alice"], "bob": ["bob"], "revoked": revoked, "nobody": "rejected"});
-        assert_eq!(Running::client("devices.py", &words, &[]).json(), rights);
+        assert_eq!(Running::client("devices.py", &words).json(), rights);
     }
 }
 
@@ -70,7 +70,7 @@ fn optional_certificates_admit_a_client_without_one_but_no_revoked_device() {
     let flags = certificates.flags(&Vec::from_iter(flags.split(' ')));
     let sidecar = Sidecar::start(broker.address, &flags);
     let port = sidecar.listen().port().to_string();
-    let seen = Running::client("devices.py", &["mqtt", &port, &certificates.file("")], &[]).json();
+    let seen = Running::client("devices.py", &["mqtt", &port, &certificates.file("")]).json();
     let all = ["alice", "bob"];
     let expected = json!({"alice": all, "bob": all, "revoked": "rejected", "nobody": all});
     assert_eq!(seen, expected);

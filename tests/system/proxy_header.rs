@@ -24,7 +24,7 @@ fn only_mosquitto_2_1_takes_the_user_from_the_header() {
     let port = sidecar.listen().port().to_string();
     let words = ["mqtt", &port, &site.certificates.file("")];
     assert_eq!(
-        Running::client("devices.py", &words, &[]).json(),
+        Running::client("devices.py", &words).json(),
         json!({"alice": ["alice"], "bob": ["bob"], "revoked": ["bob"], "nobody": "rejected"})
     );
 }
@@ -109,7 +109,7 @@ impl Site {
     fn log_in_twice(&self, sidecar: &Sidecar) -> serde_json::Value {
         let port = sidecar.listen().port().to_string();
         let words = [&port, &self.certificates.file(""), DEVICE];
-        Running::client("resuming_device.py", &words, &[]).json()
+        Running::client("resuming_device.py", &words).json()
     }
 
     /// The line that the broker has logged for the login of this client.

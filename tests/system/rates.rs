@@ -15,7 +15,7 @@ fn libraries_deliver_their_backlog_whether_they_stay_or_close() {
         let is_node = ["mqttjs", "amqplib", "rhea"].contains(&library);
         let script = if is_node { "backlog.js" } else { "backlog.py" };
         let [port, count, stay] = [port.into(), count, stay].map(|it| it.to_string());
-        Running::client(script, &[library, &port, queue, &count, &stay], &[])
+        Running::client(script, &[library, &port, queue, &count, &stay])
     };
     let cases = |libraries: &[&'static str]| -> Vec<_> {
         let both =

@@ -172,7 +172,7 @@ fn a_stream_continues_after_a_refused_message() {
         let sidecar = rabbitmq(release, "--max-receive-size", LIMIT);
         let sizes = json!([8, 3 * LIMIT, 9]).to_string();
         let arguments = [&*sidecar.listen().to_string(), &sizes];
-        let received = Running::client("pika_stream.py", &arguments, &[]).json();
+        let received = Running::client("pika_stream.py", &arguments).json();
         assert_eq!(received, json!([8, 9]), "{release:?}");
     }
 }
@@ -184,7 +184,7 @@ fn headers_that_are_longer_than_a_frame_do_not_end_the_connection() {
         let addresses = [RabbitMq::shared(Release::V3).address, sidecar.listen()];
         let words = addresses.map(|at| [at.ip().to_string(), at.port().to_string()]);
         let words: Vec<&str> = words.iter().flatten().map(String::as_str).collect();
-        let received = Running::client("pika_long_headers.py", &words, &[]).json();
+        let received = Running::client("pika_long_headers.py", &words).json();
         let long = passes.then(|| json!(["long", true])).into_iter();
         let short = ["first", "second"].map(|name| json!([name, false]));
         assert_eq!(received, long.chain(short).collect::<Value>(), "{limit}");

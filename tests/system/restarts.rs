@@ -112,7 +112,7 @@ fn run(client: &str, to: SocketAddr) -> Running {
         return Running::start(client, &["-h", &host, "-p", &port, "-t", topic]);
     }
     let name = format!("{client}-{port}");
-    let mut running = Running::client(client, &[&host, &port, &name], &[]);
+    let mut running = Running::client(client, &[&host, &port, &name]);
     running.line_with("starts");
     running
 }

@@ -17,7 +17,7 @@ fn basic_get_skips_refused_messages() {
             "transactions",
             "[[1, 2], [3, 30000], [4]]",
         ];
-        let seen = Running::client("pika_transaction.py", &arguments, &[]).json();
+        let seen = Running::client("pika_transaction.py", &arguments).json();
         assert_eq!(seen, expected, "{release:?}");
     }
 }
@@ -33,7 +33,7 @@ fn a_consumer_in_a_transaction_gets_the_next_message_or_an_error() {
     ] {
         let (to, queue) = (sidecar.listen().to_string(), format!("prefetch-{prefetch}"));
         let arguments = [&to, &queue, prefetch];
-        let seen = Running::client("pika_transacted_consumer.py", &arguments, &[]).json();
+        let seen = Running::client("pika_transacted_consumer.py", &arguments).json();
         assert_eq!(seen, expected, "{prefetch}");
     }
 }

@@ -35,10 +35,10 @@ impl Running {
         Self::start_by(command)
     }
 
-    /// Starts a program of `tests/clients/scripts` with these arguments and environment variables.
-    pub fn client(script: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
+    /// Starts a program of `tests/clients/scripts` with these arguments.
+    pub fn client(script: &str, arguments: &[&str]) -> Self {
         let mut command = interpreted(&format!("scripts/{script}"));
-        command.args(arguments).envs(variables.iter().copied());
+        command.args(arguments);
         Self::start_by(command)
     }
 
