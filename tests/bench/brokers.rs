@@ -189,17 +189,10 @@ fn mosquitto(folder: &Path, address: SocketAddr, setting: &str) -> Command {
 fn rabbitmq(folder: &Path, address: SocketAddr, setting: &str, names: SocketAddr) -> Command {
     let text = format!("listeners.tcp.default = {address}\n{setting}\n");
     fs::write(folder.join("rabbitmq.conf"), text).unwrap();
-    let mut command = Command::new("/usr/lib/rabbitmq/bin/rabbitmq-server");
-    command
-        .env("HOME", folder)
-        .env("ERL_EPMD_PORT", names.port().to_string())
-        .env("RABBITMQ_NODENAME", "bench@localhost")
-        .env("RABBITMQ_CONFIG_FILE", folder.join("rabbitmq.conf"))
-        .env("RABBITMQ_ENABLED_PLUGINS_FILE", folder.join("plugins"))
-        .env("RABBITMQ_MNESIA_BASE", folder)
-        .env("RABBITMQ_LOG_BASE", folder)
-        // The start script replaces itself with the broker.
-        .env("RUNNING_UNDER_SYSTEMD", "true");
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../support/rabbitmq"));
+    command.arg("3").arg(folder).arg(names.port().to_string());
+    // One node runs at a time, so it keeps RabbitMQ's default port for other nodes.
+    command.args(["25672", "rabbitmq-server"]);
     command
 }
 

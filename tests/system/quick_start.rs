@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{Release, Running, program, python};
+use crate::support::{Running, installed, program, python};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -162,6 +162,7 @@ fn path() -> String {
     let folder = |file: &str| Path::new(file).parent().unwrap().display().to_string();
     let sizegate = std::env::var("SIZEGATE_TEST_INSTALLED")
         .unwrap_or_else(|_| folder(env!("CARGO_BIN_EXE_sizegate")));
-    let (python, rabbitmq) = (folder(&python()), Release::V4.prefix());
+    let python = folder(&python());
+    let rabbitmq = installed("SIZEGATE_TEST_CONDA", "target/test-conda");
     format!("{sizegate}:{python}:{rabbitmq}/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 }

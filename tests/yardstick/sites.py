@@ -29,10 +29,7 @@ DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST = "198.18.1.2", "198.18.1.1"
 ROUND_TRIP = 0.1
 """The seconds between these two addresses and back."""
 JAVA = ROOT / "tests/clients/java/run"
-RABBITMQ = {
-    "RabbitMQ 3": Path("/usr/lib/rabbitmq/bin/rabbitmq-server"),
-    "RabbitMQ 4": ROOT / "target/test-conda/lib/rabbitmq/sbin/rabbitmq-server",
-}
+RABBITMQ = ROOT / "tests/support/rabbitmq"
 # Below the ephemeral ports.
 ports = itertools.count(10_000)
 
@@ -109,11 +106,11 @@ class Site:
     def run(self, command: str) -> None:
         subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)
 
-    def start(self, name: str, port: int, command: list[str], environment: dict[str, str] | None = None) -> int:
+    def start(self, name: str, port: int, command: list[str]) -> int:
         """Starts a server that will listen on this port. Returns its process id."""
         log = self.folder / f"{name}-{port}.log"
         with log.open("w") as output:
-            server = subprocess.Popen(command, stdout=output, stderr=output, stdin=subprocess.DEVNULL, env=environment)
+            server = subprocess.Popen(command, stdout=output, stderr=output, stdin=subprocess.DEVNULL)
         self.servers.append((server, log, port))
         return server.pid
 
@@ -132,8 +129,8 @@ class Site:
     def broker(self, name: str, limit: int | None) -> Entrance:
         """Starts a broker, with a size limit of its own or with its default."""
         plain, tls = next(ports), next(ports)
-        if program := RABBITMQ.get(name):
-            process = self.start_rabbitmq(program, plain, tls, limit)
+        if name.startswith("RabbitMQ"):
+            process = self.start_rabbitmq(name.removeprefix("RabbitMQ "), plain, tls, limit)
         elif name == "Artemis":
             process = self.start_artemis(plain, tls)
         else:
@@ -170,7 +167,7 @@ class Site:
         acceptors = [f"tcp://0.0.0.0:{plain}?connectionTtl=3600000", f"tcp://0.0.0.0:{tls}?{keys}"]
         return self.start("artemis", tls, [str(JAVA), "Artemis", str(home), "", *acceptors])
 
-    def start_rabbitmq(self, program: Path, plain: int, tls: int, limit: int | None) -> int:
+    def start_rabbitmq(self, release: str, plain: int, tls: int, limit: int | None) -> int:
         home = self.folder / f"rabbitmq-{plain}"
         home.mkdir()
         # A write that blocks for 30 s ends a connection. Like the heartbeat, that time is shortened.
@@ -185,22 +182,9 @@ class Site:
             f"max_message_size = {limit or 16 << 20}",
         ]
         (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
-        (home / "plugins").write_text("[rabbitmq_amqp1_0].\n")
-        environment = {
-            "PATH": f"{program.parents[3]}/bin:/usr/bin:/bin",
-            "LANG": "C.UTF-8",
-            "HOME": str(home),
-            "ERL_EPMD_PORT": str(next(ports)),
-            "RABBITMQ_NODENAME": "yardstick@localhost",
-            "RABBITMQ_DIST_PORT": str(next(ports)),
-            "RABBITMQ_CONFIG_FILE": str(home / "rabbitmq"),
-            "RABBITMQ_CONF_ENV_FILE": str(home / "none"),
-            "RABBITMQ_ENABLED_PLUGINS_FILE": str(home / "plugins"),
-            "RABBITMQ_MNESIA_BASE": str(home / "db"),
-            "RABBITMQ_LOG_BASE": str(home),
-            "RABBITMQ_LOGS": "-",
-        }
-        return self.start("rabbitmq", tls, [str(program)], environment)
+        (home / "enabled_plugins").write_text("[rabbitmq_amqp1_0].\n")
+        node = [release, str(home), str(next(ports)), str(next(ports))]
+        return self.start("rabbitmq", tls, [str(RABBITMQ), *node, "rabbitmq-server"])
 
     def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, by_name: bool) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""

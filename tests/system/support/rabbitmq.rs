@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 
@@ -13,7 +13,6 @@ use tempfile::TempDir;
 
 use super::amqp091::{DECLARE_OK, Frame, declare};
 use super::network::Host;
-use super::program::installed;
 use super::{DEADLINE, amqp10::SASL_HEADER, amqp091_client, free_port, wait_within};
 
 /// A running RabbitMQ with its own node, name service and folders.
@@ -21,14 +20,13 @@ use super::{DEADLINE, amqp10::SASL_HEADER, amqp091_client, free_port, wait_withi
 /// A shell supervises the broker, and kills it when the test process ends for any reason.
 #[derive(Debug)]
 pub struct RabbitMq {
-    release: Release,
     supervisor: Child,
     /// The address for AMQP.
     pub address: SocketAddr,
     /// The address for MQTT of RabbitMQ 3.
     pub mqtt: SocketAddr,
-    /// The environment of the broker and of `rabbitmqctl`.
-    environment: Vec<(&'static str, String)>,
+    /// The arguments with which [`LAUNCHER`] runs a program for this node.
+    node: [String; 4],
     folder: TempDir,
 }
 
@@ -36,9 +34,9 @@ pub struct RabbitMq {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
     /// Debian 12's release: AMQP 1.0 is a plugin over AMQP 0-9-1.
-    V3,
+    V3 = 3,
     /// conda-forge's release: AMQP 1.0 is native.
-    V4,
+    V4 = 4,
 }
 
 impl RabbitMq {
@@ -60,14 +58,10 @@ impl RabbitMq {
 
     /// Starts a broker with further plugins and lines of configuration.
     pub fn start_with(release: Release, host: Option<&Host>, plugins: &[&str], more: &str) -> Self {
-        let prefix = release.prefix();
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path();
         let ports = [(); 4].map(|()| free_port());
         let [port, mqtt, names, distribution] = ports.map(|port| port.to_string());
-        for name in ["home", "log", "mnesia"] {
-            fs::create_dir(path.join(name)).unwrap();
-        }
         // Small frames, so that most messages need several.
         let mut lines = format!("listeners.tcp.default = 127.0.0.1:{port}\nframe_max = 8192\n");
         let mut plugins = plugins.to_vec();
@@ -91,36 +85,13 @@ impl RabbitMq {
         )
         .unwrap();
         fs::write(path.join("rabbitmq.conf"), lines + more).unwrap();
-        let at = |name: &str| path.join(name).to_str().unwrap().to_owned();
-        let environment = vec![
-            (
-                "PATH",
-                format!("{prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
-            ),
-            ("LANG", "C.UTF-8".to_owned()),
-            ("HOME", at("home")),
-            ("ERL_EPMD_ADDRESS", "127.0.0.1".to_owned()),
-            ("ERL_EPMD_PORT", names),
-            ("RABBITMQ_NODENAME", format!("test{port}@localhost")),
-            ("RABBITMQ_DIST_PORT", distribution),
-            // RabbitMQ adds the extension.
-            ("RABBITMQ_CONFIG_FILE", at("rabbitmq")),
-            ("RABBITMQ_ADVANCED_CONFIG_FILE", at("advanced.config")),
-            ("RABBITMQ_CONF_ENV_FILE", at("rabbitmq-env.conf")),
-            ("RABBITMQ_ENABLED_PLUGINS_FILE", at("enabled_plugins")),
-            ("RABBITMQ_MNESIA_BASE", at("mnesia")),
-            ("RABBITMQ_LOG_BASE", at("log")),
-            ("RABBITMQ_LOGS", "-".to_owned()),
-            ("RABBITMQ_PID_FILE", at("pid")),
-            // The start script replaces itself with the broker.
-            ("RUNNING_UNDER_SYSTEMD", "true".to_owned()),
-        ];
+        let number = (release as u8).to_string();
+        let node = [number, path.display().to_string(), names, distribution];
         let mut broker = Self {
-            release,
-            supervisor: supervise(release, path, host, &environment),
+            supervisor: supervise(path, host, &node),
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0])),
             mqtt: SocketAddr::from((Ipv4Addr::LOCALHOST, ports[1])),
-            environment,
+            node,
             folder,
         };
         // Its start takes several seconds of processor time.
@@ -162,11 +133,9 @@ impl RabbitMq {
 
     /// The output of `rabbitmqctl` with these arguments.
     pub fn control(&self, arguments: &[&str]) -> String {
-        let variables = self.environment.iter().cloned();
-        let output = Command::new(self.release.program("rabbitmqctl"))
-            .env_clear()
-            .envs(variables)
-            .arg("-q")
+        let output = Command::new(LAUNCHER)
+            .args(&self.node)
+            .args(["rabbitmqctl", "-q"])
             .args(arguments)
             .output();
         let output = output.unwrap();
@@ -182,41 +151,12 @@ impl Drop for RabbitMq {
     }
 }
 
-impl Release {
-    /// The folder in which it is installed.
-    pub fn prefix(self) -> String {
-        match self {
-            Self::V3 => "/usr".to_owned(),
-            Self::V4 => installed("SIZEGATE_TEST_CONDA", "target/test-conda"),
-        }
-    }
-
-    /// One of its programs. Debian's scripts in the path would change the user.
-    fn program(self, name: &str) -> PathBuf {
-        let folder = match self {
-            Self::V3 => "lib/rabbitmq/bin",
-            Self::V4 => "lib/rabbitmq/sbin",
-        };
-        let program = Path::new(&self.prefix()).join(folder).join(name);
-        assert!(program.exists(), "RabbitMQ is missing: run tests/run");
-        program
-    }
-}
-
 /// Starts the broker of a folder under a shell that supervises it.
-fn supervise(
-    release: Release,
-    folder: &Path,
-    host: Option<&Host>,
-    environment: &[(&'static str, String)],
-) -> Child {
+fn supervise(folder: &Path, host: Option<&Host>, node: &[String]) -> Child {
     let log = fs::File::create(folder.join("output")).unwrap();
-    let server = release.program("rabbitmq-server");
     host.map_or_else(|| Command::new("/bin/sh"), |host| host.command("/bin/sh"))
-        .args(["-c", SUPERVISE, "sh"])
-        .args([folder, &server])
-        .env_clear()
-        .envs(environment.iter().cloned())
+        .args(["-c", SUPERVISE, "sh", LAUNCHER])
+        .args(node)
         .stdin(Stdio::piped())
         .stdout(log.try_clone().unwrap())
         .stderr(log)
@@ -237,13 +177,15 @@ fn answers(address: SocketAddr) -> bool {
     exchange().is_ok() && answer == SASL_HEADER
 }
 
-/// Runs the name service and the broker until standard input or the broker ends. The arguments are the
-/// folder to remove and the broker's program.
+const LAUNCHER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/rabbitmq");
+
+/// Runs the name service and the broker until standard input or the broker ends. The arguments are
+/// [`LAUNCHER`] and its own, of which the second is the folder to remove.
 const SUPERVISE: &str = r#"
 exec 3<&0 0</dev/null
-folder=$1
-epmd 3<&- & names=$!
-"$2" 3<&- & broker=$!
+folder=$3
+"$@" epmd 3<&- & names=$!
+"$@" rabbitmq-server 3<&- & broker=$!
 trap 'kill -KILL $names $broker; wait; rm -rf "$folder"; exit 0' USR1
 { read -r _ <&3; kill -USR1 $$; } & reader=$!
 exec 3<&-
