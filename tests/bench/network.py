@@ -21,8 +21,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-NEAR, FAR = "10.0.1.1", "10.0.2.1"
+SUPPORT = Path(__file__).resolve().parents[1] / "support"
+NEAR, FAR = "198.18.0.2", "10.0.2.1"
 BROKER, SIZEGATE = 1883, 1884
 ROUND_TRIP = 0.2
 CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
@@ -40,7 +42,7 @@ def new_namespace() -> tuple[int, int]:
         raise OSError(ctypes.get_errno(), "cannot create a network namespace")
     tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
     fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", b"far", IFF_TUN_NO_PI))
-    shell("ip link set lo up && ip link set far txqueuelen 10000 up")
+    shell("ip link set far txqueuelen 10000 up")
     shell("sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_no_metrics_save=1")
     return os.open("/proc/thread-self/ns/net", os.O_RDONLY), tun
 
@@ -190,10 +192,11 @@ def main(program: str, text: str = "", *flags: str) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     clients, far_end = new_namespace()
     brokers, near_end = new_namespace()
-    shell(f"ip link add near type veth peer name near netns /proc/{os.getpid()}/fd/{clients}")
+    namespaces = [f"/proc/{os.getpid()}/fd/{namespace}" for namespace in (clients, brokers)]
+    subprocess.run([SUPPORT / "cable", *namespaces], check=True)
     for namespace, host in [(clients, 2), (brokers, 1)]:
         LIBC.setns(namespace, CLONE_NEWNET)
-        shell(f"ip addr add 10.0.1.{host}/24 dev near && ip addr add 10.0.2.{host}/24 dev far && ip link set near up")
+        shell(f"ip addr add 10.0.2.{host}/24 dev far")
     if os.fork() == 0:
         delay((near_end, far_end))
     print("| scene | direct | sizegate |\n| --- | ---: | ---: |")

@@ -6,7 +6,7 @@
 use std::fs::File;
 use std::io::Read;
 use std::net::Ipv4Addr;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
@@ -16,16 +16,11 @@ static CLIENTS: OnceLock<File> = OnceLock::new();
 
 /// Creates both, and moves this thread into the pod's.
 pub(crate) fn create() {
-    let clients = CLIENTS.get_or_init(|| namespace(""));
-    let path = format!(
-        "/proc/{}/fd/{}",
-        std::process::id(),
-        std::os::fd::AsRawFd::as_raw_fd(clients)
-    );
-    enter(&namespace(&format!(
-        "ip link add near type veth peer name near netns {path}; ip addr add {POD}/24 dev near; ip link set near up
-        nsenter --net={path} sh -ec 'ip addr add 10.0.1.2/24 dev near; ip link set near up'"
-    )));
+    let (clients, pod) = (CLIENTS.get_or_init(namespace), namespace());
+    let path = |file: &File| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
+    let cable = Command::new(CABLE).args([clients, &pod].map(path)).status();
+    assert!(cable.unwrap().success());
+    enter(&pod);
 }
 
 /// The address on which proxies listen.
@@ -42,15 +37,12 @@ fn enter(namespace: &File) {
     move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
 }
 
-/// A new namespace in which these commands have run.
-fn namespace(commands: &str) -> File {
-    let script = format!(
-        "ip link set lo up; sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_tw_reuse=1
-        {commands}
-        echo; cat"
-    );
+/// A new namespace.
+fn namespace() -> File {
+    let script =
+        "sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_tw_reuse=1; echo; cat";
     let mut shell = Command::new("unshare");
-    shell.args(["--net", "sh", "-ec", &script]);
+    shell.args(["--net", "sh", "-ec", script]);
     let mut child = shell
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -65,4 +57,5 @@ fn namespace(commands: &str) -> File {
     namespace
 }
 
-const POD: Ipv4Addr = Ipv4Addr::new(10, 0, 1, 1);
+const CABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../support/cable");
+const POD: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 2);

@@ -81,11 +81,8 @@ class Site:
         holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
         wait_for(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
         enter = f"nsenter --net --target {holder.pid}"
-        self.run(f"ip link add wire type veth peer name wire netns {holder.pid}")
-        for host, address in ("", BROKER_HOST), (enter, CLIENT_HOST):
-            self.run(f"{host} ip address add {address}/24 dev wire")
-            self.run(f"{host} ip link set wire up")
-            self.run(f"{host} ip link set lo up")
+        namespaces = [f"/proc/{process}/ns/net" for process in (holder.pid, os.getpid())]
+        subprocess.run([ROOT / "tests/support/cable", *namespaces], check=True)
         self.create_delay_line(holder.pid, enter)
         return enter.split()
 

@@ -19,7 +19,7 @@ pub struct Network {
 #[derive(Debug)]
 pub struct Host(String);
 
-/// The addresses of both hosts: for benchmarks (RFC 2544), and unique local ones.
+/// The addresses of both hosts: those that `tests/support/cable` sets, and unique local ones.
 pub const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 18, 0, 1));
 pub const BROKER: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 18, 0, 2));
 pub const CLIENT_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xFD00, 0, 0, 0x5126, 0, 0, 0, 1));
@@ -36,17 +36,10 @@ impl Network {
             ip(&["netns", "add", &namespace]);
             Host(namespace)
         });
-        client.ip(&format!(
-            "link add {CABLE} type veth peer name {CABLE} netns {}",
-            broker.0
-        ));
-        for (host, v4, v6) in [(&client, CLIENT, CLIENT_V6), (&broker, BROKER, BROKER_V6)] {
-            host.ip(&format!("address add {v4}/24 dev {CABLE}"));
-            host.ip(&format!("address add {v6}/64 dev {CABLE} nodad"));
-            for device in ["lo", CABLE] {
-                host.ip(&format!("link set {device} up"));
-            }
-        }
+        let files = [&client, &broker].map(|host| format!("/run/netns/{}", host.0));
+        assert!(Command::new(CABLE).args(files).status().unwrap().success());
+        client.ip(&format!("address add {CLIENT_V6}/64 dev wire0 nodad"));
+        broker.ip(&format!("address add {BROKER_V6}/64 dev wire0 nodad"));
         Self { client, broker }
     }
 }
@@ -124,5 +117,4 @@ fn ip(arguments: &[&str]) {
     );
 }
 
-/// The name of the cable's end on both hosts.
-const CABLE: &str = "wire0";
+const CABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/cable");
