@@ -8,11 +8,9 @@ broker sends and receives MQTT packets, and does nothing else.
 import collections
 import contextlib
 import ctypes
-import fcntl
 import os
 import re
 import resource
-import select
 import socket
 import struct
 import subprocess
@@ -24,11 +22,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 SUPPORT = Path(__file__).resolve().parents[1] / "support"
-NEAR, FAR = "198.18.0.2", "10.0.2.1"
+NEAR, FAR = "198.18.0.2", "198.18.1.2"
 BROKER, SIZEGATE = 1883, 1884
 ROUND_TRIP = 0.2
 CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
-CLONE_NEWNET, TUNSETIFF, IFF_TUN_NO_PI = 0x40000000, 0x400454CA, 0x1001
+CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -36,29 +34,12 @@ def shell(command: str) -> str:
     return subprocess.check_output(command, shell=True, text=True)
 
 
-def new_namespace() -> tuple[int, int]:
-    """Enters a new network namespace; returns it and its end of the delay line."""
+def new_namespace() -> int:
+    """Enters a new network namespace, and returns it."""
     if LIBC.unshare(CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "cannot create a network namespace")
-    tun = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-    fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", b"far", IFF_TUN_NO_PI))
-    shell("ip link set far txqueuelen 10000 up")
     shell("sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_no_metrics_save=1")
-    return os.open("/proc/thread-self/ns/net", os.O_RDONLY), tun
-
-
-def delay(ends: tuple[int, int]) -> None:
-    """Carries packets between two tun devices, until the parent process has ended."""
-    queue: collections.deque[tuple[float, int, bytes]] = collections.deque()
-    parent = os.getppid()
-    while os.getppid() == parent:
-        for end in select.select(ends, [], [], max(0.0, queue[0][0] - time.monotonic()) if queue else 1)[0]:
-            with contextlib.suppress(BlockingIOError):
-                for _ in range(64):
-                    queue.append((time.monotonic() + ROUND_TRIP / 2, sum(ends) - end, os.read(end, 2_000)))
-        while queue and queue[0][0] <= time.monotonic():
-            os.write(*queue.popleft()[1:])
-    os._exit(0)
+    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
 
 def publish(size: int) -> bytes:
@@ -190,15 +171,14 @@ def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
 
 def main(program: str, text: str = "", *flags: str) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    clients, far_end = new_namespace()
-    brokers, near_end = new_namespace()
+    clients = new_namespace()
+    brokers = new_namespace()
     namespaces = [f"/proc/{os.getpid()}/fd/{namespace}" for namespace in (clients, brokers)]
     subprocess.run([SUPPORT / "cable", *namespaces], check=True)
-    for namespace, host in [(clients, 2), (brokers, 1)]:
-        LIBC.setns(namespace, CLONE_NEWNET)
-        shell(f"ip addr add 10.0.2.{host}/24 dev far")
-    if os.fork() == 0:
-        delay((near_end, far_end))
+    delay_line = [sys.executable, str(SUPPORT / "delay_line.py"), *namespaces, str(ROUND_TRIP)]
+    # The delay line ends with this process.
+    line = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *delay_line], stdout=subprocess.PIPE)
+    assert line.stdout and line.stdout.readline(), "the delay line has not started"
     print("| scene | direct | sizegate |\n| --- | ---: | ---: |")
     for title, measure in rows():
         if text in title:

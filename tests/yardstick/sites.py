@@ -80,25 +80,12 @@ class Site:
         """Returns the words that run a program on the clients' host."""
         holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
         wait_for(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
-        enter = f"nsenter --net --target {holder.pid}"
         namespaces = [f"/proc/{process}/ns/net" for process in (holder.pid, os.getpid())]
         subprocess.run([ROOT / "tests/support/cable", *namespaces], check=True)
-        self.create_delay_line(holder.pid, enter)
-        return enter.split()
-
-    def create_delay_line(self, client_host: int, enter: str) -> None:
-        program = [sys.executable, "-B", str(Path(__file__).with_name("delay_line.py"))]
-        line = subprocess.Popen([*program, "to-clients", "to-broker", str(ROUND_TRIP)], stdout=subprocess.PIPE)
+        command = [sys.executable, ROOT / "tests/support/delay_line.py", *namespaces, str(ROUND_TRIP)]
+        line = subprocess.Popen(command, stdout=subprocess.PIPE)
         assert line.stdout and line.stdout.readline(), "the delay line has not started"
-        self.run(f"ip link set to-broker netns {client_host}")
-        for host, device, own, peer in (
-            ("", "to-clients", DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST),
-            (enter, "to-broker", DISTANT_CLIENT_HOST, DISTANT_BROKER_HOST),
-        ):
-            self.run(f"{host} ip address add {own}/32 dev {device}")
-            self.run(f"{host} ip link set {device} txqueuelen 10000 up")
-            # Other algorithms leave slow start at random on a busy machine.
-            self.run(f"{host} ip route add {peer} dev {device} congctl reno")
+        return ["nsenter", f"--net={namespaces[0]}"]
 
     def run(self, command: str) -> None:
         subprocess.run(command.split(), cwd=self.folder, check=True, capture_output=True)
