@@ -1,34 +1,7 @@
 //! The frames of the tests, written as the specification has them (AMQP 0-9-1 §4.2).
 
-pub const HEADER: &[u8] = b"AMQP\0\0\x09\x01";
-
-/// A frame of any type, with any payload.
-pub fn frame(frame_type: u8, channel: u16, payload: &[u8]) -> Vec<u8> {
-    let size = payload.len() as u32;
-    let header = [
-        &[frame_type][..],
-        &channel.to_be_bytes(),
-        &size.to_be_bytes(),
-    ]
-    .concat();
-    [&header, payload, b"\xCE"].concat()
-}
-
-/// A method by the numbers of its class and its own, with these arguments.
-pub fn method(channel: u16, id: (u16, u16), arguments: &[&[u8]]) -> Vec<u8> {
-    let id = [id.0.to_be_bytes(), id.1.to_be_bytes()].concat();
-    frame(1, channel, &[id, arguments.concat()].concat())
-}
-
-/// A short string.
-fn short(text: impl AsRef<[u8]>) -> Vec<u8> {
-    [&[text.as_ref().len() as u8], text.as_ref()].concat()
-}
-
-/// A long string, or a table.
-pub fn long(text: &[u8]) -> Vec<u8> {
-    [&(text.len() as u32).to_be_bytes(), text].concat()
-}
+use wire::amqp091::short;
+pub use wire::amqp091::{HEADER, frame, long, method, open_ok};
 
 pub fn heartbeat() -> Vec<u8> {
     frame(8, 0, b"")
@@ -74,11 +47,7 @@ fn tuning(number: u16, frame_max: u32, heartbeat: u16) -> Vec<u8> {
 }
 
 pub fn open() -> Vec<u8> {
-    method(0, (10, 40), &[b"\x04prod", b"\0\0"])
-}
-
-pub fn open_ok() -> Vec<u8> {
-    method(0, (10, 41), &[b"\0"])
+    wire::amqp091::open("prod")
 }
 
 pub fn close(code: u16, text: &str) -> Vec<u8> {
