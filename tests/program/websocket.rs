@@ -1,6 +1,7 @@
 //! Clients that use WebSocket.
 
 use crate::support::mqtt::{Connect, Version, sized_publish};
+use crate::support::websocket::frame;
 use crate::support::{
     AsClient, Certificates, Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, field, greeting,
     message,
@@ -14,11 +15,6 @@ fn handshake(headers: &str) -> String {
         "GET /mqtt HTTP/1.1\r\nHost: here\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
          Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n{headers}\r\n"
     )
-}
-
-/// A short frame of a client. A mask of zeros leaves the payload unchanged.
-fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
-    [&[first, 0x80 | payload.len() as u8, 0, 0, 0, 0], payload].concat()
 }
 
 /// These bytes in binary frames.
@@ -120,15 +116,8 @@ fn a_refused_handshake_gets_an_http_status_and_a_helpful_text() {
         accepted.contains("sec-websocket-protocol: mqtt\r\n"),
         "{accepted}"
     );
-    // CONNECT in a masked binary frame. The mask is 0.
     let connect = Connect::new(Version::V5, "c").encode();
-    client.send(
-        [
-            &[0x82, 0x80 | connect.len() as u8, 0, 0, 0, 0][..],
-            &connect,
-        ]
-        .concat(),
-    );
+    client.send(frame(0x82, &connect));
     let mut broker = conversation.broker.accept();
     broker.expect(&connect, "CONNECT");
     broker.send(Version::V5.connack());

@@ -1,7 +1,7 @@
 //! Shared parts of the tests of the program.
 //!
 //! [`Sidecar`] is the program as a process of its own. [`FakeBroker`] and [`Peer`] are its two sides.
-//! [`mqtt`], [`amqp10`] and [`amqp091`] write packets and frames without code of the product.
+//! [`mqtt`], [`amqp10`], [`amqp091`] and [`websocket`] write packets and frames without code of the product.
 //! No wait is without a deadline.
 
 #![allow(
@@ -34,7 +34,7 @@ pub use conversation::{
 };
 pub use peer::{FakeBroker, Peer, free_port, pass};
 pub use sidecar::{Metrics, Sidecar, field, program};
-pub use wire::{amqp10, amqp091, mqtt};
+pub use wire::{amqp10, amqp091, mqtt, websocket};
 
 /// How long an event may take: far more than it needs on a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(180);

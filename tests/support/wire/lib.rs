@@ -12,3 +12,4 @@
 pub mod amqp091;
 pub mod amqp10;
 pub mod mqtt;
+pub mod websocket;
