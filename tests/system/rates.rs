@@ -24,8 +24,9 @@ fn libraries_deliver_their_backlog_whether_they_stay_or_close() {
     };
     let (mosquitto, rabbitmq) = (Mosquitto::start(""), RabbitMq::shared(Release::V4));
     let queues: Vec<_> = cases(&AMQP).into_iter().map(|(.., queue)| queue).collect();
-    let declared = send("declare", rabbitmq.address.port(), &queues.join(" "), 0).finish();
-    assert_eq!(declared.code, Some(0), "{}", declared.errors);
+    for queue in &queues {
+        rabbitmq.declare(queue);
+    }
     let mut subscriber = Peer::connect(mosquitto.address);
     subscriber.send(Connect::new(Version::V311, "subscriber").encode());
     subscriber.send(b"\x82\x06\0\x01\0\x01#\0");

@@ -81,13 +81,4 @@ def proton():
     connection.close()
 
 
-def declare():
-    """Declares the queues, whose names are separated by spaces."""
-    from pika import BlockingConnection, URLParameters
-
-    with BlockingConnection(URLParameters(url + "%2F")) as connection:
-        for name in queue.split():
-            connection.channel().queue_declare(name, durable=True)
-
-
-{send.__name__: send for send in [paho, mosquitto_pub, pika, aio_pika, kombu, proton, declare]}[library]()
+{send.__name__: send for send in [paho, mosquitto_pub, pika, aio_pika, kombu, proton]}[library]()
