@@ -1,11 +1,7 @@
+use support::websocket::frame;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
 use super::*;
-
-/// A short frame of a client. A mask of zeros leaves the payload unchanged.
-fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
-    [&[first, 0x80 | payload.len() as u8, 0, 0, 0, 0], payload].concat()
-}
 
 fn pair() -> (DuplexStream, WebSocket<DuplexStream>) {
     let (client, server) = duplex(1 << 20);

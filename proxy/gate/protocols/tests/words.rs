@@ -287,8 +287,7 @@ pub(super) fn packet(first: u8, rest: &[u8]) -> Vec<u8> {
 
 /// An AMQP 0-9-1 method on channel 0.
 fn method(payload: &[u8]) -> Vec<u8> {
-    let len = (payload.len() as u32).to_be_bytes();
-    [&[1, 0, 0], &len[..], payload, &[0xCE]].concat()
+    peers::amqp091::words::frame(1, 0, payload)
 }
 
 /// An AMQP 1.0 frame on channel 0.

@@ -182,13 +182,7 @@ impl Actor {
             let mut bytes = self.speaker.take();
             self.said.extend_from_slice(&bytes);
             if self.frame.is_some() && !bytes.is_empty() {
-                // A mask of zeros leaves the payload as it is.
-                let head = match bytes.len() {
-                    len @ ..126 => vec![0x80 | len as u8],
-                    len @ ..0x1_0000 => [&[0xFE][..], &(len as u16).to_be_bytes()].concat(),
-                    len => [&[0xFF][..], &len.to_be_bytes()].concat(),
-                };
-                bytes = [&[0x82][..], &head, &[0; 4], &bytes].concat();
+                bytes = support::websocket::frame(0x82, &bytes);
             }
             self.output = bytes.into();
         }
