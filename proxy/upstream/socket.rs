@@ -44,9 +44,12 @@ pub(super) async fn open(
 }
 
 async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStream> {
-    let dial = async |socket: TcpSocket| match purpose {
-        DialPurpose::Traffic(sizes) => sizes.connect(socket, address).await,
-        DialPurpose::PortCheck | DialPurpose::Watch => check_port(socket, address).await,
+    let dial = async |socket: TcpSocket| {
+        let stream = match purpose {
+            DialPurpose::Traffic(sizes) => sizes.connect(socket, address).await?,
+            DialPurpose::PortCheck | DialPurpose::Watch => socket.connect(address).await?,
+        };
+        unless_connected_to_itself(stream, address)
     };
     if !SpareSources::lock().are_needed_for(address) {
         match dial(new_socket(address, purpose)?).await {
@@ -64,10 +67,11 @@ async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStr
     dial(socket).await
 }
 
-async fn check_port(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpStream> {
-    let stream = socket.connect(address).await?;
-    // If a closed port of this host is in the ephemeral range, a socket sooner or later gets it and connects to itself.
+/// If a closed port of this host is in the ephemeral range, a socket sooner or later gets it and connects to itself.
+fn unless_connected_to_itself(stream: TcpStream, address: SocketAddr) -> io::Result<TcpStream> {
     if stream.local_addr()? == address {
+        // After an orderly close, TIME-WAIT would keep the broker from binding its port for a minute.
+        SockRef::from(&stream).set_linger(Some(Duration::ZERO))?;
         return Err(ErrorKind::ConnectionRefused.into());
     }
     Ok(stream)

@@ -162,14 +162,44 @@ fn brokerz_follows_an_original_destination() {
     becomes("ok");
 }
 
+fn set_local_ports(host: &Host, range: &str) {
+    let script = format!("echo {range} >/proc/sys/net/ipv4/ip_local_port_range");
+    assert_eq!(host.start("sh", &["-c", &script]).finish().code, Some(0));
+}
+
+#[test]
+fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free() {
+    let network = Network::new();
+    // Linux tries the even port first, which is that of the absent broker.
+    set_local_ports(&network.broker, "40000 40001");
+    let command = network
+        .broker
+        .command(program().get_program().to_str().unwrap());
+    let flags = [
+        "--listen=0.0.0.0:1884",
+        "--admin=127.0.0.1:9090",
+        "--connect-timeout=1s",
+        "--upstream=127.0.0.1:40000",
+    ];
+    let sidecar = Sidecar::start_by(command, &flags);
+    let connect = r"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
+    assert_eq!(network.client.says((BROKER, 1884).into(), connect, 1), "");
+    assert_eq!(
+        field(&sidecar.nth_line("connection closed", 1), "reason"),
+        "upstream-unreachable"
+    );
+    let waiting = network
+        .broker
+        .start("ss", &["-Htn", "state", "time-wait", "sport = :40000"]);
+    assert_eq!(waiting.finish().lines, [""; 0]);
+}
+
 #[test]
 fn only_a_loopback_broker_takes_more_clients_than_there_are_ephemeral_ports() {
     for (broker, clients, served) in [("127.0.0.1:1883", "20", 20), ("198.18.0.2:1883", "5", 4)] {
         let network = Network::new();
         let _broker = mosquitto(&network.broker);
-        let four_ports = "echo 40000 40003 >/proc/sys/net/ipv4/ip_local_port_range";
-        let narrowed = network.broker.start("sh", &["-c", four_ports]).finish();
-        assert_eq!(narrowed.code, Some(0));
+        set_local_ports(&network.broker, "40000 40003");
         let command = network
             .broker
             .command(program().get_program().to_str().unwrap());

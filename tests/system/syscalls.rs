@@ -75,7 +75,7 @@ fn a_connection_takes_few_system_calls() {
     });
     let each = (many - few) / 200.0;
     assert!(
-        (18.0..=27.2).contains(&each),
+        (18.0..=28.2).contains(&each),
         "{each:.3} calls for a connection"
     );
 }
