@@ -7,7 +7,8 @@ use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, RawFd};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{LazyLock, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
@@ -83,8 +84,7 @@ fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
-    // A new descriptor gets the lowest free number. With few clients, a port is found at once and the call is saved.
-    if socket.as_raw_fd() >= MANY_DESCRIPTORS {
+    if are_even_ports_scarce(socket.as_raw_fd()) {
         use_all_local_ports(&SockRef::from(&socket));
     }
     match purpose {
@@ -101,6 +101,32 @@ fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket
         }
     }
     Ok(socket)
+}
+
+/// Whether the clients have nearly used up the even ephemeral ports, now or earlier.
+///
+/// Linux gives out even ports for connections first, and odd ones to programs that bind any port. Such a program may
+/// want its port back after a restart, so sizegate leaves the odd ones alone for as long as Linux would.
+fn are_even_ports_scarce(new_descriptor: RawFd) -> bool {
+    static PORTS: LazyLock<RawFd> = LazyLock::new(|| ephemeral_ports().unwrap_or(DEFAULT_PORTS));
+    static WERE_SCARCE: AtomicBool = AtomicBool::new(false);
+    // A new descriptor has the lowest free number. A client takes two of them, and every second port is even. Up to
+    // seven eighths, the search for a port is short.
+    if new_descriptor >= *PORTS / 8 * 7 {
+        // Later clients of a large fleet can get the low numbers of those that have left.
+        WERE_SCARCE.store(true, Relaxed);
+    }
+    WERE_SCARCE.load(Relaxed)
+}
+
+/// The number of ports in `net.ipv4.ip_local_port_range`.
+fn ephemeral_ports() -> Option<RawFd> {
+    let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok()?;
+    let mut ends = range
+        .split_whitespace()
+        .map(|port| port.parse::<u16>().ok());
+    let (lowest, highest) = (ends.next()??, ends.next()??);
+    Some(RawFd::from(highest) - RawFd::from(lowest) + 1)
 }
 
 /// Whether this host has a source address for a destination. A host without IPv6 addresses returns the
@@ -160,8 +186,8 @@ thread_local! {
     static RESERVE: RefCell<DescriptorReserve> = RefCell::new(DescriptorReserve::read());
 }
 
-/// Far fewer clients than any range of ephemeral ports has even ones.
-const MANY_DESCRIPTORS: RawFd = 512;
+/// The size of the default range of Linux.
+const DEFAULT_PORTS: RawFd = 28_232;
 /// The first spare address. Resolvers and service meshes use lower ones.
 const FIRST_SPARE: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 0);
 /// The number of spare addresses.

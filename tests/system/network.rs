@@ -167,6 +167,48 @@ fn set_local_ports(host: &Host, range: &str) {
     assert_eq!(host.start("sh", &["-c", &script]).finish().code, Some(0));
 }
 
+/// Connects clients without an id to the port 1884, all of which stay until the last one has its answer.
+fn connect_clients(host: &Host, count: &str) -> Vec<String> {
+    let script = r#"for _ in $(seq "$1"); do
+        exec {client}<>"/dev/tcp/$0/1884"
+        printf '\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0' >&$client
+        od -An -tx1 -N4 <&$client
+    done"#;
+    host.start("bash", &["-c", script, &BROKER.to_string(), count])
+        .finish()
+        .lines
+}
+
+#[test]
+fn only_a_fleet_that_nearly_fills_the_even_ports_asks_the_kernel_for_all_ports() {
+    // There are 128 even ports. sizegate has a few descriptors of its own, and counts them as clients.
+    for (clients, expected) in [("90", 0..=0), ("140", 28..=50)] {
+        let (network, folder) = (Network::new(), TempDir::new().unwrap());
+        let _broker = mosquitto(&network.broker);
+        set_local_ports(&network.broker, "40000 40255");
+        let calls = folder.path().join("calls");
+        let mut command = network.broker.command("strace");
+        command.args(["-Df", "--trace=setsockopt", "--const-print-style=raw", "-o"]);
+        command.arg(&calls).arg(program().get_program());
+        let flags = [
+            "--listen",
+            "0.0.0.0:1884",
+            "--admin",
+            "127.0.0.1:9090",
+            "--upstream=127.0.0.1:1883",
+        ];
+        let _sidecar = Sidecar::start_by(command, &flags);
+        let answers = connect_clients(&network.client, clients);
+        assert_eq!(answers, vec![" 20 02 00 00"; clients.parse().unwrap()]);
+        // IP_LOCAL_PORT_RANGE at IPPROTO_IP.
+        let ranges = std::fs::read_to_string(calls)
+            .unwrap()
+            .matches(", 0, 0x33, ")
+            .count();
+        assert!(expected.contains(&ranges), "{ranges} for {clients} clients");
+    }
+}
+
 #[test]
 fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free() {
     let network = Network::new();
@@ -176,8 +218,10 @@ fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free
         .broker
         .command(program().get_program().to_str().unwrap());
     let flags = [
-        "--listen=0.0.0.0:1884",
-        "--admin=127.0.0.1:9090",
+        "--listen",
+        "0.0.0.0:1884",
+        "--admin",
+        "127.0.0.1:9090",
         "--connect-timeout=1s",
         "--upstream=127.0.0.1:40000",
     ];
@@ -213,14 +257,7 @@ fn only_a_loopback_broker_takes_more_clients_than_there_are_ephemeral_ports() {
             broker,
         ];
         let sidecar = Sidecar::start_by(command, &flags);
-        // Clients without an id, which all stay connected.
-        let script = r#"for _ in $(seq "$1"); do
-            exec {client}<>"/dev/tcp/$0/1884"
-            printf '\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0' >&$client
-            od -An -tx1 -N4 <&$client
-        done"#;
-        let words = ["-c", script, &BROKER.to_string(), clients];
-        let answers = network.client.start("bash", &words).finish().lines;
+        let answers = connect_clients(&network.client, clients);
         assert_eq!(answers, vec![" 20 02 00 00"; served]);
         if served == 4 {
             let line = sidecar.nth_line("local ports exhausted", 1);

@@ -43,20 +43,6 @@ fn the_first_large_upload_of_a_connection_gets_large_batches_at_once() {
 }
 
 #[test]
-fn only_a_large_fleet_asks_the_kernel_for_all_local_ports() {
-    support::raise_descriptor_limit();
-    let calls = trace(
-        &["-C", "--trace=setsockopt", "--const-print-style=raw"],
-        |conversation| {
-            let _clients = [(); 300].map(|()| conversation.client(Version::V5, "c"));
-        },
-    );
-    // IP_LOCAL_PORT_RANGE at IPPROTO_IP, for the clients beyond 512 descriptors.
-    let ranges = calls.matches(", 0, 0x33, ").count();
-    assert!((40..=60).contains(&ranges), "{ranges}: {calls:.2000}");
-}
-
-#[test]
 fn a_connection_takes_few_system_calls() {
     // Without waits, log lines and the checks of a debug build. One read may come before the CONNECT.
     let [few, many] = [10, 210].map(|count| {
