@@ -98,13 +98,11 @@ impl Sleepers {
         self.batches.iter().for_each(CancellationToken::cancel);
     }
 
-    /// Lets the thread serve its sockets between two batches. Must not be cancelled.
+    /// Lets the thread serve its sockets after each batch. Must not be cancelled.
     pub(crate) async fn wake_in_turn(self) {
-        for (index, batch) in self.batches.iter().enumerate() {
-            if index > 0 {
-                yield_now().await;
-            }
+        for batch in self.batches {
             batch.cancel();
+            yield_now().await;
         }
     }
 }
@@ -146,7 +144,11 @@ mod tests {
         let sleepers = lifecycle.notify_connections();
         // A connection with a turn of its own does not wait to be woken.
         poll_fn(|cx| busy.poll_next(cx, &lifecycle)).await;
-        tokio::spawn(sleepers.wake_in_turn());
+        let seen = Arc::clone(&looks);
+        let waker = tokio::spawn(async move {
+            sleepers.wake_in_turn().await;
+            assert_eq!(seen.load(Relaxed), 2 * CONNECTIONS, "all have looked");
+        });
         let bystander = tokio::spawn(async move {
             while let seen = looks.load(Relaxed)
                 && seen < 2 * CONNECTIONS
@@ -156,6 +158,7 @@ mod tests {
             }
         });
         bystander.await.unwrap();
+        waker.await.unwrap();
     }
 
     #[test]

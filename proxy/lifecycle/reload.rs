@@ -98,12 +98,12 @@ impl FileReloader {
                     expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &metrics);
                 }
                 if let (Some(limits), Some(reload)) = (&limits, reload) {
-                    let is_reloaded = matches!(reload, LimitsReload::Reloaded { .. });
-                    let sleepers = is_reloaded.then(|| lifecycle.notify_connections());
-                    limits.log(reload, trigger, &metrics);
-                    if let Some(sleepers) = sleepers {
-                        sleepers.wake_in_turn().await;
+                    // The new limits already apply to each next message. But an idle client counts under a new limit of
+                    // connections only once it is woken, and the log line promises all of the limits.
+                    if matches!(reload, LimitsReload::Reloaded { .. }) {
+                        lifecycle.notify_connections().wake_in_turn().await;
                     }
+                    limits.log(reload, trigger, &metrics);
                 }
                 self.limits = limits;
             }
