@@ -45,7 +45,7 @@
 //!
 //! [`contract`] defines the steps, [`protocols`] finds the messages in the bytes and writes the answers, and [`policy`]
 //! finds the limit of a message. The example uses [`Gate`], the interface for other programs. sizegate's own relay gets
-//! the same steps through `RelayGate`, which may change in any release.
+//! the same steps through `RelayGate`, which may change in any release, and gets each refusal through an `Observer`.
 
 pub mod contract;
 mod guard;

@@ -39,8 +39,8 @@ fn step<P: FrameHandler>(
     if !input.is_empty() {
         refresh(protocol, recorder);
     }
-    // `walk` may only store a decision, whose first step the next round finds. The order matters: sizegate's own frames
-    // go out only between two decisions, and before the end of the stream.
+    // `walk` can store a decision instead of returning a step, and the next pass carries it out. sizegate's own frames
+    // never interrupt a forwarded frame, and go out before the stream ends.
     for _ in 0..MAX_DECISIONS {
         let step = carry_out(protocol, from, input, recorder, inject)
             .or_else(|| send_frames(protocol, from.other(), recorder, inject))
@@ -159,7 +159,7 @@ fn carry_out<P: FrameHandler>(
         if is_blocked(protocol, from) {
             return None;
         }
-        // All bytes of the decision have moved. Only now may its action run, such as the answer to a refused message.
+        // All bytes of the decision have moved. Only now may its action run, such as MQTT's answer to a refusal.
         let decision = protocol.stream_mut(from).decision.take();
         let then = decision.and_then(|decision| decision.then);
         let next = then.and_then(|then| protocol.proceed(from, then));
@@ -260,7 +260,7 @@ fn walk<P: FrameHandler>(
         }
     };
     if dropped > 0 {
-        // Any other halt has changed nothing, and recurs when that frame is read again.
+        // Any other halt can be forgotten. It recurs when the frame is read again, or the protocol has stored its effect.
         let mut next = match halt {
             Halt::Decided(next) => next,
             _ => Box::default(),
@@ -298,7 +298,7 @@ fn walk<P: FrameHandler>(
     if run > 0 {
         return Some(Step::Forward(run as u64));
     }
-    // The relay would sleep after this step, although the last frame has made sizegate's own frames due.
+    // If sizegate's own frames are due, return no step, so that they go out before the relay sleeps.
     step.filter(|_| !can_send(protocol, from.other()))
 }
 

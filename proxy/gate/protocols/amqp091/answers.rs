@@ -1,4 +1,4 @@
-//! Sends the answers to a refused message, which `oversize` has chosen, after its last byte.
+//! Sends the nack, return or reject for a refused message after its last byte. `oversize` has chosen that answer.
 //!
 //! A nack may be held back to keep a worker's job. The states of such waits, and their reasons, are in `channel`.
 
@@ -56,14 +56,14 @@ impl Connection {
         self.channels.mark_waiting(channel);
     }
 
-    /// Sends the held nack of a channel, if there is one. Returns the close that could have taken its place.
+    /// Sends the held nack of a channel, if there is one. Returns the reason for a close that may follow it.
     pub(super) fn release_nack(&mut self, channel: Channel) -> Option<Refused> {
         let nack = self.channels.get_mut(channel)?.nack_wait.release()?;
         self.send_nack(channel, nack.number);
         Some(nack.why)
     }
 
-    /// Closes a channel on which an ack has overtaken the held nack.
+    /// Closes the channel of a worker that has acknowledged its job before it saw the held nack.
     #[cold]
     pub(super) fn keep_job(&mut self, channel: Channel) {
         if let Some(why) = self.release_nack(channel) {
@@ -102,7 +102,7 @@ impl Connection {
         }
     }
 
-    /// Repeats a basic.get after its answer was dropped, unless this closed the channel. If the new
+    /// Repeats a basic.get after its answer was dropped, unless the refusal closed the channel. If the new
     /// answer would arrive out of order, the client is sent get-empty instead.
     fn repeat_get(&mut self, channel: Channel, dropped_get: &DroppedGet) {
         let Some(state) = self.channels.get_mut(channel) else {

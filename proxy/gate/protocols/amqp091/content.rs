@@ -117,7 +117,7 @@ impl Connection {
             before: len,
         };
         match self.judge(&incoming, recorder) {
-            // A method only waits for a content header within the limit.
+            // A method only waits for a content header within `--max-control-size`.
             Err(Halt::NeedMore(bytes)) if bytes > self.guard.max_control_size() => {
                 self.hold(from, channel, input, len)
             }
@@ -216,7 +216,7 @@ impl Connection {
             }
         }
         let len = header.frame_len();
-        // A frame over the negotiated maximum is refused by the broker, whose answer names both sizes.
+        // A frame over the negotiated maximum is forwarded, so that the broker refuses it and names both sizes.
         let limit = match self.exceeds_frame_max(from, header) {
             true => usize::MAX,
             false => self.max_header_len(from, header),
@@ -226,7 +226,7 @@ impl Connection {
         header.whole(input)?;
         let state = self.channels.get_mut(channel).ok_or_else(unexpected)?;
         let due = state.contents.of_mut(from);
-        // Without a fate, the channel is closed because of this content.
+        // There is no fate if the refusal has already closed the channel.
         if let Content::Header(fate) = std::mem::take(due) {
             *due = Content::Body(fate, content.body_size);
         }
@@ -287,7 +287,7 @@ impl Connection {
         }
     }
 
-    /// Called after the last byte of a frame.
+    /// Called after the last byte of a frame. After the last frame of a refused message, this sends its answer.
     pub(super) fn frame_ended(&mut self, from: Side, header: &FrameHeader) -> Result<(), Halt> {
         let channel = header.channel;
         let Some(state) = self.channels.get_mut(channel) else {
@@ -310,7 +310,7 @@ impl Connection {
         self.weigh(channel)
     }
 
-    /// Judges a message: it is forwarded, or dropped with these replies.
+    /// Judges a message and returns its fate. A refusal may also close the channel or the connection.
     fn judge(
         &mut self,
         incoming: &IncomingContent<'_>,

@@ -38,7 +38,7 @@ pub(super) struct IncomingContent<'a> {
     /// The frame of the content header, and the bytes of it that have arrived.
     pub(super) header: FrameHeader,
     pub(super) bytes: &'a [u8],
-    /// Bytes of `input` before it.
+    /// The length of the method frame before it; 0 if the method was held.
     pub(super) before: usize,
 }
 

@@ -5,7 +5,8 @@
 //! handles exchanges, queues, bindings and properties, and the policy holds the limits.
 //!
 //! `frames` reads each frame and passes it to `handshake`, `methods` or `content`. `content` judges a message, and
-//! `oversize` refuses it and chooses the answer. After the last frame of the message, `answers` sends that answer.
+//! `oversize` refuses it and chooses the answer. `answers` sends a nack, return or reject after the last frame of
+//! the message. A close begins at once: `closing` closes a channel, and `ending` the connection.
 //! The state that they change is in `channel`, which knows nothing of the connection.
 
 mod answers;

@@ -1,7 +1,10 @@
 //! A PUBLISH of either side is judged by its topic and length, then forwarded, or dropped and answered.
 //!
-//! The topic alias is only read if it matters: if there is a limit, now or later, because the topic counts
-//! towards the size; if the log follows the client; and after a refused PUBLISH set an alias.
+//! The topic alias is read only in these cases:
+//!
+//! - There is a limit, now or after a reload, because the topic counts towards the size.
+//! - The log follows the client.
+//! - A refused PUBLISH has set an alias.
 
 use std::num::NonZeroU16;
 
@@ -94,7 +97,7 @@ impl Connection {
                 answer: answer(head.publish, excess),
             },
             Some((excess, OnOversize::Detach | OnOversize::Close)) => {
-                // The rest of this packet has its own line in the log, and must not count as lost too.
+                // This packet is logged as refused, so its rest is no loss.
                 self.sides.of_mut(head.from).ends_with_refusal = true;
                 return Err(self.too_large(head.from, excess.text()));
             }

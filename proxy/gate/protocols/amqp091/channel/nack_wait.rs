@@ -20,7 +20,7 @@ use crate::timer::Timer;
 pub(crate) struct Nack {
     /// The client's number of the publish.
     pub(crate) number: u64,
-    /// The close that takes its place.
+    /// The reason for a close that may follow it.
     pub(crate) why: Refused,
 }
 
