@@ -57,11 +57,11 @@ impl Meter {
     #[inline]
     pub(crate) fn largest_small(&self, direction: Direction) -> u64 {
         // 0 becomes the largest number.
-        self.noted_from(direction).wrapping_sub(1)
+        self.threshold(direction).wrapping_sub(1)
     }
 
     #[inline]
-    pub(super) fn noted_from(&self, direction: Direction) -> u64 {
+    pub(super) fn threshold(&self, direction: Direction) -> u64 {
         self.noted_from[direction as usize]
     }
 

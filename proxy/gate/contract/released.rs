@@ -201,7 +201,7 @@ impl Observer for Reporter {
         if message.verdict == VerdictKind::Allowed {
             meter.report_if_large(message.direction, message.size, || message.address);
         }
-        meter.noted_from(message.direction)
+        meter.threshold(message.direction)
     }
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {

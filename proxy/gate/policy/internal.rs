@@ -106,3 +106,10 @@ pub const PROTOCOL_SYNTAXES: [(&str, AddressSyntax); 3] = [
 pub fn all_syntaxes() -> [AddressSyntax; PROTOCOL_SYNTAXES.len()] {
     PROTOCOL_SYNTAXES.map(|(_, syntax)| syntax)
 }
+
+#[allow(missing_docs, reason = "it names its successor")]
+#[deprecated = "use `KeeperRule`"]
+pub type Guard = KeeperRule;
+#[allow(missing_docs, reason = "it names its successor")]
+#[deprecated = "use `KeeperRule`"]
+pub type GuardRule = KeeperRule;
