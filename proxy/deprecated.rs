@@ -1,4 +1,4 @@
-//! Names from earlier releases, so that programs that use them still compile and work. The program uses none of them.
+//! Names from earlier releases. They keep older Rust code working, and sizegate itself does not use them.
 //!
 //! Each module below is exported again from the folder with its name, so the old paths stay valid. Only
 //! `tools/live` has such a file of its own, because its item needs private ones.

@@ -105,13 +105,13 @@ fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket
 
 /// Whether the clients have nearly used up the even ephemeral ports, now or earlier.
 ///
-/// Linux gives out even ports for connections first, and odd ones to programs that bind any port. Such a program may
-/// want its port back after a restart, so sizegate leaves the odd ones alone for as long as Linux would.
+/// Linux assigns even ports to connections first, and odd ports to programs that bind any port. Such a program may bind
+/// the same port again after a restart, so sizegate uses no odd port until the even ports are scarce.
 fn are_even_ports_scarce(new_descriptor: RawFd) -> bool {
     static PORTS: LazyLock<RawFd> = LazyLock::new(|| ephemeral_ports().unwrap_or(DEFAULT_PORTS));
     static WERE_SCARCE: AtomicBool = AtomicBool::new(false);
-    // A new descriptor has the lowest free number. A client takes two of them, and every second port is even. Up to
-    // seven eighths, the search for a port is short.
+    // A new descriptor has the lowest free number. Each client needs two descriptors, and half of the ports are even, so
+    // the two numbers can be compared. The search for a port is short until seven eighths of the even ports are in use.
     if new_descriptor >= *PORTS / 8 * 7 {
         // Later clients of a large fleet can get the low numbers of those that have left.
         WERE_SCARCE.store(true, Relaxed);

@@ -128,7 +128,7 @@ fn carry_out<P: FrameHandler>(
         ..
     } = protocol.stream_mut(from)
     {
-        // Bytes that are replaced have all been read, so one step can drop them.
+        // The protocol replaces only bytes that it has read, so one step can drop them all.
         if decision.drop > 0 && decision.replaces() {
             return Some(Step::Withhold(std::mem::take(&mut decision.drop)));
         }

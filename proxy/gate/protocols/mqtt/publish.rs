@@ -223,7 +223,7 @@ impl Connection {
         let from = head.from;
         let publish = head.publish;
         let len = head.header.packet_len();
-        // Paho Java applies the advertised size to deliveries too. If the client now leaves, the operator is told why.
+        // Paho Java applies the advertised size to deliveries too. If the client now leaves, the log names this cause.
         if from == Side::Broker && len > self.watched_from as usize {
             let advertised = std::mem::replace(&mut self.watched_from, u32::MAX);
             self.long_delivery = Some(Box::new(LongDelivery::new(
