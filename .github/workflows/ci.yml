@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       - run: cargo test --locked --workspace
       - run: tests/run demo
@@ -25,7 +25,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       # The benchmark uses system calls that only Linux has.
       - run: cargo test --locked --workspace --exclude sizegate-bench
@@ -35,7 +35,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       # A new lint in a newer Rust must not stop a release.
       - run: rustup default 1.95.0 && rustup component add clippy rustfmt
       - run: cargo install --locked --debug cargo-deny@0.19.0
@@ -45,7 +45,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       # The pinned cargo-semver-checks reads rustdoc's JSON, which changes with Rust.
@@ -65,7 +65,7 @@ jobs:
     env:
       ARCH: ${{ matrix.arch }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: sudo apt-get update && sudo apt-get install --yes mosquitto mosquitto-clients
       - name: Build the image and extract its static program
         run: |
@@ -80,9 +80,10 @@ jobs:
       - name: Package the program, and try it in front of mosquitto
         run: |
           tests/run package
-          cp target/debian/sizegate_*.deb target/publish
+          # The package of a pre-release has a tilde in its name. GitHub would rename it, and SHA256SUMS would name a missing file.
+          cp target/debian/sizegate_*.deb "target/publish/sizegate_${GITHUB_REF_NAME#v}_$ARCH.deb"
           tar -czf "target/publish/sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" LICENSE -C target/image sizegate licenses
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: target/publish
@@ -95,7 +96,7 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - name: Publish one image for both architectures, and draft the release
