@@ -234,8 +234,9 @@ fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free
     );
     let waiting = network
         .broker
-        .start("ss", &["-Htn", "state", "time-wait", "sport = :40000"]);
-    assert_eq!(waiting.finish().lines, [""; 0]);
+        .start("ss", &["-Htn", "state", "time-wait", "sport = :40000"])
+        .finish();
+    assert_eq!((waiting.code, waiting.lines), (Some(0), vec![]));
 }
 
 #[test]
