@@ -38,12 +38,12 @@ use sizegate::telemetry::Metrics;
 use crate::generate::Valid;
 use crate::support::mqtt::{Connect, Version, publish, sized_publish};
 use crate::support::{
-    AsClient, Certificates, Conversation, HERE, Peer, amqp10, amqp091, expect_quiet, field,
-    greeting, program, wait_for,
+    AsClient, Certificates, Conversation, HERE, Peer, Sidecar, amqp10, amqp091, expect_quiet,
+    field, free_port, greeting, program, wait_for,
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 8] = [
+const RELEASES: [&str; 9] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -52,6 +52,7 @@ const RELEASES: [&str; 8] = [
     "version_0_1_3",
     "version_0_1_4",
     "version_0_1_5",
+    "version_0_1_6",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -156,10 +157,13 @@ fn send(
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn released_metrics_keep_their_types_and_labels() {
     let metrics = Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap();
     metrics.certificate_expiry("server", SystemTime::now());
-    let text = metrics.render();
+    // Only a running program has the metrics of its rules and its process.
+    let conversation = Conversation::start(&["--max-message-size=2000"]);
+    let text = metrics.render() + &conversation.sidecar.get("/metrics").1;
     for line in lines("metrics.txt") {
         let words: Vec<_> = line.split(' ').collect();
         let head = format!("# TYPE {} {}\n", words[0], words[1]);
@@ -191,9 +195,14 @@ fn the_log_and_top_keep_their_json_keys() {
     client.send([0x30, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]);
     sidecar.nth_line("malformed data received", 1);
     drop((client, broker));
+    let away = ([127, 0, 0, 1], free_port()).into();
+    let without_broker = Sidecar::start(away, &["--on-broker-down=refuse"]);
     for line in lines("log-keys.txt") {
         let (message, keys) = line.split_once(": ").unwrap();
-        let logged = sidecar.nth_line(message, 1);
+        let logged = match message {
+            "port closed" => without_broker.nth_line(message, 1),
+            _ => sidecar.nth_line(message, 1),
+        };
         for key in keys.split(' ') {
             assert!(logged.get(key).is_some(), "{key}: {logged}");
         }
@@ -296,6 +305,9 @@ fn the_first_version_of_a_snapshot_opens() {
         ("/rules/1/throttled/delayed", 3.into()),
     ] {
         assert_eq!(report.pointer(path), Some(&expected), "{path}");
+    }
+    for pointer in include_str!("version_0_1_6/top-keys.txt").lines() {
+        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
     }
     let suggestion = printed(&["suggest", "--from"]);
     for line in [
