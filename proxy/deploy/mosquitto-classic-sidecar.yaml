@@ -70,7 +70,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.5
+          image: registry.example/sizegate:0.1.6
           terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --listen=[::]:1883

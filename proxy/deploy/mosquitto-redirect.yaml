@@ -110,7 +110,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.5
+          image: registry.example/sizegate:0.1.6
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

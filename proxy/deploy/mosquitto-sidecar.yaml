@@ -80,7 +80,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.5
+          image: registry.example/sizegate:0.1.6
           terminationMessagePolicy: FallbackToLogsOnError
           # This makes it a native sidecar.
           restartPolicy: Always

@@ -18,7 +18,7 @@ spec:
             spec:
               initContainers:
                 - name: sizegate
-                  image: registry.example/sizegate:0.1.5
+                  image: registry.example/sizegate:0.1.6
                   restartPolicy: Always
                   args:
                     - --listen=[::]:5672

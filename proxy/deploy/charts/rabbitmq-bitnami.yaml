@@ -7,7 +7,7 @@ networkPolicy:
     - ports: [{port: 9090}]
 initContainers:
   - name: sizegate
-    image: registry.example/sizegate:0.1.5
+    image: registry.example/sizegate:0.1.6
     restartPolicy: Always
     args:
       - --listen=[::]:5672

@@ -6,7 +6,7 @@ config:
 customScripts:
   initContainers:
     - name: sizegate
-      image: registry.example/sizegate:0.1.5
+      image: registry.example/sizegate:0.1.6
       restartPolicy: Always
       args:
         - --listen=[::]:5672

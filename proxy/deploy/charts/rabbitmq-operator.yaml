@@ -18,7 +18,7 @@ spec:
                   exec: {command: [bash, -c, ": </dev/tcp/127.0.0.1/5673"]}
             initContainers:
               - name: sizegate
-                image: registry.example/sizegate:0.1.5
+                image: registry.example/sizegate:0.1.6
                 restartPolicy: Always
                 args:
                   - --listen=[::]:5672
