@@ -5,13 +5,16 @@
 //! they sleep in batches that can be woken in turn.
 
 use std::pin::Pin;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::{Acquire, Release};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use tokio::sync::Notify;
+use tokio::sync::futures::OwnedNotified;
 use tokio::task::yield_now;
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio::time::{Instant, sleep_until};
 
 use super::{Lifecycle, ShutdownStage};
 use crate::lock::lock;
@@ -20,7 +23,7 @@ use crate::lock::lock;
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
     /// Their number, and what wakes the task for the next one; none before the first call.
-    handled: Option<(u32, Pin<Box<WaitForCancellationFutureOwned>>)>,
+    handled: Option<(u32, Pin<Box<OwnedNotified>>)>,
 }
 
 impl Notices {
@@ -39,8 +42,8 @@ impl Notices {
         {
             return Poll::Pending;
         }
-        let (count, token) = board.subscribe();
-        let mut next = Box::pin(token.cancelled_owned());
+        let (count, next) = board.subscribe();
+        let mut next = Box::pin(next);
         self.handled = next.as_mut().poll(cx).is_pending().then_some((count, next));
         Poll::Ready(lifecycle.stage())
     }
@@ -63,8 +66,8 @@ impl NoticeBoard {
         std::mem::take(&mut *sleepers)
     }
 
-    /// The number of notices so far, and a token that is cancelled after the next one.
-    fn subscribe(&self) -> (u32, CancellationToken) {
+    /// The number of notices so far, and a future that completes after the next one.
+    fn subscribe(&self) -> (u32, OwnedNotified) {
         let mut sleepers = lock(&self.sleepers);
         (self.count.load(Acquire), sleepers.join())
     }
@@ -74,62 +77,70 @@ impl NoticeBoard {
 #[derive(Debug, Default)]
 #[must_use = "idle connections miss the notice unless they are woken"]
 pub(crate) struct Sleepers {
-    /// At most [`MAX_BATCHES`].
-    batches: Vec<CancellationToken>,
+    /// At most [`MAX_BATCHES`]. Each connection that still waits holds a reference to its batch.
+    batches: Vec<Arc<Notify>>,
     /// The connections that have joined, including those that have ended since.
     joined: usize,
 }
 
 impl Sleepers {
-    fn join(&mut self) -> CancellationToken {
+    fn join(&mut self) -> OwnedNotified {
         // Ended connections leave room, so the batches are used again.
         let index = self.joined / BATCH % MAX_BATCHES;
         self.joined = self.joined.wrapping_add(1);
         if index == self.batches.len() {
-            self.batches.push(CancellationToken::new());
+            self.batches.push(Arc::default());
         }
-        self.batches
-            .get(index)
-            .expect("the batches are made in order")
-            .clone()
+        let batch = self.batches.get(index);
+        Arc::clone(batch.expect("the batches are made in order")).notified_owned()
     }
 
     pub(crate) fn wake_all(self) {
-        self.batches.iter().for_each(CancellationToken::cancel);
+        self.batches.iter().for_each(|batch| batch.notify_waiters());
     }
 
-    /// Lets the thread serve its sockets after each batch. Must not be cancelled.
+    /// Wakes the connections at a steady pace, so that the threads serve their sockets in between. Must not be cancelled.
+    ///
+    /// The pace follows the clock. One batch for each round of a busy thread would delay the next reload by many seconds.
     pub(crate) async fn wake_in_turn(self) {
+        let mut due = Instant::now();
         for batch in self.batches {
-            batch.cancel();
-            yield_now().await;
+            let waiting = u32::try_from(Arc::strong_count(&batch) - 1).unwrap_or(u32::MAX);
+            batch.notify_waiters();
+            due += PACE * waiting;
+            if due > Instant::now() {
+                sleep_until(due).await;
+            }
         }
+        // If the thread is behind the pace, the last connections have not had their turn yet.
+        yield_now().await;
     }
 }
 
-/// So many idle connections take about a millisecond for new limits.
+/// So many idle connections take a few milliseconds for new limits.
 const BATCH: usize = 256;
 const MAX_BATCHES: usize = 1_024;
+/// The time for each idle connection. It needs about half of that for new limits.
+const PACE: Duration = Duration::from_micros(40);
 
 #[cfg(test)]
 mod tests {
     use std::future::poll_fn;
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    use tokio::time::{advance, sleep};
 
     use super::*;
 
-    #[tokio::test]
-    async fn a_notice_reaches_each_idle_connection_and_another_task_runs_between_batches() {
-        const CONNECTIONS: usize = 20 * BATCH;
-        let (lifecycle, looks) = (Arc::new(Lifecycle::new()), Arc::new(AtomicUsize::new(0)));
+    const CONNECTIONS: usize = 20 * BATCH;
+
+    /// Starts idle connections, and returns the number of their looks at later notices.
+    async fn idle_connections(lifecycle: &Arc<Lifecycle>) -> Arc<AtomicUsize> {
+        let looks = Arc::new(AtomicUsize::new(0));
         for _ in 0..CONNECTIONS {
-            let (lifecycle, looks, mut notices) = (
-                Arc::clone(&lifecycle),
-                Arc::clone(&looks),
-                Notices::default(),
-            );
+            let (lifecycle, looks) = (Arc::clone(lifecycle), Arc::clone(&looks));
             tokio::spawn(async move {
+                let mut notices = Notices::default();
                 loop {
                     poll_fn(|cx| notices.poll_next(cx, &lifecycle)).await;
                     looks.fetch_add(1, Relaxed);
@@ -139,26 +150,46 @@ mod tests {
         while looks.load(Relaxed) < CONNECTIONS {
             yield_now().await;
         }
+        looks.store(0, Relaxed);
+        looks
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_notice_reaches_each_idle_connection_and_another_task_runs_between_batches() {
+        let lifecycle = Arc::new(Lifecycle::new());
+        let looks = idle_connections(&lifecycle).await;
         let mut busy = Notices::default();
         poll_fn(|cx| busy.poll_next(cx, &lifecycle)).await;
         let sleepers = lifecycle.notify_connections();
         // A connection with a turn of its own does not wait to be woken.
         poll_fn(|cx| busy.poll_next(cx, &lifecycle)).await;
-        let seen = Arc::clone(&looks);
+        let waker = tokio::spawn(sleepers.wake_in_turn());
+        while !waker.is_finished() {
+            let seen = looks.load(Relaxed);
+            sleep(Duration::from_millis(1)).await;
+            assert!(looks.load(Relaxed) - seen <= BATCH);
+        }
+        assert_eq!(looks.load(Relaxed), CONNECTIONS);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn neither_a_busy_thread_nor_ended_connections_delay_a_notice() {
+        const ROUND: Duration = Duration::from_millis(100);
+        let lifecycle = Arc::new(Lifecycle::new());
+        (0..200 * BATCH).for_each(|_| drop(lifecycle.notices.subscribe()));
+        let looks = idle_connections(&lifecycle).await;
+        let began = Instant::now();
         let waker = tokio::spawn(async move {
-            sleepers.wake_in_turn().await;
-            assert_eq!(seen.load(Relaxed), 2 * CONNECTIONS, "all have looked");
+            lifecycle.notify_connections().wake_in_turn().await;
+            assert_eq!(looks.load(Relaxed), CONNECTIONS, "all have looked");
         });
-        let bystander = tokio::spawn(async move {
-            while let seen = looks.load(Relaxed)
-                && seen < 2 * CONNECTIONS
-            {
-                yield_now().await;
-                assert!(looks.load(Relaxed) - seen <= 3 * BATCH);
-            }
-        });
-        bystander.await.unwrap();
+        while !waker.is_finished() {
+            advance(ROUND).await;
+            // The paused clock must not count the turns of the woken connections.
+            sleep(Duration::from_millis(1)).await;
+        }
         waker.await.unwrap();
+        assert!(began.elapsed() <= PACE * CONNECTIONS as u32 + 2 * ROUND);
     }
 
     #[test]
