@@ -70,7 +70,9 @@ async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStr
 
 /// If a closed port of this host is in the ephemeral range, a socket sooner or later gets it and connects to itself.
 fn unless_connected_to_itself(stream: TcpStream, address: SocketAddr) -> io::Result<TcpStream> {
-    if stream.local_addr()? == address {
+    // A dial to 0.0.0.0 reaches another address, so only the ports can be compared without a further call.
+    let local = stream.local_addr()?;
+    if local.port() == address.port() && local == stream.peer_addr()? {
         // After an orderly close, TIME-WAIT would keep the broker from binding its port for a minute.
         SockRef::from(&stream).set_linger(Some(Duration::ZERO))?;
         return Err(ErrorKind::ConnectionRefused.into());

@@ -211,32 +211,35 @@ fn only_a_fleet_that_nearly_fills_the_even_ports_asks_the_kernel_for_all_ports()
 
 #[test]
 fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free() {
-    let network = Network::new();
-    // Linux tries the even port first, which is that of the absent broker.
-    set_local_ports(&network.broker, "40000 40001");
-    let command = network
-        .broker
-        .command(program().get_program().to_str().unwrap());
-    let flags = [
-        "--listen",
-        "0.0.0.0:1884",
-        "--admin",
-        "127.0.0.1:9090",
-        "--connect-timeout=1s",
-        "--upstream=127.0.0.1:40000",
-    ];
-    let sidecar = Sidecar::start_by(command, &flags);
-    let connect = r"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
-    assert_eq!(network.client.says((BROKER, 1884).into(), connect, 1), "");
-    assert_eq!(
-        field(&sidecar.nth_line("connection closed", 1), "reason"),
-        "upstream-unreachable"
-    );
-    let waiting = network
-        .broker
-        .start("ss", &["-Htn", "state", "time-wait", "sport = :40000"])
-        .finish();
-    assert_eq!((waiting.code, waiting.lines), (Some(0), vec![]));
+    for broker in ["127.0.0.1:40000", "0.0.0.0:40000"] {
+        let network = Network::new();
+        // Linux tries the even port first, which is that of the absent broker.
+        set_local_ports(&network.broker, "40000 40001");
+        let command = network
+            .broker
+            .command(program().get_program().to_str().unwrap());
+        let flags = [
+            "--listen",
+            "0.0.0.0:1884",
+            "--admin",
+            "127.0.0.1:9090",
+            "--connect-timeout=1s",
+            "--upstream",
+            broker,
+        ];
+        let sidecar = Sidecar::start_by(command, &flags);
+        let connect = r"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
+        assert_eq!(network.client.says((BROKER, 1884).into(), connect, 1), "");
+        assert_eq!(
+            field(&sidecar.nth_line("connection closed", 1), "reason"),
+            "upstream-unreachable"
+        );
+        let waiting = network
+            .broker
+            .start("ss", &["-Htn", "state", "time-wait", "sport = :40000"])
+            .finish();
+        assert_eq!((waiting.code, waiting.lines), (Some(0), vec![]));
+    }
 }
 
 #[test]
