@@ -157,14 +157,15 @@ fn send(
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn released_metrics_keep_their_types_and_labels() {
     let metrics = Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap();
     metrics.certificate_expiry("server", SystemTime::now());
     // Only a running program has the metrics of its rules and its process.
     let conversation = Conversation::start(&["--max-message-size=2000"]);
     let text = metrics.render() + &conversation.sidecar.get("/metrics").1;
-    for line in lines("metrics.txt") {
+    // The figures of the process come from /proc.
+    let exists_here = |line: &String| cfg!(target_os = "linux") || !line.starts_with("process_");
+    for line in lines("metrics.txt").into_iter().filter(exists_here) {
         let words: Vec<_> = line.split(' ').collect();
         let head = format!("# TYPE {} {}\n", words[0], words[1]);
         let series = text
