@@ -96,9 +96,19 @@ async fn metrics_are_served_as_prometheus_expects_them() {
 async fn a_head_request_returns_no_body() {
     let admin = admin();
     for path in ["/livez", "/healthz", "/readyz", "/metrics"] {
+        // The date follows the real clock, and the length of the metrics depends on figures of this process.
+        let varies = |name| name == "date" || (name, path) == ("content-length", "/metrics");
         let get = ask(&admin, "GET", path).await;
         let head = ask(&admin, "HEAD", path).await;
-        assert_eq!(head_and_body(&head), (head_and_body(&get).0, ""), "{path}");
+        assert_eq!(head_and_body(&head).1, "", "{path}");
+        let [get, head] = [&get, &head].map(|answer| {
+            let lines = head_and_body(answer).0.lines();
+            Vec::from_iter(lines.map(|line| match line.split_once(": ") {
+                Some((name, _)) if varies(name) => name,
+                _ => line,
+            }))
+        });
+        assert_eq!(head, get, "{path}");
     }
 }
 
