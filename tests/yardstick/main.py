@@ -185,10 +185,12 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     for case, results in play_all(site, ways, doubtful).items():
         table[case].append(results)
     print_table(table)
-    failed = sum(has_failed(case, plays) for case, plays in table.items())
-    other_faults = site.faults() + missing_in_the_manual()
-    print(*other_faults, f"yardstick: {len(table) - failed} passed, {failed + len(other_faults)} failed", sep="\n")
-    return int(failed > 0 or bool(other_faults))
+    failed = [case for case, plays in table.items() if has_failed(case, plays)]
+    # The table is long, and a CI may show only the end of the output.
+    faults = [f"failed: {case}: {[judge(case, it)[0] for it in table[case]]}" for case in failed]
+    faults += site.faults() + missing_in_the_manual()
+    print(*faults, f"yardstick: {len(table) - len(failed)} passed, {len(faults)} failed", sep="\n")
+    return int(bool(faults))
 
 
 def main() -> int:
