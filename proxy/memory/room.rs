@@ -113,13 +113,6 @@ impl FirstBuffers {
             },
         }
     }
-
-    /// Whether the client's buffer is so small that its first window cannot move before sizegate reads. After a quick
-    /// answer, Linux then acknowledges nothing until that read, although it answers a SYN at once. So the next connection
-    /// of a distant client could overtake the end of its last message, and make the broker drop that.
-    pub(crate) fn need_quick_ack(self) -> bool {
-        self.from_client == MIN_FROM_CLIENT
-    }
 }
 
 /// Memory that a client will need soon. It counts as used until this is dropped.
@@ -204,14 +197,6 @@ mod tests {
         let in_kib = sizes.map(|it| (it.from_client >> 10, it.from_broker >> 10));
         assert_eq!(in_kib, [(1024, 8), (128, 8), (64, 8), (64, 3), (64, 3)]);
         assert_eq!(FirstBuffers::new(None, 100_000).from_client, usize::MAX);
-    }
-
-    #[test]
-    fn only_the_buffers_of_a_large_fleet_need_quick_acks() {
-        let need = |limit, connected| FirstBuffers::new(limit, connected).need_quick_ack();
-        assert!(need(Some(320 << 20), 320));
-        assert!(!need(Some(320 << 20), 318));
-        assert!(!need(None, 100_000));
     }
 
     #[test]

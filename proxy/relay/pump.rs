@@ -450,11 +450,6 @@ impl<S: Socket> Pump<S> {
         };
         if self.gate.is_accepted() {
             self.handshake = None;
-            let buffers = self.shared.client_counts.first_buffers();
-            // The broker's answer has just been written. That write would have undone an earlier call.
-            if buffers.need_quick_ack() {
-                self.directions.set(Side::Client, SocketOption::QuickAck);
-            }
             // Without heartbeats, nothing else would show that a peer has vanished.
             if SIDES.map(|side| self.gate.heartbeat(side)) == [None; 2] {
                 for side in SIDES {

@@ -100,8 +100,6 @@ pub(crate) enum SocketOption {
     ReceiveSize(usize),
     /// Tells the sender about new room in the receive buffer, without a read. Bytes must be waiting there.
     AnnounceWindow,
-    /// Acknowledges the next segments as they arrive, until a write again follows closely on received bytes.
-    QuickAck,
     /// The bytes that the socket accepts although it cannot send them yet.
     MaxUnsent(usize),
     /// The socket is readable only with this many bytes, a full buffer, or the end of its stream.

@@ -109,10 +109,6 @@ mod calls {
         Ok(setsockopt(socket, ReceiveLowMark, &bytes)?)
     }
 
-    pub(crate) fn acknowledge_at_once(socket: &TcpStream) -> io::Result<()> {
-        SockRef::from(socket).set_tcp_quickack(true)
-    }
-
     /// Setting the idle time sends a keepalive probe at once. So many may be lost that a short outage ends nothing.
     pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
         let probes = socket2::TcpKeepalive::new().with_time(Duration::from_secs(1));
@@ -262,10 +258,6 @@ mod calls {
     }
 
     pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
-        unsupported(socket, 0)
-    }
-
-    pub(crate) fn acknowledge_at_once(socket: &TcpStream) -> io::Result<()> {
         unsupported(socket, 0)
     }
 

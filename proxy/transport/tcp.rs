@@ -146,7 +146,6 @@ impl Socket for SocketStream {
             SocketOption::AnnounceWindow => SockRef::from(socket)
                 .peek(&mut [MaybeUninit::uninit()])
                 .map(drop),
-            SocketOption::QuickAck => system::acknowledge_at_once(socket),
             SocketOption::MaxUnsent(bytes) => system::limit_unsent(socket, bytes),
             SocketOption::WakeAfter(bytes) => system::wake_after(socket, bytes),
             SocketOption::KeepAlive => SockRef::from(socket).set_keepalive(true),

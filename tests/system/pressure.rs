@@ -8,7 +8,7 @@ use std::process::Command;
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
     AsClient, Certificates, Conversation, FakeBroker, Sidecar, expect_quiet, pass, program,
-    raise_descriptor_limit, wait_for,
+    raise_descriptor_limit,
 };
 
 /// A cgroup with a limit of 4 GB, as a folder. The kernel does not know it, so this works with either version of cgroups.
@@ -252,30 +252,6 @@ fn the_last_client_of_a_full_fleet_begins_with_64_kib() {
         .collect();
     let buffers = [0, 48, 199].map(|it| buffer_in_kib(&conversation, clients[it].0.socket()));
     assert!(matches!(buffers, [128..=1_024, 64, 64]), "{buffers:?}");
-}
-
-#[test]
-fn in_a_large_fleet_the_first_message_is_acknowledged_before_sizegate_reads_it() {
-    let group = Group::new();
-    group.set("memory.max", 16 << 20);
-    let conversation = group.start(&[]);
-    let clients: Vec<_> = (0..20)
-        .map(|_| conversation.client(Version::V5, "device"))
-        .collect();
-    wait_for("quick acknowledgements", || {
-        acknowledges_at_once(&conversation, clients[19].0.socket()).then_some(())
-    });
-}
-
-/// Whether sizegate's socket for this client has left the "pingpong" mode, in which Linux delays acknowledgements.
-fn acknowledges_at_once(conversation: &Conversation, client: &TcpStream) -> bool {
-    let ports = [conversation.sidecar.listen(), client.local_addr().unwrap()].map(|it| it.port());
-    let addresses = format!(":{:04X} 0100007F:{:04X} 01 ", ports[0], ports[1]);
-    let sockets = std::fs::read_to_string("/proc/net/tcp").unwrap();
-    let line = sockets.lines().find(|it| it.contains(&addresses));
-    // The mode is the lowest bit of the third column from the end.
-    let column = line.and_then(|it| it.split_whitespace().nth_back(2));
-    column.is_some_and(|it| it.parse::<u32>().unwrap() % 2 == 0)
 }
 
 /// The receive buffer of sizegate's socket for this client.
