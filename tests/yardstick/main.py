@@ -127,7 +127,8 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
         # A client that hangs has no further faults, but is worse off than any other.
         for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED, DECEIVED}:
             if own[fault] > other.get(fault, 0) + MAX_DELAY * (fault == DELAY):
-                reasons = [it for it in ACCEPTED if fault in it.faults and it.applies(case, way, other)]
+                candidates = [it for it in ACCEPTED if fault in it.faults and own[fault] <= it.most]
+                reasons = [it for it in candidates if it.applies(case, way, other)]
                 accepted += reasons[:1]
                 worse += [] if reasons else [f"{fault} (not {way})"]
     return sorted(worse), accepted

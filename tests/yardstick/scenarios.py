@@ -495,10 +495,7 @@ def distant_device(play: Play) -> Client:
 
 
 def one_connection_for_each_message(play: Play) -> None:
-    """A distant device always uses the same id, so its next connection ends the last one, which may still be sending.
-
-    This can fail by chance, for the reason in docs/edge-cases.md under "Connections".
-    """
+    """A distant device always uses the same id, so its next connection ends the last one, which may still be sending."""
     client = distant_device(play)
     sizes = {f"reading-{size}-{number}": size for size in (12_000, 24_000) for number in range(10)}
     client.call("send_each_alone", play.outbox, [(f"<{name}>", size) for name, size in sizes.items()])
