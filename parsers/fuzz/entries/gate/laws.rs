@@ -60,6 +60,11 @@ pub(super) fn hold(dialect: &Dialect, octets: &[u8]) {
     if is_silent {
         whole.assert_unchanged(dialect, &events);
     }
+    // A dry run reads nothing after a login that is too long to follow. So it finds a wrong end of that frame only if
+    // the frame arrives in one piece.
+    if dialect.passes_in_part && octets.has_passed_a_long_login() && frames.is_over() {
+        return;
+    }
     let is_broken = dialect.passes_in_part && octets.is_over();
     let told = if is_broken {
         Told::ButDryRuns
@@ -113,6 +118,8 @@ struct Outcome {
     undecided: [usize; 2],
     /// Whether bytes of a peer ever had to wait for the other peer.
     has_waited: bool,
+    /// Whether the gate has seen how the login ended.
+    has_seen_login: bool,
     meter: Meter,
 }
 
@@ -185,6 +192,7 @@ impl Outcome {
             endings: SIDES.map(|side| gate.ending(side)),
             decided: gate.gate.ending(),
             undecided: SIDES.map(|side| gate.undecided(side)),
+            has_seen_login: gate.gate.login_outcome().is_some(),
             meter: std::mem::take(&mut gate.meter),
             said,
             has_waited,
@@ -285,6 +293,12 @@ impl Outcome {
     fn has_left(&self, dialect: &Dialect) -> bool {
         let mut sides = SIDES.into_iter();
         sides.any(|side| (dialect.leaves)(side, &self.said[side as usize]))
+    }
+
+    /// Whether a dry run has forwarded a frame of the login that is over the limit for control frames.
+    fn has_passed_a_long_login(&self) -> bool {
+        let is_long = |it: &Report| matches!(it, Report::ControlOversize { .. });
+        !self.has_seen_login && !self.is_over() && self.meter.reports.iter().any(is_long)
     }
 
     /// Whether the connection has ended, or is about to end because of an error.
