@@ -23,6 +23,7 @@ const SELECTORS: &[&str] = &[
 ];
 
 proptest! {
+    // `tests/run portable` starts this test without cargo, and so without the seed in .cargo/config.toml.
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(300) })]
 
     #[test]

@@ -187,11 +187,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
-
         #[test]
         fn the_runs_hold_exactly_the_open_jobs(events in prop::collection::vec((0..4_u8, 0..40_u64, 0..4_u64), 0..60)) {
             let (mut jobs, mut open, mut newest) = (Jobs::default(), BTreeSet::new(), 0);

@@ -76,11 +76,7 @@ const LIMITS: [&str; 4] = [
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 64,
-        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        ..ProptestConfig::default()
-    })]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn snapshots_suggest_what_one_sizegate_that_saw_everything_does(

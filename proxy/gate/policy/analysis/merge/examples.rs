@@ -238,7 +238,6 @@ const MAX_QUEUE_BYTES: usize = 4 << 20;
 mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
     use crate::policy::pattern::AddressMap;
@@ -272,7 +271,7 @@ mod tests {
                            ([a+#*]|a\\*|\\*b)([/.]([ab+#*]|b\\*)){0,2}";
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(200) })]
+        #![proptest_config(ProptestConfig::with_cases(200))]
 
         #[test]
         fn each_topic_has_an_example(texts in vec(PATTERN, 1..5), topics in vec("\\$?[abc/.]{1,6}", 50)) {

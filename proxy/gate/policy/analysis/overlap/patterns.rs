@@ -146,12 +146,11 @@ const MAX_GLOBS: usize = 32;
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(2000) })]
+        #![proptest_config(ProptestConfig::with_cases(2000))]
 
         #[test]
         fn shared_globs_match_what_both_match(one in "[ab*]{1,5}", other in "[ab*]{1,5}", name in "[ab]{1,6}") {

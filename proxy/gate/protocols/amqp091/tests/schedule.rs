@@ -283,11 +283,7 @@ fn publish_to_two_queues(play: &mut Play, slow: usize, fast: usize, earlier_slow
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 6,
-        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        ..ProptestConfig::default()
-    })]
+    #![proptest_config(ProptestConfig::with_cases(6))]
 
     /// The assertion is in the strict client, which panics at a confirm whose number is not outstanding.
     #[test]
