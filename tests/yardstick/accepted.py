@@ -59,6 +59,13 @@ ACCEPTED = [
         lambda case, _way, _faults: str(case.library) == "older paho 5" and case.scenario in ACKNOWLEDGED,
         "paho before version 2 does not pass the reason code of MQTT 5.0 to the application.",
     ),
+    # sizegate refuses sooner than the broker does, and so its close arrives between two calls more often.
+    Difference(
+        {NO_REASON},
+        lambda case, _way, _faults: case.library.name == "aio-pika" and case.scenario in (*JOBS, scenarios.transaction),
+        "If its channel closes between two calls, aio-pika raises `Channel closed by RPC timeout`, and passes the reason"
+        " only to the channel's `close_callbacks`.",
+    ),
     Difference(
         {UNTOLD, NO_REASON},
         lambda case, _way, _faults: waits_for_no_answer(case),
