@@ -163,6 +163,16 @@ def print_table(table: dict[Case, list[Results]]) -> None:
         print(f"[{number}] {difference.reason}")
 
 
+def steps_back(table: dict[Case, list[Results]]) -> Iterator[str]:
+    """The rows that pass although a release did better, because accepted.py lists their difference."""
+    for case, plays in table.items():
+        own = plays[-1][BUILD]
+        for way, other in plays[-1].items():
+            is_worse = any(own[fault] > other.get(fault, 0) for fault in own.keys() - {DELAY})
+            if way != DIRECT and is_worse and not has_failed(case, plays):
+                yield f"accepted, but worse than {way}: {case}"
+
+
 def missing_in_the_manual() -> list[str]:
     manual = " ".join(word for page in MANUAL for word in (ROOT / page).read_text().split())
     return [f"the manual lacks: {it.reason}" for it in ACCEPTED if it.reason not in manual]
@@ -190,7 +200,7 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     # The table is long, and a CI may show only the end of the output.
     faults = [f"failed: {case}: {[judge(case, it)[0] for it in table[case]]}" for case in failed]
     faults += site.faults() + missing_in_the_manual()
-    print(*faults, f"yardstick: {len(table) - len(failed)} passed, {len(faults)} failed", sep="\n")
+    print(*steps_back(table), *faults, f"yardstick: {len(table) - len(failed)} passed, {len(faults)} failed", sep="\n")
     return int(bool(faults))
 
 
