@@ -9,12 +9,11 @@ mod expiry;
 mod notices;
 mod readiness;
 mod reload;
-mod schedule;
 mod signals;
 
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicBool, AtomicU8};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -22,7 +21,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::notices::{NoticeBoard, Sleepers};
-use self::schedule::DrainSchedule;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
@@ -51,8 +49,19 @@ pub struct Lifecycle {
     notices: NoticeBoard,
     /// When connections end; set at the beginning of the drain.
     schedule: OnceLock<DrainSchedule>,
+    /// The number of connections that have asked for their end time.
+    scheduled: AtomicU32,
     /// Set when a connection has been cut.
     was_cut: AtomicBool,
+}
+
+/// The period over which the ends of connections are spread.
+#[derive(Clone, Copy, Debug)]
+struct DrainSchedule {
+    begin: Instant,
+    spread: Duration,
+    /// Connections at the beginning of the drain; at least 1.
+    connections: u32,
 }
 
 impl Lifecycle {
@@ -82,8 +91,11 @@ impl Lifecycle {
     }
 
     fn announce_drain(&self, spread: Duration) -> Sleepers {
-        self.schedule
-            .get_or_init(|| DrainSchedule::new(spread, self.connections.len()));
+        self.schedule.get_or_init(|| DrainSchedule {
+            begin: Instant::now(),
+            spread,
+            connections: u32::try_from(self.connections.len()).map_or(u32::MAX, |len| len.max(1)),
+        });
         let sleepers = self.advance_to(ShutdownStage::Draining);
         self.draining.cancel();
         sleepers
@@ -91,9 +103,16 @@ impl Lifecycle {
 
     /// The time at which the calling connection ends. Each connection asks once.
     pub fn next_end(&self) -> Instant {
-        self.schedule
-            .get()
-            .map_or_else(Instant::now, DrainSchedule::next_end)
+        let Some(schedule) = self.schedule.get() else {
+            return Instant::now();
+        };
+        let position = self
+            .scheduled
+            .fetch_add(1, Relaxed)
+            .min(schedule.connections);
+        // Eight connections in eight seconds end at 0 s, 1 s, ... 7 s.
+        let share = f64::from(position) / f64::from(schedule.connections);
+        schedule.begin + schedule.spread.mul_f64(share)
     }
 
     /// The time at which the last connection ends. A frame in flight may take until then, plus
@@ -101,7 +120,7 @@ impl Lifecycle {
     pub fn last_end(&self) -> Instant {
         self.schedule
             .get()
-            .map_or_else(Instant::now, |schedule| schedule.last_end)
+            .map_or_else(Instant::now, |schedule| schedule.begin + schedule.spread)
     }
 
     /// Ends all connections at once.

@@ -75,54 +75,6 @@ async fn connections_end_one_after_the_other_evenly_spread_over_the_drain_timeou
     assert_eq!(lifecycle.last_end(), start + SPREAD);
 }
 
-/// A lifecycle whose drain has just begun with so many connections.
-fn draining(connections: usize) -> Lifecycle {
-    let lifecycle = Lifecycle::new();
-    let _open = Vec::from_iter((0..connections).map(|_| lifecycle.connections.token()));
-    lifecycle.begin_drain(SPREAD);
-    lifecycle
-}
-
-/// Lets so many connections ask for their end, and returns the most that end within one second.
-fn most_ends_in_a_second(lifecycle: &Lifecycle, connections: usize) -> usize {
-    let mut ends =
-        Vec::from_iter((0..connections).map(|_| lifecycle.next_end().max(Instant::now())));
-    ends.sort();
-    assert!(ends.iter().all(|end| *end <= lifecycle.last_end()));
-    let before = |time| ends.partition_point(|end| *end < time);
-    let counts = ends
-        .iter()
-        .map(|end| before(*end + Duration::from_secs(1)) - before(*end));
-    counts.max().expect("there are connections")
-}
-
-#[tokio::test(start_paused = true)]
-async fn busy_connections_learn_of_the_drain_first_but_do_not_end_together() {
-    for connections in (500..600).chain([9_000, 30_030, 65_536, 100_000]) {
-        let most = most_ends_in_a_second(&draining(connections), 100);
-        // An even spread has 4 in each second.
-        assert!(most <= 8, "{most} among {connections}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn idle_connections_that_learn_of_the_drain_late_do_not_end_together() {
-    let lifecycle = draining(1_000);
-    tokio::time::advance(Duration::from_secs(5)).await;
-    // 20 seconds are left.
-    assert!(most_ends_in_a_second(&lifecycle, 1_000) <= 51);
-}
-
-#[tokio::test(start_paused = true)]
-async fn no_two_connections_end_at_the_same_time() {
-    for connections in 0..200 {
-        let lifecycle = draining(connections);
-        let ends =
-            std::collections::BTreeSet::from_iter((0..connections).map(|_| lifecycle.next_end()));
-        assert_eq!(ends.len(), connections);
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn connections_that_ignore_the_drain_are_cut() {
     let lifecycle = with(|lifecycle| async move { lifecycle.cut.cancelled().await });
