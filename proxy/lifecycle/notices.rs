@@ -3,6 +3,10 @@
 //! Each turn of a connection begins with a look at the number of notices, so a notice applies to the next message. An idle
 //! connection has to be woken for that look. If 100,000 were woken at once, each message would wait behind all of them, so
 //! they sleep in batches that can be woken in turn.
+//!
+//! A drain ends connections in the order in which they learn of it. The oldest should go first, so that short jobs can
+//! finish. So a busy connection keeps its place among the sleepers, and learns of the drain only when its batch is woken.
+//! Otherwise nearly all traffic would leave at once.
 
 use std::pin::Pin;
 use std::sync::atomic::AtomicU32;
@@ -22,8 +26,18 @@ use crate::lock::lock;
 /// The notices that one connection has handled.
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
-    /// Their number, and what wakes the task for the next one; none before the first call.
-    handled: Option<(u32, Pin<Box<OwnedNotified>>)>,
+    /// None before the first call.
+    place: Option<Place>,
+}
+
+/// The place of a connection among the sleepers.
+#[derive(Debug)]
+struct Place {
+    /// The number of notices when it took this place.
+    taken_at: u32,
+    /// The number of notices that it has handled. A busy connection handles new limits before it is woken.
+    handled: u32,
+    woken: Pin<Box<OwnedNotified>>,
 }
 
 impl Notices {
@@ -34,18 +48,51 @@ impl Notices {
         cx: &mut Context<'_>,
         lifecycle: &Lifecycle,
     ) -> Poll<ShutdownStage> {
-        let board = &lifecycle.notices;
+        let count = lifecycle.notices.count.load(Acquire);
         if self
-            .handled
+            .place
             .as_ref()
-            .is_some_and(|(count, _)| *count == board.count.load(Acquire))
+            .is_some_and(|place| place.taken_at == count)
         {
             return Poll::Pending;
         }
-        let (count, next) = board.subscribe();
-        let mut next = Box::pin(next);
-        self.handled = next.as_mut().poll(cx).is_pending().then_some((count, next));
-        Poll::Ready(lifecycle.stage())
+        self.poll_news(cx, lifecycle, count)
+    }
+
+    #[cold]
+    fn poll_news(
+        &mut self,
+        cx: &mut Context<'_>,
+        lifecycle: &Lifecycle,
+        count: u32,
+    ) -> Poll<ShutdownStage> {
+        if let Some(place) = &mut self.place
+            && place.woken.as_mut().poll(cx).is_pending()
+        {
+            let stage = lifecycle.stage();
+            if stage == ShutdownStage::Draining || place.handled == count {
+                return Poll::Pending;
+            }
+            place.handled = count;
+            return Poll::Ready(stage);
+        }
+        let (count, woken) = lifecycle.notices.subscribe();
+        let is_handled = self
+            .place
+            .as_ref()
+            .is_some_and(|place| place.handled == count);
+        let mut woken = Box::pin(woken);
+        let waits = woken.as_mut().poll(cx).is_pending();
+        self.place = waits.then_some(Place {
+            taken_at: count,
+            handled: count,
+            woken,
+        });
+        if is_handled && waits {
+            Poll::Pending
+        } else {
+            Poll::Ready(lifecycle.stage())
+        }
     }
 }
 
@@ -63,7 +110,7 @@ impl NoticeBoard {
     pub(super) fn post(&self) -> Sleepers {
         let mut sleepers = lock(&self.sleepers);
         self.count.fetch_add(1, Release);
-        std::mem::take(&mut *sleepers)
+        std::mem::take(&mut *sleepers).newest_last()
     }
 
     /// The number of notices so far, and a future that completes after the next one.
@@ -93,6 +140,13 @@ impl Sleepers {
         }
         let batch = self.batches.get(index);
         Arc::clone(batch.expect("the batches are made in order")).notified_owned()
+    }
+
+    /// Once batches are used again, the newest connections can be in any of them.
+    fn newest_last(mut self) -> Self {
+        self.batches
+            .rotate_left(self.joined.div_ceil(BATCH) % MAX_BATCHES);
+        self
     }
 
     pub(crate) fn wake_all(self) {
@@ -190,6 +244,50 @@ mod tests {
         }
         waker.await.unwrap();
         assert!(began.elapsed() <= PACE * CONNECTIONS as u32 + 2 * ROUND);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_oldest_connections_learn_of_a_drain_first_even_if_newer_ones_are_busy() {
+        let wrapped = BATCH * (MAX_BATCHES - 10);
+        for (reloads, ended) in [(0, 0), (2, 0), (0, wrapped), (1, wrapped)] {
+            let lifecycle = Arc::new(Lifecycle::new());
+            (0..ended).for_each(|_| drop(lifecycle.notices.subscribe()));
+            let order = Arc::new(Mutex::new(Vec::new()));
+            for number in 0..CONNECTIONS {
+                let (lifecycle, order) = (Arc::clone(&lifecycle), Arc::clone(&order));
+                tokio::spawn(async move {
+                    let (mut notices, mut looks) = (Notices::default(), 0);
+                    loop {
+                        let stage = tokio::select! {
+                            biased;
+                            stage = poll_fn(|cx| notices.poll_next(cx, &lifecycle)) => stage,
+                            () = sleep(Duration::from_millis(1)), if number % 100 == 0 => continue,
+                        };
+                        if stage == ShutdownStage::Draining {
+                            return lock(&order).push((number, looks));
+                        }
+                        looks += 1;
+                    }
+                });
+            }
+            sleep(Duration::from_millis(10)).await;
+            for _ in 0..reloads {
+                lifecycle.notify_connections().wake_in_turn().await;
+            }
+            lifecycle
+                .announce_drain(Duration::ZERO)
+                .wake_in_turn()
+                .await;
+            let order = lock(&order);
+            assert_eq!(order.len(), CONNECTIONS);
+            for (position, (number, looks)) in order.iter().enumerate() {
+                assert!(
+                    position.abs_diff(*number) < BATCH,
+                    "{number} is at {position}"
+                );
+                assert_eq!(*looks, 1 + reloads, "each notice is handled once");
+            }
+        }
     }
 
     #[test]
