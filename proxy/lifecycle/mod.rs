@@ -135,7 +135,8 @@ impl Lifecycle {
         self.notify_connections()
     }
 
-    /// Makes each connection look at the limits and the stage before it reads anything more.
+    /// Makes each connection look at the limits and the stage before it reads anything more. During a drain, a
+    /// connection looks only when it is woken.
     pub(crate) fn notify_connections(&self) -> Sleepers {
         self.notices.post()
     }

@@ -1,12 +1,12 @@
 //! How a connection learns of new limits and of the shutdown.
 //!
-//! Each turn of a connection begins with a look at the number of notices, so a notice applies to the next message. An idle
+//! Each turn of a connection begins with a look at the number of notices, so new limits apply to the next message. An idle
 //! connection has to be woken for that look. If 100,000 were woken at once, each message would wait behind all of them, so
 //! they sleep in batches that can be woken in turn.
 //!
-//! A drain ends connections in the order in which they learn of it. The oldest should go first, so that short jobs can
-//! finish. So a busy connection keeps its place among the sleepers, and learns of the drain only when its batch is woken.
-//! Otherwise nearly all traffic would leave at once.
+//! In a drain, the connection that gets the notice first also ends first. The oldest connections should end first, so that
+//! short jobs can finish. A busy connection therefore keeps its place among the sleepers, and gets this notice only when
+//! its batch is woken. Otherwise all busy connections would end at the beginning of the drain.
 
 use std::pin::Pin;
 use std::sync::atomic::AtomicU32;
@@ -33,9 +33,9 @@ pub(crate) struct Notices {
 /// The place of a connection among the sleepers.
 #[derive(Debug)]
 struct Place {
-    /// The number of notices when it took this place.
+    /// The number of notices when the connection took this place.
     taken_at: u32,
-    /// The number of notices that it has handled. A busy connection handles new limits before it is woken.
+    /// The number of notices that the connection has handled. A busy connection handles new limits before it is woken.
     handled: u32,
     woken: Pin<Box<OwnedNotified>>,
 }
@@ -142,7 +142,7 @@ impl Sleepers {
         Arc::clone(batch.expect("the batches are made in order")).notified_owned()
     }
 
-    /// Once batches are used again, the newest connections can be in any of them.
+    /// Moves the batch with the newest connections to the end. `join` starts over at the first batch after the last one.
     fn newest_last(mut self) -> Self {
         self.batches
             .rotate_left(self.joined.div_ceil(BATCH) % MAX_BATCHES);
