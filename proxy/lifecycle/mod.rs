@@ -9,11 +9,12 @@ mod expiry;
 mod notices;
 mod readiness;
 mod reload;
+mod seniority;
 mod signals;
 
-use std::sync::OnceLock;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -21,12 +22,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::notices::{NoticeBoard, Sleepers};
+use self::seniority::Seniority;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;
 pub use reload::{FileReloader, LiveLimits};
+pub(crate) use seniority::Enrolment;
 pub use signals::{ReloadSignal, Signals};
 
 /// The state of the shutdown.
@@ -47,21 +50,34 @@ pub struct Lifecycle {
     pub connections: TaskTracker,
     /// Tells the connections of new limits, or of a new stage.
     notices: NoticeBoard,
+    /// Decides the order in which connections end.
+    seniority: Arc<Seniority>,
     /// When connections end; set at the beginning of the drain.
     schedule: OnceLock<DrainSchedule>,
-    /// The number of connections that have asked for their end time.
+    /// The number of calls of `next_end`.
     scheduled: AtomicU32,
     /// Set when a connection has been cut.
     was_cut: AtomicBool,
 }
 
 /// The period over which the ends of connections are spread.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct DrainSchedule {
     begin: Instant,
     spread: Duration,
     /// Connections at the beginning of the drain; at least 1.
     connections: u32,
+    /// The numbers of the connections that were enrolled at that time.
+    oldest_first: Box<[u64]>,
+}
+
+impl DrainSchedule {
+    /// The time at which a connection ends if so many end before it.
+    fn end_after(&self, earlier: u32) -> Instant {
+        // Eight connections in eight seconds end at 0 s, 1 s, ... 7 s.
+        let share = f64::from(earlier.min(self.connections)) / f64::from(self.connections);
+        self.begin + self.spread.mul_f64(share)
+    }
 }
 
 impl Lifecycle {
@@ -95,24 +111,32 @@ impl Lifecycle {
             begin: Instant::now(),
             spread,
             connections: u32::try_from(self.connections.len()).map_or(u32::MAX, |len| len.max(1)),
+            oldest_first: self.seniority.oldest_first(),
         });
         let sleepers = self.advance_to(ShutdownStage::Draining);
         self.draining.cancel();
         sleepers
     }
 
-    /// The time at which the calling connection ends. Each connection asks once.
+    /// Gives the connection with this number a place in the order of a drain.
+    pub(crate) fn enrol(&self, connection: u64) -> Enrolment {
+        self.seniority.enrol(connection)
+    }
+
+    /// The time at which this connection ends.
+    pub(crate) fn end_of(&self, enrolment: &Enrolment) -> Instant {
+        self.schedule.get().map_or_else(Instant::now, |schedule| {
+            let numbers = &schedule.oldest_first;
+            let older = numbers.partition_point(|number| *number < enrolment.connection);
+            schedule.end_after(u32::try_from(older).unwrap_or(u32::MAX))
+        })
+    }
+
+    /// The time at which the calling connection ends, if the relay does not serve it. Each connection asks once.
     pub fn next_end(&self) -> Instant {
-        let Some(schedule) = self.schedule.get() else {
-            return Instant::now();
-        };
-        let position = self
-            .scheduled
-            .fetch_add(1, Relaxed)
-            .min(schedule.connections);
-        // Eight connections in eight seconds end at 0 s, 1 s, ... 7 s.
-        let share = f64::from(position) / f64::from(schedule.connections);
-        schedule.begin + schedule.spread.mul_f64(share)
+        self.schedule.get().map_or_else(Instant::now, |schedule| {
+            schedule.end_after(self.scheduled.fetch_add(1, Relaxed))
+        })
     }
 
     /// The time at which the last connection ends. A frame in flight may take until then, plus
@@ -135,8 +159,7 @@ impl Lifecycle {
         self.notify_connections()
     }
 
-    /// Makes each connection look at the limits and the stage before it reads anything more. During a drain, a
-    /// connection looks only when it is woken.
+    /// Makes each connection look at the limits and the stage before it reads anything more.
     pub(crate) fn notify_connections(&self) -> Sleepers {
         self.notices.post()
     }

@@ -1,12 +1,8 @@
 //! How a connection learns of new limits and of the shutdown.
 //!
-//! Each turn of a connection begins with a look at the number of notices, so new limits apply to the next message. An idle
+//! Each turn of a connection begins with a look at the number of notices, so a notice applies to the next message. An idle
 //! connection has to be woken for that look. If 100,000 were woken at once, each message would wait behind all of them, so
 //! they sleep in batches that can be woken in turn.
-//!
-//! In a drain, the connection that gets the notice first also ends first. The oldest connections should end first, so that
-//! short jobs can finish. A busy connection therefore keeps its place among the sleepers, and gets this notice only when
-//! its batch is woken. Otherwise all busy connections would end at the beginning of the drain.
 
 use std::pin::Pin;
 use std::sync::atomic::AtomicU32;
@@ -26,18 +22,8 @@ use crate::lock::lock;
 /// The notices that one connection has handled.
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
-    /// None before the first call.
-    place: Option<Place>,
-}
-
-/// The place of a connection among the sleepers.
-#[derive(Debug)]
-struct Place {
-    /// The number of notices when the connection took this place.
-    taken_at: u32,
-    /// The number of notices that the connection has handled. A busy connection handles new limits before it is woken.
-    handled: u32,
-    woken: Pin<Box<OwnedNotified>>,
+    /// Their number, and what wakes the task for the next one; none before the first call.
+    handled: Option<(u32, Pin<Box<OwnedNotified>>)>,
 }
 
 impl Notices {
@@ -48,51 +34,18 @@ impl Notices {
         cx: &mut Context<'_>,
         lifecycle: &Lifecycle,
     ) -> Poll<ShutdownStage> {
-        let count = lifecycle.notices.count.load(Acquire);
+        let board = &lifecycle.notices;
         if self
-            .place
+            .handled
             .as_ref()
-            .is_some_and(|place| place.taken_at == count)
+            .is_some_and(|(count, _)| *count == board.count.load(Acquire))
         {
             return Poll::Pending;
         }
-        self.poll_news(cx, lifecycle, count)
-    }
-
-    #[cold]
-    fn poll_news(
-        &mut self,
-        cx: &mut Context<'_>,
-        lifecycle: &Lifecycle,
-        count: u32,
-    ) -> Poll<ShutdownStage> {
-        if let Some(place) = &mut self.place
-            && place.woken.as_mut().poll(cx).is_pending()
-        {
-            let stage = lifecycle.stage();
-            if stage == ShutdownStage::Draining || place.handled == count {
-                return Poll::Pending;
-            }
-            place.handled = count;
-            return Poll::Ready(stage);
-        }
-        let (count, woken) = lifecycle.notices.subscribe();
-        let is_handled = self
-            .place
-            .as_ref()
-            .is_some_and(|place| place.handled == count);
-        let mut woken = Box::pin(woken);
-        let waits = woken.as_mut().poll(cx).is_pending();
-        self.place = waits.then_some(Place {
-            taken_at: count,
-            handled: count,
-            woken,
-        });
-        if is_handled && waits {
-            Poll::Pending
-        } else {
-            Poll::Ready(lifecycle.stage())
-        }
+        let (count, next) = board.subscribe();
+        let mut next = Box::pin(next);
+        self.handled = next.as_mut().poll(cx).is_pending().then_some((count, next));
+        Poll::Ready(lifecycle.stage())
     }
 }
 
@@ -110,7 +63,7 @@ impl NoticeBoard {
     pub(super) fn post(&self) -> Sleepers {
         let mut sleepers = lock(&self.sleepers);
         self.count.fetch_add(1, Release);
-        std::mem::take(&mut *sleepers).newest_last()
+        std::mem::take(&mut *sleepers)
     }
 
     /// The number of notices so far, and a future that completes after the next one.
@@ -140,13 +93,6 @@ impl Sleepers {
         }
         let batch = self.batches.get(index);
         Arc::clone(batch.expect("the batches are made in order")).notified_owned()
-    }
-
-    /// Moves the batch with the newest connections to the end. `join` starts over at the first batch after the last one.
-    fn newest_last(mut self) -> Self {
-        self.batches
-            .rotate_left(self.joined.div_ceil(BATCH) % MAX_BATCHES);
-        self
     }
 
     pub(crate) fn wake_all(self) {
@@ -244,50 +190,6 @@ mod tests {
         }
         waker.await.unwrap();
         assert!(began.elapsed() <= PACE * CONNECTIONS as u32 + 2 * ROUND);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_oldest_connections_learn_of_a_drain_first_even_if_newer_ones_are_busy() {
-        let wrapped = BATCH * (MAX_BATCHES - 10);
-        for (reloads, ended) in [(0, 0), (2, 0), (0, wrapped), (1, wrapped)] {
-            let lifecycle = Arc::new(Lifecycle::new());
-            (0..ended).for_each(|_| drop(lifecycle.notices.subscribe()));
-            let order = Arc::new(Mutex::new(Vec::new()));
-            for number in 0..CONNECTIONS {
-                let (lifecycle, order) = (Arc::clone(&lifecycle), Arc::clone(&order));
-                tokio::spawn(async move {
-                    let (mut notices, mut looks) = (Notices::default(), 0);
-                    loop {
-                        let stage = tokio::select! {
-                            biased;
-                            stage = poll_fn(|cx| notices.poll_next(cx, &lifecycle)) => stage,
-                            () = sleep(Duration::from_millis(1)), if number % 100 == 0 => continue,
-                        };
-                        if stage == ShutdownStage::Draining {
-                            return lock(&order).push((number, looks));
-                        }
-                        looks += 1;
-                    }
-                });
-            }
-            sleep(Duration::from_millis(10)).await;
-            for _ in 0..reloads {
-                lifecycle.notify_connections().wake_in_turn().await;
-            }
-            lifecycle
-                .announce_drain(Duration::ZERO)
-                .wake_in_turn()
-                .await;
-            let order = lock(&order);
-            assert_eq!(order.len(), CONNECTIONS);
-            for (position, (number, looks)) in order.iter().enumerate() {
-                assert!(
-                    position.abs_diff(*number) < BATCH,
-                    "{number} is at {position}"
-                );
-                assert_eq!(*looks, 1 + reloads, "each notice is handled once");
-            }
-        }
     }
 
     #[test]

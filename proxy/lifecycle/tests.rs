@@ -76,6 +76,23 @@ async fn connections_end_one_after_the_other_evenly_spread_over_the_drain_timeou
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_oldest_connection_ends_first_whenever_each_learns_of_the_drain() {
+    let lifecycle = Lifecycle::new();
+    // Connections that have ended leave no gap, and a slow handshake does not make a connection younger.
+    let mut open = Vec::from([90, 2, 3, 40, 4, 500, 91, 7].map(|number| lifecycle.enrol(number)));
+    open.retain(|it| ![2, 4, 91].contains(&it.connection));
+    let _tasks: Vec<_> = open.iter().map(|_| lifecycle.connections.token()).collect();
+    let start = Instant::now();
+    lifecycle.begin_drain(SPREAD);
+    let mut seconds = Vec::new();
+    // Each one leaves before the next one asks.
+    for enrolment in open {
+        seconds.push((lifecycle.end_of(&enrolment) - start).as_secs());
+    }
+    assert_eq!(seconds, [15, 0, 10, 20, 5]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn connections_that_ignore_the_drain_are_cut() {
     let lifecycle = with(|lifecycle| async move { lifecycle.cut.cancelled().await });
     let (outcome, after) = drained(&lifecycle, pending()).await;

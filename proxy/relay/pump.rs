@@ -23,7 +23,7 @@ use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, RelayContext};
-use crate::lifecycle::{Notices, ShutdownStage};
+use crate::lifecycle::{Enrolment, Notices, ShutdownStage};
 use crate::memory::Rest;
 use crate::telemetry::{Incident, Milestone};
 use crate::transport::{self, Socket, SocketOption};
@@ -50,6 +50,7 @@ pub(super) struct Pump<S: Socket> {
     record: ConnectionRecord,
     shared: Arc<RelayContext>,
     notices: Notices,
+    enrolment: Enrolment,
     /// Counts the client once the connection is established.
     _slot: Option<Counted>,
 }
@@ -79,6 +80,7 @@ impl<S: Socket> Pump<S> {
         handshake: Handshake,
         shared: &Arc<RelayContext>,
     ) -> Box<Self> {
+        let (connection, _) = record.client();
         Box::new(Self {
             _entry: None,
             directions: Directions::new(client, sources),
@@ -93,6 +95,7 @@ impl<S: Socket> Pump<S> {
             record,
             shared: Arc::clone(shared),
             notices: Notices::default(),
+            enrolment: shared.lifecycle.enrol(connection),
             _slot: None,
         })
     }
@@ -313,7 +316,7 @@ impl<S: Socket> Pump<S> {
             ShutdownStage::Draining => {
                 self.handle(ClosingEvent::DrainBegan);
                 if !self.closing.is_over() {
-                    let end = self.shared.lifecycle.next_end();
+                    let end = self.shared.lifecycle.end_of(&self.enrolment);
                     self.timers.set(Deadline::DrainReached, Some(end));
                 }
             }

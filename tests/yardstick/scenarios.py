@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from forwarder import forwarded
 from groups import FLEET_LIMIT, simultaneous_senders
@@ -328,6 +329,25 @@ def events_during_a_shutdown(play: Play) -> None:
         play.observer.send(address, events, 100)
         missing = set(events) - set(play.receive(client, len(events)))
     play.add(LOST, len(missing - play.arrived(missing, address)))
+
+
+def short_job_during_a_shutdown(play: Play) -> None:
+    """The idle fleet is older than the busy devices and the job, so those have nearly the whole drain to finish."""
+    with play.own_entrance(play.entrance.broker) as sizegate, ThreadPoolExecutor() as threads:
+        play.connect(acknowledged=False, library=DEVICES).call("join", 3_000)
+        busy = play.connect(acknowledged=False, library=DEVICES)
+        busy.call("join", 40)
+        client = play.connect(acknowledged=False)
+        chatter = threads.submit(busy.call, "chatter", 6)
+        results = [f"result-{number}" for number in range(500)]
+        for number, name in enumerate(results):
+            if sizegate and number == 100:
+                sizegate.terminate()
+            play.send(client, name)
+            time.sleep(0.01)
+        client.call("close")
+        play.add(CUT, chatter.result() or 0)
+        play.expect(results)
 
 
 def all_jobs_done(play: Play) -> None:
@@ -664,5 +684,6 @@ SCENARIOS = [
     ),
     Scenario(job_during_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(events_during_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
+    Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,)),
     Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,), flags=REFUSE),
 ]

@@ -3,6 +3,7 @@
 import asyncio
 import socket
 import ssl
+import time
 
 from driver import Driver
 
@@ -74,6 +75,21 @@ class Library(Driver):
         failed = sum(isinstance(it, Exception) for it in run(fleet()))
         self.cut = failed > 0
         return failed
+
+    def chatter(self, seconds):
+        """All devices send readings at a steady pace. Returns how many have lost their connection within this time."""
+
+        async def device(reader, writer):
+            end = time.monotonic() + seconds
+            while time.monotonic() < end:
+                writer.write(packet(0x32, text("readings") + b"\0\x01"))
+                await reader.readexactly(4)
+                await asyncio.sleep(0.02)
+
+        async def fleet():
+            return await asyncio.gather(*(device(*it) for it in self.devices), return_exceptions=True)
+
+        return sum(isinstance(it, Exception) for it in run(fleet()))
 
     def abandon(self, count):
         """Opens connections that never finish their CONNECT, like devices that have lost their signal."""
