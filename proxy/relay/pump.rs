@@ -42,8 +42,8 @@ pub(super) struct Pump<S: Socket> {
     rest: Rest,
     /// The unsent bytes in the broker's socket at the last look; 0 until the connection ends.
     last_unsent: u32,
-    /// Whether the shutdown has reached this connection, and waits for the client to finish its jobs.
-    awaits_jobs: bool,
+    /// None except during a shutdown.
+    drain_step: Option<DrainStep>,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
@@ -53,6 +53,16 @@ pub(super) struct Pump<S: Socket> {
     enrolment: Enrolment,
     /// Counts the client once the connection is established.
     _slot: Option<Counted>,
+}
+
+/// What a turn has to do for the shutdown, after it has moved the bytes that have arrived.
+#[derive(Clone, Copy, Debug)]
+enum DrainStep {
+    /// The connection's time has come. The client has to learn of its end in the same turn: a busy thread would take
+    /// long until the next one, and what the client sends meanwhile would be lost.
+    Begin,
+    /// The client has jobs to finish first.
+    AwaitJobs,
 }
 
 /// The reason why the pump returned.
@@ -90,7 +100,7 @@ impl<S: Socket> Pump<S> {
             watch: None,
             rest: Rest::default(),
             last_unsent: 0,
-            awaits_jobs: false,
+            drain_step: None,
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
@@ -387,8 +397,13 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        if self.awaits_jobs {
-            self.end_wait_for_jobs();
+        match self.drain_step {
+            None => {}
+            Some(DrainStep::AwaitJobs) => self.end_wait_for_jobs(),
+            Some(DrainStep::Begin) => {
+                self.drain();
+                return true;
+            }
         }
         if self.closing.is_finishing_frames()
             && self.directions.both().iter().all(|it| it.is_quiet())
@@ -513,7 +528,7 @@ impl<S: Socket> Pump<S> {
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
             Deadline::Quota | Deadline::Rest | Deadline::Unsent | Deadline::Follow => {}
-            Deadline::DrainReached => self.drain(now),
+            Deadline::DrainReached => self.drain_step = Some(DrainStep::Begin),
             Deadline::Batch => self.directions.end_batches(),
         }
         // The timer may have caused output, and the next timer is not being waited for yet.
@@ -552,7 +567,7 @@ impl<S: Socket> Pump<S> {
         if self.gate.has_open_jobs() {
             return;
         }
-        self.awaits_jobs = false;
+        self.drain_step = None;
         // Some workers send their result just after the acknowledgement, and may first declare a queue or open a
         // link. A close at once would lose that result, although the job counts as done.
         self.gate.skip_further_jobs();
@@ -564,10 +579,12 @@ impl<S: Socket> Pump<S> {
 
     /// Begins the shutdown of this connection, once the client has finished its jobs, and the backlog of a delayed
     /// client has stopped arriving.
-    fn drain(&mut self, now: Instant) {
-        let last_end = self.shared.lifecycle.last_end();
-        self.awaits_jobs = now < last_end && self.gate.has_open_jobs();
-        if self.awaits_jobs {
+    #[cold]
+    fn drain(&mut self) {
+        let (now, last_end) = (Instant::now(), self.shared.lifecycle.last_end());
+        let has_jobs = now < last_end && self.gate.has_open_jobs();
+        self.drain_step = has_jobs.then_some(DrainStep::AwaitJobs);
+        if has_jobs {
             return self.timers.set(Deadline::DrainReached, Some(last_end));
         }
         let linger = self.shared.linger;

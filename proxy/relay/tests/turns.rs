@@ -76,3 +76,27 @@ async fn a_silent_connection_does_not_keep_old_rules_in_memory() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_drain_loses_nothing_that_a_client_sends_between_two_turns() {
+    let (bench, mut broker) = Setting::default().connected(CONNECT_V5, CONNACK_V5).await;
+    bench.shared.lifecycle.begin_drain(Duration::ZERO);
+    let (mut client, mut sent) = (bench.client, 0);
+    // This task wakes itself, so it runs after each turn of the relay. It sends until it sees the end of the stream.
+    let sender = tokio::spawn(std::future::poll_fn(move |cx| {
+        let mut client = Pin::new(&mut client);
+        let mut room = [0];
+        let mut read = tokio::io::ReadBuf::new(&mut room);
+        if client.as_mut().poll_read(cx, &mut read).is_ready() {
+            return Poll::Ready(sent);
+        }
+        if let Poll::Ready(written) = client.poll_write(cx, SMALL) {
+            sent += written.unwrap();
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    }));
+    let arrived = rest(&mut broker).await;
+    assert_eq!(arrived.len(), sender.await.unwrap());
+    assert!(arrived.starts_with(SMALL));
+}
