@@ -83,7 +83,7 @@ async fn a_drain_loses_nothing_that_a_client_sends_between_two_turns() {
     bench.shared.lifecycle.begin_drain(Duration::ZERO);
     let (mut client, mut sent) = (bench.client, 0);
     // This task wakes itself, so it runs after each turn of the relay. It sends until it sees the end of the stream.
-    let sender = tokio::spawn(std::future::poll_fn(move |cx| {
+    let sender = tokio::spawn(poll_fn(move |cx| {
         let mut client = Pin::new(&mut client);
         let mut room = [0];
         let mut read = tokio::io::ReadBuf::new(&mut room);
