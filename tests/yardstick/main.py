@@ -10,6 +10,7 @@ import itertools
 import os
 import re
 import resource
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -173,6 +174,14 @@ def steps_back(table: dict[Case, list[Results]]) -> Iterator[str]:
                 yield f"accepted, but worse than {way}: {case}"
 
 
+def keep_logs(folder: Path) -> Path:
+    """A fault that comes by chance may not return for days, so only these logs can show its cause."""
+    kept = Path(tempfile.mkdtemp(prefix="yardstick-"))
+    for log in [*folder.glob("*.log"), folder / "clients.txt"]:
+        shutil.copy(log, kept)
+    return kept
+
+
 def missing_in_the_manual() -> list[str]:
     manual = " ".join(word for page in MANUAL for word in (ROOT / page).read_text().split())
     return [f"the manual lacks: {it.reason}" for it in ACCEPTED if it.reason not in manual]
@@ -200,6 +209,11 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     # The table is long, and a CI may show only the end of the output.
     faults = [f"failed: {case}: {[judge(case, it)[0] for it in table[case]]}" for case in failed]
     faults += site.faults() + missing_in_the_manual()
+    for case in doubtful:
+        if case not in failed:
+            print(f"passed only at its second play: {case}: {judge(case, table[case][0])[0]}")
+    if doubtful:
+        print(f"the logs are in {arguments.logs or keep_logs(folder)}")
     print(*steps_back(table), *faults, f"yardstick: {len(table) - len(failed)} passed, {len(faults)} failed", sep="\n")
     return int(bool(faults))
 
