@@ -99,7 +99,6 @@ spec:
             - --upstream=127.0.0.1:1884
             # While the broker is away, clients fail over to another node as they would directly.
             - --on-broker-down=refuse
-            - --connect-timeout=1s
             - --send-proxy-protocol=v2
             - --local-user=guest
             - --limits-file=/limits/limits

@@ -23,7 +23,6 @@ spec:
                   args:
                     - --listen=[::]:5672
                     - --upstream=127.0.0.1:5673
-                    - --connect-timeout=1s
                     - --on-broker-down=refuse
                     - --admin=[::]:9090
                     - --limits-file=/limits/limits

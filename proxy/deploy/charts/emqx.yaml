@@ -11,7 +11,6 @@ initContainers:
     args:
       - --listen=$(POD_IP):1883
       - --upstream=127.0.0.1:1883
-      - --connect-timeout=1s
       - --on-broker-down=refuse
       - --admin=[::]:9090
       - --limits-file=/limits/limits

@@ -12,7 +12,6 @@ initContainers:
     args:
       - --listen=[::]:5672
       - --upstream=127.0.0.1:5673
-      - --connect-timeout=1s
       - --on-broker-down=refuse
       - --local-user=guest
       - --admin=[::]:9090

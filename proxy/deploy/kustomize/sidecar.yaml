@@ -19,7 +19,6 @@ spec:
             - --upstream=127.0.0.1:1884
             # While the broker is away, clients fail over to another pod as they would directly.
             - --on-broker-down=refuse
-            - --connect-timeout=1s
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --admin=[::]:9090
