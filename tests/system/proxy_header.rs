@@ -126,7 +126,7 @@ impl Site {
 /// The settings that the manual puts after the line `listener`.
 fn listener_of_the_manual() -> String {
     let page = include_str!("../../docs/integrations/mosquitto.md");
-    let (_, block) = page.split_once("listener 1884 127.0.0.1\n").unwrap();
+    let (_, block) = page.split_once("listener 18883 127.0.0.1\n").unwrap();
     block.split_once("```").unwrap().0.to_owned()
 }
 
