@@ -8,8 +8,10 @@ import scenarios
 from libraries import AMQP_091
 from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
-MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md", "docs/edge-cases.md"]
+MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md", "docs/reference/memory.md"]
 DIRECT, BUILD = "direct", "this build"
+PLAYS_AFTER_A_LOSS = 5
+"""How often a case is played in all, once this build has lost more than another way."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -20,6 +22,8 @@ class Difference:
     reason: str
     most: float = math.inf
     """How often this build may show the fault in one play."""
+    most_in_total: float = math.inf
+    """How often this build may show the fault in all plays of a case together."""
 
 
 def waits_for_no_answer(case: Case) -> bool:
@@ -89,5 +93,7 @@ ACCEPTED = [
         " sizegate.",
         # With a first buffer of 8 KiB, 19 of the 20 messages are lost.
         most=5,
+        # On a busy machine, about every second play loses one to three.
+        most_in_total=2 * PLAYS_AFTER_A_LOSS,
     ),
 ]
