@@ -119,7 +119,7 @@ impl Sidecar {
                     .with_settings(&settings)
                     .with_listeners(listen.clone()),
             ),
-            lifecycle: Arc::new(Lifecycle::new()),
+            lifecycle: Arc::new(Lifecycle::with(config.drain_jobs)),
             client_counts: Arc::new(ClientCounts::within(memory)),
         });
         Ok(Self {

@@ -45,6 +45,16 @@ pub(crate) struct ExtraArgs {
     )]
     pub(crate) on_broker_down: OnBrokerDown,
 
+    /// in a shutdown, close an AMQP worker at once so that its jobs return to the broker, or wait for its jobs; wait
+    /// suits only workers that can reach another node [default: return]
+    #[argh(
+        option,
+        arg_name = "return|wait",
+        default = "DrainJobs::Return",
+        from_str_fn(values::drain_jobs)
+    )]
+    pub(crate) drain_jobs: DrainJobs,
+
     /// send a TCP keepalive probe to each client that has been idle for this time, so that load balancers keep
     /// its connection
     #[argh(option, arg_name = "DURATION", from_str_fn(values::keepalive))]
@@ -74,12 +84,23 @@ pub(crate) enum OnBrokerDown {
     Refuse,
 }
 
+/// What a shutdown does with a connection that holds unacknowledged deliveries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum DrainJobs {
+    /// It ends at once, and the broker takes the jobs back.
+    #[default]
+    Return,
+    /// It ends when it holds no job any more.
+    Wait,
+}
+
 /// Each extra flag, and the flag that it follows in the help. It belongs to the section of that flag.
-pub(super) const FOLLOWS: [(&str, &str); 7] = [
+pub(super) const FOLLOWS: [(&str, &str); 8] = [
     ("--amqp-size", "--mqtt-size"),
     (ON_OVERSIZE_FOR, "--on-oversize"),
     ("--debug-for", "--no-advertise-to"),
     (ON_BROKER_DOWN, "--connect-timeout"),
+    ("--drain-jobs", "--drain-timeout"),
     ("--tcp-keepalive", "--drain-timeout"),
     (TLS_CLIENT_AUTH, "--tls-client-ca"),
     ("--no-tls-tickets", "--tls-max-record"),

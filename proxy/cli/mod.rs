@@ -35,7 +35,9 @@ pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub use args::Args;
 pub use argv::TypedFlag;
-pub(crate) use extra_args::{ON_BROKER_DOWN, ON_OVERSIZE_FOR, OnBrokerDown, TLS_CLIENT_AUTH};
+pub(crate) use extra_args::{
+    DrainJobs, ON_BROKER_DOWN, ON_OVERSIZE_FOR, OnBrokerDown, TLS_CLIENT_AUTH,
+};
 pub use flags::{Flag, flags, in_effect, typed_flags};
 pub use limits_file::with_limits_file;
 pub(crate) use plural::counted;

@@ -18,7 +18,7 @@ use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 pub(super) use super::addresses::{admin, listen, upstream};
-use super::{ForListener, OnBrokerDown};
+use super::{DrainJobs, ForListener, OnBrokerDown};
 use crate::telemetry::LogFormat;
 
 /// A shell with completions.
@@ -199,6 +199,13 @@ pub(super) fn on_broker_down(word: &str) -> Result<OnBrokerDown, String> {
             ("wait", OnBrokerDown::Wait),
             ("refuse", OnBrokerDown::Refuse),
         ],
+        word,
+    )
+}
+
+pub(super) fn drain_jobs(word: &str) -> Result<DrainJobs, String> {
+    one_of(
+        &[("return", DrainJobs::Return), ("wait", DrainJobs::Wait)],
         word,
     )
 }

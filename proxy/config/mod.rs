@@ -35,7 +35,7 @@ pub use setting::{Destination, Listener};
 pub use tls::UpstreamTls;
 pub(crate) use warnings::Warning;
 
-use crate::cli::{Args, CommandLine, OnBrokerDown, TypedFlag};
+use crate::cli::{Args, CommandLine, DrainJobs, OnBrokerDown, TypedFlag};
 pub use crate::cli::{Upstream, server_name};
 use crate::telemetry::LogSettings;
 
@@ -78,6 +78,8 @@ pub struct Config {
     pub linger: Duration,
     /// The time after SIGTERM over which the ends of connections are spread.
     pub drain_timeout: Duration,
+    /// What the shutdown does with workers.
+    pub(crate) drain_jobs: DrainJobs,
     /// The idle time after which each client is probed; none leaves that to the relay.
     pub(crate) tcp_keepalive: Option<Duration>,
     /// TLS with the broker; none is plain TCP.
@@ -130,6 +132,7 @@ impl Config {
             limits: limits.spec,
             tcp_keepalive: merged.extra_args().tcp_keepalive,
             on_broker_down: merged.extra_args().on_broker_down,
+            drain_jobs: merged.extra_args().drain_jobs,
             typed: merged.typed,
             handshake_timeout: args.handshake_timeout,
             connect_timeout: args.connect_timeout,

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
+use std::time::Duration;
 
 use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules, syntaxes_of};
 use gate::policy::{
@@ -91,6 +92,7 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());
+    warnings.extend(review.short_connect_timeout());
     warnings.extend(ports_that_stay_open(line));
     warnings.extend(super::optional_certificates::warnings(line, rules));
     if limits.mode == Mode::Enforce {
@@ -234,6 +236,14 @@ impl Review<'_> {
         (!is_local).then(|| Warning::effect(&format!("--live {address}"), &hint))
     }
 
+    fn short_connect_timeout(&self) -> Option<Warning> {
+        let timeout = self.args.connect_timeout;
+        let flag = format!("--connect-timeout {}", humantime::format_duration(timeout));
+        let hint = "in a burst of logins, a healthy broker accepts some connections only after more than a second, so \
+                    their clients are closed; remove the flag, and use --on-broker-down refuse for a quick failover";
+        (timeout < MIN_SAFE_CONNECT_TIMEOUT).then(|| Warning::effect(&flag, hint))
+    }
+
     fn auto_ack(&self) -> Option<Warning> {
         Some(Warning::effect(
             &self.amqp_receive_limits().next()?.rule,
@@ -297,6 +307,8 @@ fn limits<'a>(default: &'a Limit, rules: &'a [Rule]) -> impl Iterator<Item = &'a
 
 const SIDE_EFFECTS: &str = "setting has side effects";
 const NO_EFFECT: &str = "rule may not apply";
+/// A full accept queue drops a SYN, and Linux repeats it after one second.
+const MIN_SAFE_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most warnings in the log for one configuration.
 const MAX_LOGGED: usize = 50;
 /// The bytes that RabbitMQ adds to an AMQP 1.0 message with a short address.

@@ -23,6 +23,7 @@ use tokio_util::task::TaskTracker;
 
 use self::notices::{NoticeBoard, Sleepers};
 use self::seniority::Seniority;
+use crate::cli::DrainJobs;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
@@ -58,6 +59,7 @@ pub struct Lifecycle {
     scheduled: AtomicU32,
     /// Set when a connection has been cut.
     was_cut: AtomicBool,
+    drain_jobs: DrainJobs,
 }
 
 /// The period over which the ends of connections are spread.
@@ -84,6 +86,18 @@ impl Lifecycle {
     /// The lifecycle of a program that has just started.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// A lifecycle whose drain treats workers in this way.
+    pub(crate) fn with(drain_jobs: DrainJobs) -> Self {
+        Self {
+            drain_jobs,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn drain_jobs(&self) -> DrainJobs {
+        self.drain_jobs
     }
 
     /// The current stage.

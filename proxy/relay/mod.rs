@@ -10,6 +10,7 @@ mod closing;
 mod detect;
 mod dial;
 mod directions;
+mod drain;
 mod follower;
 mod forwarder;
 mod handshake;

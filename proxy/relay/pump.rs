@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::closing::{Closing, ClosingEvent, StreamState};
 use super::directions::{Directions, SIDES};
+use super::drain::{Drain, DrainStep, Situation, result_wait};
 use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
 use super::handshake::Handshake;
 use super::record::ConnectionRecord;
@@ -42,8 +43,7 @@ pub(super) struct Pump<S: Socket> {
     rest: Rest,
     /// The unsent bytes in the broker's socket at the last look; 0 until the connection ends.
     last_unsent: u32,
-    /// None except during a shutdown.
-    drain_step: Option<DrainStep>,
+    drain: Drain,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
@@ -53,16 +53,6 @@ pub(super) struct Pump<S: Socket> {
     enrolment: Enrolment,
     /// Counts the client once the connection is established.
     _slot: Option<Counted>,
-}
-
-/// What a turn has to do for the shutdown, after it has moved the bytes that have arrived.
-#[derive(Clone, Copy, Debug)]
-enum DrainStep {
-    /// The connection's time has come. The client has to learn of its end in the same turn: a busy thread would take
-    /// long until the next one, and what the client sends meanwhile would be lost.
-    Begin,
-    /// The client has jobs to finish first.
-    AwaitJobs,
 }
 
 /// The reason why the pump returned.
@@ -100,7 +90,7 @@ impl<S: Socket> Pump<S> {
             watch: None,
             rest: Rest::default(),
             last_unsent: 0,
-            drain_step: None,
+            drain: Drain::Idle,
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
@@ -326,6 +316,7 @@ impl<S: Socket> Pump<S> {
             ShutdownStage::Draining => {
                 self.handle(ClosingEvent::DrainBegan);
                 if !self.closing.is_over() {
+                    self.drain = Drain::begin(self.shared.lifecycle.drain_jobs());
                     let end = self.shared.lifecycle.end_of(&self.enrolment);
                     self.timers.set(Deadline::DrainReached, Some(end));
                 }
@@ -397,13 +388,8 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        match self.drain_step {
-            None => {}
-            Some(DrainStep::AwaitJobs) => self.end_wait_for_jobs(),
-            Some(DrainStep::Begin) => {
-                self.drain();
-                return true;
-            }
+        if self.drain != Drain::Idle && self.advance_drain() {
+            return true;
         }
         if self.closing.is_finishing_frames()
             && self.directions.both().iter().all(|it| it.is_quiet())
@@ -528,7 +514,7 @@ impl<S: Socket> Pump<S> {
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
             Deadline::Quota | Deadline::Rest | Deadline::Unsent | Deadline::Follow => {}
-            Deadline::DrainReached => self.drain_step = Some(DrainStep::Begin),
+            Deadline::DrainReached => self.drain = Drain::Due,
             Deadline::Batch => self.directions.end_batches(),
         }
         // The timer may have caused output, and the next timer is not being waited for yet.
@@ -561,43 +547,40 @@ impl<S: Socket> Pump<S> {
         }
     }
 
-    /// Schedules the shutdown of this connection if the client has finished its last job.
+    /// Carries out the next step of the shutdown; returns whether there was one.
     #[cold]
-    fn end_wait_for_jobs(&mut self) {
-        if self.gate.has_open_jobs() {
-            return;
+    fn advance_drain(&mut self) -> bool {
+        let now = Instant::now();
+        let from_client = self.directions.of(Side::Client);
+        let situation = Situation {
+            jobs: self.shared.lifecycle.drain_jobs(),
+            now,
+            last_end: self.shared.lifecycle.last_end(),
+            linger: self.shared.linger,
+            has_jobs: self.gate.has_open_jobs(),
+            is_uploading: !from_client.is_quiet() || self.gate.is_client_within_message(),
+        };
+        match self.drain.next(&situation, || from_client.has_backlog()) {
+            None => return false,
+            Some(DrainStep::WaitUntil(time)) => self.timers.set(Deadline::DrainReached, Some(time)),
+            Some(DrainStep::WithholdJobsUntil(time)) => {
+                self.gate.withhold_jobs();
+                self.timers.set(Deadline::DrainReached, Some(time));
+            }
+            Some(DrainStep::AwaitResult) => {
+                self.gate.skip_further_jobs();
+                let client = self.directions.socket(Side::Client);
+                let round_trip = client.map_or(Duration::ZERO, |it| it.status().round_trip);
+                self.timers
+                    .set_at_latest(Deadline::DrainReached, now + result_wait(round_trip));
+            }
+            Some(DrainStep::End { cut_at }) => {
+                self.timers.set(Deadline::DrainReached, None);
+                self.timers.set(Deadline::DrainTimedOut, Some(cut_at));
+                self.handle(ClosingEvent::DrainReached);
+            }
         }
-        self.drain_step = None;
-        // Some workers send their result just after the acknowledgement, and may first declare a queue or open a
-        // link. A close at once would lose that result, although the job counts as done.
-        self.gate.skip_further_jobs();
-        let client = self.directions.socket(Side::Client);
-        let round_trip = client.map_or(Duration::ZERO, |it| it.status().round_trip);
-        let end = Instant::now() + RESULT_WAIT + RESULT_ROUND_TRIPS * round_trip;
-        self.timers.set_at_latest(Deadline::DrainReached, end);
-    }
-
-    /// Begins the shutdown of this connection, once the client has finished its jobs, and the backlog of a delayed
-    /// client has stopped arriving.
-    #[cold]
-    fn drain(&mut self) {
-        let (now, last_end) = (Instant::now(), self.shared.lifecycle.last_end());
-        let has_jobs = now < last_end && self.gate.has_open_jobs();
-        self.drain_step = has_jobs.then_some(DrainStep::AwaitJobs);
-        if has_jobs {
-            return self.timers.set(Deadline::DrainReached, Some(last_end));
-        }
-        let linger = self.shared.linger;
-        if self.directions.of(Side::Client).has_backlog()
-            && now + BACKLOG_WAIT < last_end + linger / 2
-        {
-            return self
-                .timers
-                .set(Deadline::DrainReached, Some(now + BACKLOG_WAIT));
-        }
-        self.timers
-            .set(Deadline::DrainTimedOut, Some(last_end.max(now) + linger));
-        self.handle(ClosingEvent::DrainReached);
+        true
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.
@@ -652,9 +635,3 @@ impl<S: Socket> Pump<S> {
 const BATCH_WAIT: Duration = Duration::from_millis(10);
 /// The time between two looks at the unsent bytes of an ending connection.
 const UNSENT_WAIT: Duration = Duration::from_millis(100);
-/// A backlog that has not grown for this long has arrived.
-const BACKLOG_WAIT: Duration = Duration::from_millis(300);
-/// The time for a message that follows the last acknowledgement.
-const RESULT_WAIT: Duration = Duration::from_millis(500);
-/// The round trips that it may take in addition: for Nagle's algorithm, a channel, its confirms and a queue.
-const RESULT_ROUND_TRIPS: u32 = 5;

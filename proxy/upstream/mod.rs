@@ -230,12 +230,12 @@ impl ConnectError {
         )
     }
 
-    /// Whether the broker may have rejected a client certificate. A reset can overtake its alert.
+    /// Whether the broker may have rejected a client certificate. Only an alert shows that: a broker that is full or
+    /// stopping ends a handshake without one.
     pub(crate) fn may_reject_certificate(&self) -> bool {
-        use HandshakeError::{Broke, Fault, Left};
         matches!(
             self,
-            Self::Tls(Fault(rustls::Error::AlertReceived(_)) | Left | Broke(_))
+            Self::Tls(HandshakeError::Fault(rustls::Error::AlertReceived(_)))
         )
     }
 

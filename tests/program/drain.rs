@@ -1,6 +1,7 @@
 //! Shutdown: sizegate accepts no more clients, ends their connections without a close, and exits.
 
-use std::io::Read;
+use std::io::ErrorKind;
+use std::net::TcpStream;
 
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
@@ -11,11 +12,11 @@ use crate::support::{
 fn a_shutdown_accepts_no_clients_and_waits_for_a_packet_in_flight() {
     let (mut conversation, mut client, mut broker, rest) = shutdown_within_a_packet();
     assert_eq!(conversation.sidecar.get("/livez").0, 200);
-    // A client that connects now is refused, or its connection ends without data.
-    if let Ok(mut late) = std::net::TcpStream::connect(conversation.sidecar.listen()) {
-        let seen = late.read_to_end(&mut Vec::new());
-        assert!(seen.as_ref().map_or(true, |count| *count == 0), "{seen:?}");
-    }
+    wait_for("a late client is refused", || {
+        let late = TcpStream::connect(conversation.sidecar.listen());
+        late.err()
+            .filter(|it| it.kind() == ErrorKind::ConnectionRefused)
+    });
     broker.send(&rest);
     client.expect(&rest, "the rest of the message");
     client.expect_eof("the end of the stream");
@@ -58,10 +59,80 @@ fn a_shutdown_ends_the_client_s_stream_before_the_broker_answers() {
 }
 
 #[test]
-fn a_shutdown_waits_until_a_worker_has_acknowledged_its_jobs() {
+fn a_worker_ends_as_soon_as_it_holds_a_job_while_other_clients_keep_their_time() {
+    for protocol in ["amqp10", "amqp091"] {
+        for limit in [
+            "--max-message-size=0",
+            "--max-message-size=1Mi",
+            "--dry-run",
+        ] {
+            let conversation = Conversation::start(&["--drain-timeout=10h", limit]);
+            let _oldest = conversation.greeted(protocol);
+            let (mut idle, mut idle_broker) = worker(&conversation, protocol);
+            pass(
+                &mut idle,
+                &mut idle_broker,
+                &done(protocol, 0),
+                "its last job",
+            );
+            let (mut busy, _busy_broker) = worker(&conversation, protocol);
+            begin_shutdown(&conversation);
+            busy.expect_eof("the end, although it is the youngest");
+            pass(
+                &mut idle,
+                &mut idle_broker,
+                &message(protocol, 0, 10),
+                "a message",
+            );
+            pass(&mut idle_broker, &mut idle, &job(protocol, 1), "a job");
+            idle.expect_eof("the end after that job");
+        }
+    }
+}
+
+#[test]
+fn a_worker_finishes_its_message_of_several_frames_but_gets_no_further_job() {
+    for protocol in ["amqp10", "amqp091"] {
+        let result = message(protocol, 0, 60_000);
+        let first_frames = match protocol {
+            "amqp10" => u32::from_be_bytes(result[..4].try_into().unwrap()) as usize,
+            _ => amqp091::publish_head("t", 60_000).len(),
+        };
+        for sent in [first_frames, 20_000] {
+            let conversation = Conversation::start(&["--drain-timeout=10h"]);
+            let (mut client, mut broker) = worker(&conversation, protocol);
+            let (mut other, _other_broker) = worker(&conversation, protocol);
+            let (begun, rest) = result.split_at(sent);
+            pass(&mut client, &mut broker, begun, "a part of the result");
+            begin_shutdown(&conversation);
+            other.expect_eof("the end of a worker that sends nothing");
+            // The job follows a heartbeat, whose arrival shows that sizegate has read both.
+            let heartbeat = match protocol {
+                "amqp10" => vec![0, 0, 0, 8, 2, 0, 0, 0],
+                _ => amqp091::frame(8, 0, &[]),
+            };
+            conversation.sidecar.get("/livez");
+            broker.send([&heartbeat[..], &job(protocol, 1)].concat());
+            client.expect(heartbeat, "the heartbeat");
+            let (middle, last) = rest.split_at(rest.len() - 10);
+            pass(&mut client, &mut broker, middle, "more of the result");
+            pass(
+                &mut client,
+                &mut broker,
+                &[last, &done(protocol, 0)].concat(),
+                "its end, and the acknowledgement",
+            );
+            client.expect_eof("the end, without the second job");
+        }
+    }
+}
+
+#[test]
+fn on_request_a_shutdown_waits_until_a_worker_has_acknowledged_its_jobs() {
     for protocol in ["amqp10", "amqp091"] {
         for limit in ["--max-message-size=0", "--max-message-size=1Mi"] {
-            let mut conversation = Conversation::start(&["--drain-timeout=1h", limit]);
+            let mut conversation =
+                Conversation::start(&["--drain-timeout=1h", "--drain-jobs=wait", limit]);
             let (mut client, mut broker) = worker(&conversation, protocol);
             begin_shutdown(&conversation);
             // A later job is delivered too, and each exchange shows that the connection is still open.
@@ -90,7 +161,8 @@ fn a_shutdown_waits_until_a_worker_has_acknowledged_its_jobs() {
 
 #[test]
 fn a_job_that_outlasts_the_drain_timeout_ends_with_a_close_to_the_broker() {
-    let mut conversation = Conversation::start(&["--drain-timeout=1s", "--linger=1h"]);
+    let mut conversation =
+        Conversation::start(&["--drain-timeout=1s", "--drain-jobs=wait", "--linger=1h"]);
     let (mut client, mut broker) = worker(&conversation, "amqp091");
     conversation.sidecar.signal("TERM");
     client.expect_eof("the end of the stream");

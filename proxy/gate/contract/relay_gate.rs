@@ -21,7 +21,7 @@ use super::{
 /// | while it drops bytes | `lost_of`, `drop_unseen` | [`Drops`] |
 /// | at the end of each turn | `next_tick`, and at that time `tick` | [`Timing`] |
 /// | after each turn, for the log and the metrics | `take_notice`, `identity` and others | [`Facts`] |
-/// | at a shutdown, or when the client has gone | `has_open_jobs`, `skip_further_jobs`, `drain`, `client_left`; further steps follow | [`Termination`] |
+/// | at a shutdown, or when the client has gone | `has_open_jobs`, `withhold_jobs` or `skip_further_jobs`, `drain`, `client_left`; further steps follow | [`Termination`] |
 /// | once at the end, in this order | `discard`, `ended`, `finish` | |
 pub trait RelayGate: Steps + Drops + Timing + Termination + Send {}
 
@@ -124,6 +124,15 @@ pub trait Termination: Facts {
     fn has_open_jobs(&self) -> bool {
         false
     }
+
+    /// Whether the broker has been sent some frames of a message, and the client still owes the others.
+    fn is_client_within_message(&self) -> bool {
+        false
+    }
+
+    /// [`Termination::drain`] follows when the client's messages have reached the broker. Until then, the client is
+    /// sent no further job. The broker takes all open jobs back at the close.
+    fn withhold_jobs(&mut self) {}
 
     /// The client has no open job, and [`Termination::drain`] follows in a moment. Where the protocol allows it, the
     /// client is sent no further job, because that would run twice. The broker takes such jobs back at the close.

@@ -2,6 +2,7 @@
 
 use parsers::amqp091::Malformed;
 
+use super::channel::Content;
 use super::channels::Channels;
 use super::connection::{Connection, Layer, PendingClose};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
@@ -17,6 +18,18 @@ impl Termination for Connection {
 
     fn has_open_jobs(&self) -> bool {
         !self.guard.is_unread() && self.channels.iter().any(|(_, state)| state.has_open_jobs())
+    }
+
+    fn is_client_within_message(&self) -> bool {
+        let mut contents = self
+            .channels
+            .iter()
+            .map(|(_, state)| &state.contents.client);
+        contents.any(Content::may_arrive)
+    }
+
+    fn withhold_jobs(&mut self) {
+        self.skip_further_jobs();
     }
 
     fn skip_further_jobs(&mut self) {

@@ -56,8 +56,8 @@ impl Connection {
             state.consumers.request();
         }
         if from == Side::Client {
-            // The client has no open job, so this can only cover jobs that it has never seen.
-            if is_settling && self.skips_jobs {
+            // Any other tag, such as 0 for all jobs, could cover skipped jobs, which the client has never seen.
+            if is_settling && self.skips_jobs && !state.names_open_job(method) {
                 return Err(Halt::drop(len));
             }
             if let M::BasicAck(ack) = method

@@ -58,6 +58,15 @@ pub(crate) struct Replies {
 }
 
 impl Content {
+    /// Whether a message has begun that is not refused.
+    pub(crate) fn may_arrive(&self) -> bool {
+        match self {
+            Self::None => false,
+            Self::Held { .. } => true,
+            Self::Header(fate) | Self::Body(fate, _) => matches!(fate, Fate::Passes { .. }),
+        }
+    }
+
     /// Whether a part of it has been forwarded and the rest has not arrived.
     pub(crate) fn passes(&self) -> bool {
         matches!(

@@ -168,6 +168,16 @@ impl ChannelState {
         }
     }
 
+    /// Whether a method of the client has the tag of a job that the client holds.
+    pub(super) fn names_open_job(&self, method: &Method<'_>) -> bool {
+        let tag = match method {
+            Method::BasicAck(ack) | Method::BasicNack(ack) => ack.delivery_tag,
+            Method::BasicReject(reject) => reject.delivery_tag,
+            _ => return false,
+        };
+        self.jobs.within(tag..=tag).next().is_some()
+    }
+
     /// Whether the broker still counts a delivery as unacknowledged. In a transaction, it does so until the commit.
     pub(super) fn has_open_jobs(&self) -> bool {
         let awaits_commit =

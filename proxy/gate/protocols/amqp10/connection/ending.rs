@@ -23,6 +23,15 @@ impl Termination for Connection {
                 .any(|(_, session)| session.has_open_jobs())
     }
 
+    fn is_client_within_message(&self) -> bool {
+        let mut sessions = self.sessions.iter();
+        sessions.any(|(_, session)| session.is_within_message(Side::Client))
+    }
+
+    fn withhold_jobs(&mut self) {
+        self.withholds_jobs = true;
+    }
+
     fn client_left(&mut self) -> bool {
         if self.ending.is_none() && !self.is_opened(Side::Broker) {
             return false;

@@ -27,7 +27,7 @@ impl Connection {
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
-        if is_open != [Layer::Opened; 2] || is_remembered {
+        if is_open != [Layer::Opened; 2] || is_remembered || self.withholds_jobs {
             return 0;
         }
         let ceiling = self.sides.of(from.other()).frame_ceiling();
@@ -206,6 +206,10 @@ impl Connection {
         let Some(at) = self.session_of(from, header.channel) else {
             return self.shared.unknown(from, header, &self.guard);
         };
+        // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead.
+        if self.withholds_jobs && self.sessions[at].begins_job(incoming) {
+            return Err(Halt::Wait);
+        }
         if self.sessions[at].exceeds_window(incoming) && !self.waits_for_window(from.other()) {
             self.sides.of_mut(from).waits_on = Some(at);
             return Err(Halt::Wait);

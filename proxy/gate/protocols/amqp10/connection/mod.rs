@@ -45,6 +45,8 @@ pub(super) struct Connection {
     ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
     client_has_left: bool,
+    /// Whether the broker's stream stops before its next unsettled delivery, because the shutdown is about to close the connection.
+    withholds_jobs: bool,
 }
 
 /// The state that all sessions of a connection share.
@@ -126,6 +128,7 @@ impl Connection {
             negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
+            withholds_jobs: false,
         }
     }
 

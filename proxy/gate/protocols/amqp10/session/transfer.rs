@@ -58,6 +58,21 @@ impl Session {
             })
     }
 
+    /// Whether a transfer is the first of a delivery whose outcome the broker awaits.
+    #[cold]
+    pub(in super::super) fn begins_job(&self, incoming: &IncomingTransfer<'_>) -> bool {
+        let link = self.link_of(incoming).map(|key| &self.links[key]);
+        incoming.transfer.settled != Some(true)
+            && link.is_some_and(|link| link.carries_jobs() && link.current().is_none())
+    }
+
+    /// Whether a side has begun a message that is not refused, and owes further transfers of it.
+    pub(in super::super) fn is_within_message(&self, from: Side) -> bool {
+        let links = self.links.iter().filter(|(_, link)| link.carries(from));
+        let mut deliveries = links.filter_map(|(_, link)| link.current());
+        deliveries.any(|delivery| !delivery.is_refused())
+    }
+
     /// The link of a transfer, if it carries messages of this sender.
     fn link_of(&self, incoming: &IncomingTransfer<'_>) -> Option<LinkKey> {
         self.key(incoming.from, incoming.transfer.handle)
