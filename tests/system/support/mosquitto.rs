@@ -20,12 +20,17 @@ pub struct Mosquitto {
 impl Mosquitto {
     /// Starts it on a free port, with these lines of configuration, and waits until it accepts clients.
     pub fn start(configuration: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
         let port = free_port();
         let lines = format!(
             "listener {port} 127.0.0.1\nallow_anonymous true\nmax_queued_messages 0\n\
              queue_qos0_messages true\nlog_dest stderr\n{configuration}\n"
         );
+        Self::start_exactly(port, &lines)
+    }
+
+    /// Starts it with only this configuration, and waits until it accepts clients on this port.
+    pub fn start_exactly(port: u16, lines: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("mosquitto.conf"), lines).unwrap();
         let mut broker = Self {
             child: Self::spawn(&folder),
