@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 
 use crate::cli::OnBrokerDown;
-use crate::config::{Config, Destination, Listener};
+use crate::config::{Config, ConfiguredRoute, Destination, Listener};
 use crate::listen::{self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect};
 use crate::run::RunError;
 use crate::upstream::{OwnConnections, Route};
@@ -53,8 +53,8 @@ impl ClientPorts {
             closable: Vec::new(),
         };
         let own = Arc::new(OwnConnections::default());
-        for (listener, bound) in config.listeners.iter().zip(bound) {
-            let route = Arc::new(route(config, listener, &ports.listen, &own));
+        for (configured, bound) in config.routes().zip(bound) {
+            let route = Arc::new(route(config, configured, &ports.listen, &own));
             for (thread, (socket, port)) in ports.threads.iter_mut().zip(bound.sockets) {
                 thread.push(ListeningSocket {
                     socket,
@@ -99,10 +99,11 @@ impl BoundPort {
 /// The route of a listener. `listen` has the addresses of all listeners.
 fn route(
     config: &Config,
-    listener: &Listener,
+    configured: ConfiguredRoute<'_>,
     listen: &[SocketAddr],
     own: &Arc<OwnConnections>,
 ) -> Route {
+    let listener = configured.listener;
     let uses_websocket = listener.listen.uses_websocket;
     let is_original = listener.destination == Destination::Original;
     Route {
@@ -115,9 +116,9 @@ fn route(
             websocket: uses_websocket.then(|| config.websocket_origins.clone()),
         },
         destination: listener.destination.clone(),
-        proxy_header: config.send_proxy_protocol,
+        proxy_header: configured.proxy_header,
         own: Arc::clone(own),
-        tls: config.upstream_tls.clone(),
+        tls: configured.upstream_tls.cloned(),
     }
 }
 

@@ -75,10 +75,7 @@ impl<T> ForListener<T> {
         text: &str,
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Result<Self, String> {
-        let listener = text
-            .split_once('=')
-            .and_then(|(listener, value)| Some((listen(listener).ok()?.address, value)));
-        let (listener, value) = match listener {
+        let (listener, value) = match split_listener(text) {
             Some((listener, value)) => (Some(listener), value),
             None => (None, text),
         };
@@ -93,6 +90,12 @@ impl<T> ForListener<T> {
         let values = all.iter().filter(move |it| it.listener == chosen);
         values.map(|it| &it.value)
     }
+}
+
+/// The two parts of `ADDR:PORT=VALUE`.
+pub(super) fn split_listener(text: &str) -> Option<(SocketAddr, &str)> {
+    let (listener, value) = text.split_once('=')?;
+    Some((listen(listener).ok()?.address, value))
 }
 
 /// The address of a broker.
@@ -191,21 +194,34 @@ fn broker_scheme(url: &str) -> Option<(Option<u16>, bool)> {
     known.find_map(|(name, port, tls)| scheme.eq_ignore_ascii_case(name).then_some((port, tls)))
 }
 
-/// Adds `--upstream-tls` if the URLs of the brokers ask for TLS.
+pub(super) fn is_tls_url(url: &str) -> bool {
+    broker_scheme(url).is_some_and(|(_, tls)| tls)
+}
+
+/// Adds `--upstream-tls` if the URLs of all brokers ask for TLS. If only some do, each broker needs a scheme, so that
+/// none loses TLS by accident.
 pub(super) fn imply_tls(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
     const FLAG: &str = "--upstream-tls";
     let urls = typed.iter().filter(|it| it.flag == "--upstream");
     let urls = urls.filter_map(|it| it.value.as_deref());
-    let (secure, plain): (Vec<_>, Vec<_>) =
-        urls.partition(|url| broker_scheme(url).is_some_and(|(_, tls)| tls));
+    let (secure, plain): (Vec<_>, Vec<_>) = urls.partition(|url| is_tls_url(url));
     if secure.is_empty() || typed.iter().any(|it| it.flag == FLAG) {
         return Ok(());
     }
-    if let Some(plain) = plain.first() {
-        let plain = without_password(plain);
+    if let Some(bare) = plain.iter().find(|url| !url.contains("://")) {
+        let bare = without_password(bare);
         return Err(format!(
-            "--upstream {plain:?}: expected TLS with all brokers or with none"
+            "--upstream {bare:?}: expected a scheme, because another broker has TLS: mqtts:// or amqps:// with TLS, \
+             and mqtt:// or amqp:// without"
         ));
+    }
+    if !plain.is_empty() {
+        return match typed.iter().find(|it| it.flag == "--original-destination") {
+            Some(TypedFlag { flag, .. }) => Err(format!(
+                "{flag} has no scheme: expected TLS with all brokers or with none"
+            )),
+            None => Ok(()),
+        };
     }
     typed.push(TypedFlag {
         flag: FLAG,

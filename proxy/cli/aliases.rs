@@ -4,7 +4,11 @@ use super::TypedFlag;
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
 pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
-    let has = |name| typed.iter().any(|typed| typed.flag == name);
+    let has = |name| {
+        typed
+            .iter()
+            .any(|typed| typed.flag == name && typed.is_common())
+    };
     let (has_certificate, has_interval) = (has("--tls-cert"), has(RELOAD_INTERVAL));
 
     let listeners = typed.iter_mut().filter(|typed| typed.flag == "--listen");

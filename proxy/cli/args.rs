@@ -31,8 +31,8 @@ pub struct Args {
     #[argh(option, arg_name = "[SCHEME://]ADDR:PORT", from_str_fn(values::listen))]
     pub listen: Vec<ListenAddress>,
 
-    /// the broker: one for all listeners, or one for each listener in the same order. Repeatable; without
-    /// --original-destination, required
+    /// the broker: one for all listeners, or one for each listener in the same order. With mqtts:// or amqps://,
+    /// that broker is reached by TLS. Repeatable; without --original-destination, required
     #[argh(option, arg_name = "HOST:PORT", from_str_fn(values::upstream))]
     pub upstream: Vec<Upstream>,
 
@@ -75,10 +75,11 @@ pub struct Args {
     #[argh(option, arg_name = "CIDR", from_str_fn(values::network))]
     pub forwarded_for_from: Vec<IpNet>,
 
-    /// the version of the PROXY header that sends the client's address to the broker [default: none]
+    /// the version of the PROXY header that sends the client's address to the broker. Once for each listener, and
+    /// once for all others [default: none]
     #[argh(
         option,
-        arg_name = "none|v1|v2",
+        arg_name = "[ADDR:PORT=]none|v1|v2",
         default = "None",
         from_str_fn(values::send_proxy_protocol)
     )]
@@ -242,12 +243,12 @@ pub struct Args {
     // Section "TLS".
     //
     /// the certificate for clients of tls:// and wss:// listeners, followed by those of its issuers (PEM). If
-    /// no listener has a scheme, all serve TLS
-    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    /// no listener has a scheme, all serve TLS. Once for each listener, and once for all others
+    #[argh(option, arg_name = "[ADDR:PORT=]FILE", from_str_fn(values::file))]
     pub tls_cert: Option<PathBuf>,
 
-    /// the private key of --tls-cert (PEM)
-    #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
+    /// the private key of --tls-cert (PEM). Once for each listener, and once for all others
+    #[argh(option, arg_name = "[ADDR:PORT=]FILE", from_str_fn(values::file))]
     pub tls_key: Option<PathBuf>,
 
     /// the CAs for client certificates (PEM); by default, each client must then present a certificate. A
@@ -272,7 +273,7 @@ pub struct Args {
     #[argh(option, arg_name = "SIZE", from_str_fn(values::record_size))]
     pub tls_max_record: Option<usize>,
 
-    /// use TLS with the broker
+    /// use TLS with all brokers
     #[argh(switch)]
     pub upstream_tls: bool,
 

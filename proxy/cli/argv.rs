@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
+use std::net::SocketAddr;
 
 use super::flags::{DEFINITIONS, Flag, HELP, Scope, definition};
 use super::{advice, values, without_password};
@@ -30,8 +31,8 @@ impl TypedFlag {
 /// Splits the words of a command line, or of each line of a file.
 #[derive(Debug, Default)]
 pub(super) struct Splitter {
-    /// The value of each flag that may not be repeated.
-    given: HashMap<&'static str, String>,
+    /// The value of each flag that may not be repeated, by the listener that it is for.
+    given: HashMap<(&'static str, Option<SocketAddr>), String>,
     /// The advice for each unknown name, because a generated file repeats its mistakes.
     advice: HashMap<String, String>,
     is_for_file: bool,
@@ -107,7 +108,13 @@ impl Splitter {
         let value = value.map(OsString::into_string).transpose();
         let value = value.map_err(|value| format!("{name} {}", not_utf_8(&value)))?;
         let shown = value.as_deref().map(without_password);
-        match (flag.value, shown, self.given.get(name)) {
+        let typed = TypedFlag {
+            flag: name,
+            value,
+            line: None,
+        };
+        let key = (name, typed.for_listener().map(|(listener, _)| listener));
+        match (flag.value, shown, self.given.get(&key)) {
             (None, Some(value), _) => {
                 Err(format!("{name} {value:?}: expected no value, as in {name}"))
             }
@@ -117,12 +124,8 @@ impl Splitter {
             )),
             (_, shown, _) => {
                 self.given
-                    .extend(shown.filter(|_| !flag.repeats).map(|value| (name, value)));
-                Ok(TypedFlag {
-                    flag: name,
-                    value,
-                    line: None,
-                })
+                    .extend(shown.filter(|_| !flag.repeats).map(|value| (key, value)));
+                Ok(typed)
             }
         }
     }

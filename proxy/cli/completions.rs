@@ -5,6 +5,7 @@
 
 use super::Shell;
 use super::flags::{Flag, flags};
+use super::per_listener::PREFIX;
 use super::subcommands::{Subcommand, subcommands};
 
 /// The completions for a shell.
@@ -97,7 +98,12 @@ fn zsh_arguments(flags: &[Flag]) -> String {
         let meaning = zsh_quoted(flag.meaning)
             .replace('[', "\\[")
             .replace(']', "\\]");
-        let repeats = if flag.repeats { "*" } else { "" };
+        let is_per_listener = flag.value.is_some_and(|form| form.starts_with(PREFIX));
+        let repeats = if flag.repeats || is_per_listener {
+            "*"
+        } else {
+            ""
+        };
         let form = flag.value.unwrap_or_default().replace(':', "\\:");
         let (joins, value) = match Value::of(flag) {
             None => ("", String::new()),
@@ -180,7 +186,7 @@ enum Value {
 impl Value {
     /// None for a switch.
     fn of(flag: &Flag) -> Option<Self> {
-        let form = flag.value?;
+        let form = flag.value?.trim_start_matches(PREFIX);
         if form.ends_with("FILE") {
             return Some(Self::File);
         }

@@ -30,6 +30,8 @@ pub(super) fn parse_alone<T: FromArgs>(typed: &TypedFlag) -> Result<T, String> {
 
 /// Checks the value of a flag.
 pub(super) fn check(typed: &TypedFlag) -> Result<(), String> {
+    let own = typed.for_listener().map(|(_, own)| own);
+    let typed = own.as_ref().unwrap_or(typed);
     match holder(typed) {
         Holder::Args => parse_alone::<Args>(typed).map(drop),
         Holder::ExtraArgs => parse_alone::<ExtraArgs>(typed).map(drop),

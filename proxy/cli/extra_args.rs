@@ -61,10 +61,10 @@ pub(crate) struct ExtraArgs {
     pub(crate) tcp_keepalive: Option<Duration>,
 
     /// whether a listener with --tls-client-ca also admits clients without a certificate; a certificate that is
-    /// presented must be valid [default: required]
+    /// presented must be valid. Once for each listener, and once for all others [default: required]
     #[argh(
         option,
-        arg_name = "required|optional",
+        arg_name = "[ADDR:PORT=]required|optional",
         default = "ClientAuth::Required",
         from_str_fn(values::tls_client_auth)
     )]
@@ -116,7 +116,7 @@ impl CommandLine {
     /// A program may have changed `typed`. So an invalid value is ignored, and the last value of a flag wins.
     pub(crate) fn extra_args(&self) -> ExtraArgs {
         let mut extra: Vec<&TypedFlag> = Vec::new();
-        for typed in &self.typed {
+        for typed in self.typed.iter().filter(|it| it.is_common()) {
             let Some(known) = definition(typed.flag).filter(|it| it.holder == Holder::ExtraArgs)
             else {
                 continue;

@@ -151,10 +151,11 @@ pub fn in_effect(typed: &[TypedFlag]) -> Vec<String> {
     let mut lines = Vec::new();
     for flag in flags() {
         let all = typed.iter().filter(|typed| typed.flag == flag.name);
-        let all: Vec<_> = all.map(|typed| flag.with(typed.value.as_deref())).collect();
-        let default = flag.default.filter(|_| all.is_empty());
+        let default = flag
+            .default
+            .filter(|_| !all.clone().any(TypedFlag::is_common));
         lines.extend(default.map(|value| flag.with(Some(value))));
-        lines.extend(all);
+        lines.extend(all.map(|typed| flag.with(typed.value.as_deref())));
     }
     lines
 }

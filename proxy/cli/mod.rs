@@ -22,6 +22,7 @@ mod help;
 mod limits_file;
 mod man;
 mod passwords;
+mod per_listener;
 mod plural;
 mod private_argh;
 mod public_traits;
@@ -40,6 +41,7 @@ pub(crate) use extra_args::{
 };
 pub use flags::{Flag, flags, in_effect, typed_flags};
 pub use limits_file::with_limits_file;
+pub(crate) use per_listener::ListenerTlsFlags;
 pub(crate) use plural::counted;
 pub use stop::{EarlyExit, FAILED, OutputStream};
 pub(crate) use values::{LONGEST_DURATION, ambiguous_month, duration, on_oversize};
@@ -127,7 +129,7 @@ pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (CommandLine, Vec<S
     let args = derived::parse_valid(
         typed
             .iter()
-            .filter(|it| derived::holder(it) == Holder::Args),
+            .filter(|it| derived::holder(it) == Holder::Args && it.is_common()),
     );
     // From here on, the typed flags are printed and logged.
     for upstream in typed.iter_mut().filter(|it| it.flag == "--upstream") {

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use certs::internal::ClientAuth;
 use gate::internal::{ClientRule, ClientRules, PolicyOptions, Provenance, build_policy};
 use gate::policy::{
     Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
@@ -99,7 +98,7 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
         has_server_names: args.mqtt_vhost == VhostSource::ServerName,
         local_users: args.local_user.clone(),
         has_issuer: args.upstream_tls_issuer.is_some(),
-        has_optional_certificates: extra_args.tls_client_auth == ClientAuth::Optional,
+        has_optional_certificates: line.has_optional_certificates(),
         // An unknown protocol could hide the login of a local user.
         tolerates_unknown: line.lines_of("--on-unknown").next().is_none()
             && args.local_user.is_empty(),

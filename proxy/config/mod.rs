@@ -12,9 +12,11 @@ mod optional_certificates;
 mod problem;
 mod quotas;
 pub(crate) mod report;
+mod routes;
 mod rules;
 mod setting;
 mod tls;
+mod tls_rules;
 mod warnings;
 
 use std::net::SocketAddr;
@@ -31,6 +33,7 @@ use parsers::proxy_protocol::Version;
 pub(crate) use limits_file::differs_on_disk;
 pub use limits_file::{LimitsFile, LimitsReload};
 pub use problem::{Problem, Problems};
+pub(crate) use routes::ConfiguredRoute;
 pub use setting::{Destination, Listener};
 pub use tls::UpstreamTls;
 pub(crate) use warnings::Warning;
@@ -44,6 +47,8 @@ use crate::telemetry::LogSettings;
 pub struct Config {
     /// The listeners and their brokers; none only for `--check`.
     pub listeners: Vec<Listener>,
+    /// For each listener, what [`Listener`] has no field for.
+    own_settings: Vec<routes::OwnSettings>,
     /// The protocols that clients may speak.
     pub protocol: ProtocolChoice,
     /// The treatment of clients with an unknown protocol.
@@ -54,7 +59,7 @@ pub struct Config {
     pub websocket_origins: Vec<String>,
     /// The proxies whose `X-Forwarded-For` is trusted.
     pub(crate) http_proxies: Vec<ipnet::IpNet>,
-    /// The version of the PROXY header for the broker; none sends no header.
+    /// The version of the PROXY header for listeners without one of their own; none sends no header.
     pub send_proxy_protocol: Option<Version>,
     /// The settings for gates.
     pub settings: Settings,
@@ -82,7 +87,7 @@ pub struct Config {
     pub(crate) drain_jobs: DrainJobs,
     /// The idle time after which each client is probed; none leaves that to the relay.
     pub(crate) tcp_keepalive: Option<Duration>,
-    /// TLS with the broker; none is plain TCP.
+    /// TLS with the brokers that use it; none if all use plain TCP.
     pub upstream_tls: Option<UpstreamTls>,
     /// The address of the admin port.
     pub admin: Option<SocketAddr>,
@@ -101,7 +106,7 @@ impl Config {
     pub fn new(line: &CommandLine) -> Result<Self, Problems> {
         let (limits_file, merged, mut problems) = LimitsFile::read(line);
         let args = &merged.args;
-        problems.extend(rules::violations(args));
+        problems.extend(rules::violations(&merged));
         problems.extend(rules::unclosable_ports(&merged));
         let limits = check_values(&merged, &mut problems);
         let mut listeners = setting::listeners(args);
@@ -119,6 +124,7 @@ impl Config {
         warnings.extend(warnings::find(&merged, &limits, &policy));
         Ok(Self {
             listeners,
+            own_settings: routes::OwnSettings::of_all(&merged),
             protocol: args.protocol,
             on_unknown: args.on_unknown,
             max_connections: NonZeroUsize::new(args.max_connections),

@@ -3,7 +3,6 @@
 //! Under `--tls-client-auth optional`, a user name that begins like a subject, such as `CN=x`, raises no limit. Any
 //! other name does, so the name `x,O=Acme` gets the limit of `user:*O=Acme`.
 
-use certs::internal::ClientAuth;
 use gate::internal::AnyRule;
 use gate::policy::{Glob, Selector};
 
@@ -13,7 +12,7 @@ use crate::cli::CommandLine;
 
 /// A warning for each rule and group that has a wildcard before the type of an attribute.
 pub(super) fn warnings(line: &CommandLine, rules: &Rules) -> Vec<Warning> {
-    if line.extra_args().tls_client_auth != ClientAuth::Optional {
+    if !line.has_optional_certificates() {
         return Vec::new();
     }
     let groups = rules.spec.groups.iter().zip(&line.args.group);

@@ -7,7 +7,6 @@ use gate::policy::Mode;
 
 use super::Config;
 use crate::cli::{in_effect, typed_flags};
-use crate::memory::ClientCost;
 
 impl Config {
     /// Every setting as a flag, followed by the table of limits; without a final line feed.
@@ -27,6 +26,10 @@ impl Config {
         if let Some(file) = &self.limits_file {
             lines.extend([String::new(), format!("{}:", file.path().display())]);
             lines.extend(of_file.iter().map(|flag| format!("  {flag}")));
+        }
+        if !self.listeners.is_empty() {
+            lines.extend([String::new(), "listeners:".to_owned()]);
+            lines.extend(self.routes().map(|route| format!("  {route}")));
         }
         lines.extend([
             String::new(),
@@ -49,14 +52,6 @@ impl Config {
         }
         lines.extend(warnings);
         lines.join("\n")
-    }
-
-    /// The cost of the most expensive kind of client.
-    pub(crate) fn client_cost(&self) -> ClientCost {
-        ClientCost {
-            has_client_tls: self.listeners.iter().any(|it| it.tls.is_some()),
-            has_broker_tls: self.upstream_tls.is_some(),
-        }
     }
 
     /// The deprecated flags that were typed, and what to write instead.

@@ -14,7 +14,8 @@ use super::setting::listeners;
 use crate::cli::{AdminAddress, Args, CommandLine, ON_BROKER_DOWN, OnBrokerDown, Upstream};
 
 /// All violations of rules between flags.
-pub(super) fn violations(args: &Args) -> Vec<Problem> {
+pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
+    let args = &line.args;
     let mut problems = Vec::new();
     problems.extend(unsupported_flags(args));
     problems.extend(upstream_count(args));
@@ -24,7 +25,7 @@ pub(super) fn violations(args: &Args) -> Vec<Problem> {
     problems.extend(taken("--admin", args.admin, args));
     problems.extend(taken("--live", args.live, args));
     problems.extend(unused_websocket_flags(args));
-    problems.extend(unknown_listeners(args));
+    problems.extend(unknown_listeners(line));
     problems.extend(repeated_cas(args));
     problems
 }
@@ -172,17 +173,20 @@ fn control_floor(size: ByteSize) -> Option<Problem> {
 }
 
 /// A flag for one listener needs this listener.
-fn unknown_listeners(args: &Args) -> impl Iterator<Item = Problem> {
-    let proxies = args.proxy_protocol_from.iter().map(|it| it.listener);
-    let cas = args.tls_client_ca.iter().map(|it| it.listener);
-    let flags = proxies.map(|it| ("--proxy-protocol-from", it, false));
-    let flags = flags.chain(cas.map(|it| ("--tls-client-ca", it, true)));
-    flags.filter_map(|(flag, listener, needs_tls)| {
-        let listener = listener?;
-        let mut usable = args.listen.iter().filter(|it| it.uses_tls || !needs_tls);
+fn unknown_listeners(line: &CommandLine) -> impl Iterator<Item = Problem> {
+    line.prefixes().filter_map(|(flag, listener)| {
+        let (all, needs_tls) = (&line.args.listen, flag.starts_with("--tls-"));
+        let mut usable = all.iter().filter(|it| it.uses_tls || !needs_tls);
         if usable.any(|it| it.address == listener) {
             return None;
         }
+        let existing = match &all[..] {
+            [] => "there is no --listen".to_owned(),
+            _ => format!(
+                "the listeners are {}",
+                Vec::from_iter(all.iter().map(ToString::to_string)).join(", ")
+            ),
+        };
         let kind = if needs_tls {
             "tls:// or wss:// listener"
         } else {
@@ -191,7 +195,7 @@ fn unknown_listeners(args: &Args) -> impl Iterator<Item = Problem> {
         Some(Problem::Setting {
             flag,
             value: listener.to_string(),
-            expected: format!("the address of a {kind} before the equals sign"),
+            expected: format!("the address of a {kind} before the equals sign; {existing}"),
         })
     })
 }

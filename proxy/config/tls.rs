@@ -1,4 +1,4 @@
-//! The TLS settings: the rules between their flags, and the files.
+//! The TLS settings: their files, and warnings about them.
 //!
 //! The files are loaded here, so that `--check` finds errors in them. An expired certificate is no
 //! error; a warning is logged when it is used.
@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use certs::internal::{
-    ClientAuth, Tickets, distrusted_broker_cas, distrusted_client_cas, load_listener,
-};
+use certs::internal::{Tickets, distrusted_broker_cas, distrusted_client_cas, load_listener};
 use certs::{
     BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
     ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
@@ -17,7 +15,7 @@ use certs::{
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::{Listener, Problem, Warning};
-use crate::cli::{Args, CommandLine, ForListener, TLS_CLIENT_AUTH, server_name};
+use crate::cli::{Args, CommandLine, ForListener, ListenerTlsFlags};
 
 /// TLS with the broker.
 #[derive(Clone, Debug)]
@@ -34,9 +32,9 @@ pub(super) fn load(
     listeners: &mut [Listener],
     problems: &mut Vec<Problem>,
 ) -> Option<UpstreamTls> {
-    problems.extend(violations(line));
+    problems.extend(super::tls_rules::violations(line));
     load_clients(line, listeners, problems);
-    upstream(&line.args, problems)
+    upstream(line, problems)
 }
 
 /// Warnings about usable TLS files.
@@ -70,7 +68,7 @@ pub(super) fn warnings(
         ISSUER,
         "no client has a verified certificate, so none is issued; add --tls-client-ca",
     ));
-    let is_optional = line.extra_args().tls_client_auth == ClientAuth::Optional;
+    let is_optional = line.has_optional_certificates();
     let lent = (is_optional && args.upstream_tls_cert.is_some()).then_some((
         "--tls-client-auth optional",
         "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
@@ -114,156 +112,29 @@ fn distrusted(args: &Args, listeners: &[Listener], upstream: Option<&UpstreamTls
     warnings
 }
 
-/// Violations of the rules between TLS flags.
-fn violations(line: &CommandLine) -> Vec<Problem> {
-    let args = &line.args;
-    let client_auth =
-        (line.extra_args().tls_client_auth == ClientAuth::Optional).then_some("optional");
-    let min_version = (args.tls_min_version == MinVersion::Tls13).then_some("1.3");
-    let name = args.upstream_tls_name.as_ref().map(ServerName::to_str);
-    let name = name.as_deref();
-    let tls = args.tls_cert.is_some() || args.tls_key.is_some();
-    let [cert, key] = [&args.tls_cert, &args.tls_key].map(text);
-    let ca = args.tls_client_ca.first().and_then(|ca| ca.value.to_str());
-    let upstream = [
-        &args.upstream_tls_cert,
-        &args.upstream_tls_key,
-        &args.upstream_tls_ca,
-    ];
-    let [upstream_cert, upstream_key, upstream_ca] = upstream.map(text);
-    let [crl, issuer, issuer_key] = [
-        &args.tls_client_crl,
-        &args.upstream_tls_issuer,
-        &args.upstream_tls_issuer_key,
-    ]
-    .map(text);
-    let max_record = args.tls_max_record.map(|size| size.to_string());
-    // A flag, its value, the flag that it requires, and whether that one is present.
-    let needs = [
-        ("--tls-cert", cert, "--tls-key", key.is_some()),
-        ("--tls-key", key, "--tls-cert", cert.is_some()),
-        ("--tls-client-ca", ca, "--tls-cert", tls),
-        ("--tls-min-version", min_version, "--tls-cert", tls),
-        ("--tls-max-record", max_record.as_deref(), "--tls-cert", tls),
-        ("--tls-client-crl", crl, "--tls-client-ca", ca.is_some()),
-        (TLS_CLIENT_AUTH, client_auth, CLIENT_FILES.ca, ca.is_some()),
-        (ISSUER, issuer, ISSUER_KEY, issuer_key.is_some()),
-        (ISSUER_KEY, issuer_key, ISSUER, issuer.is_some()),
-        (ISSUER, issuer, "--upstream-tls", args.upstream_tls),
-        (
-            "--upstream-tls-cert",
-            upstream_cert,
-            "--upstream-tls-key",
-            upstream_key.is_some(),
-        ),
-        (
-            "--upstream-tls-key",
-            upstream_key,
-            "--upstream-tls-cert",
-            upstream_cert.is_some(),
-        ),
-        (
-            "--upstream-tls-ca",
-            upstream_ca,
-            "--upstream-tls",
-            args.upstream_tls,
-        ),
-        (
-            "--upstream-tls-name",
-            name,
-            "--upstream-tls",
-            args.upstream_tls,
-        ),
-        (
-            "--upstream-tls-cert",
-            upstream_cert,
-            "--upstream-tls",
-            args.upstream_tls,
-        ),
-        (
-            "--upstream-tls-key",
-            upstream_key,
-            "--upstream-tls",
-            args.upstream_tls,
-        ),
-    ];
-    let needs = needs
-        .into_iter()
-        .filter_map(|(flag, value, other, is_there)| {
-            let value = value.filter(|_| !is_there)?.to_owned();
-            let expected = format!("{other} as well");
-            Some(Problem::Setting {
-                flag,
-                value,
-                expected,
-            })
-        });
-    needs
-        .chain(tls_listeners(args))
-        .chain(unnamed_brokers(args))
-        .collect()
-}
-
-/// A certificate needs a listener that uses it, and the other way round.
-fn tls_listeners(args: &Args) -> Option<Problem> {
-    let listener = args.listen.iter().find(|it| it.uses_tls);
-    match (listener, text(&args.tls_cert)) {
-        (None, Some(cert)) => Some(Problem::Setting {
-            flag: "--tls-cert",
-            value: cert.to_owned(),
-            expected: "a tls:// or wss:// listener as well, such as --listen tls://0.0.0.0:8883"
-                .to_owned(),
-        }),
-        (Some(listener), None) => Some(Problem::Setting {
-            flag: "--listen",
-            value: listener.to_string(),
-            expected: "--tls-cert and --tls-key as well".to_owned(),
-        }),
-        _ => None,
-    }
-}
-
-/// The broker needs a name that a certificate can contain.
-fn unnamed_brokers(args: &Args) -> impl Iterator<Item = Problem> {
-    let is_asked = args.upstream_tls && args.upstream_tls_name.is_none();
-    let upstreams = args.upstream.iter().filter(move |_| is_asked);
-    upstreams
-        .filter(|upstream| server_name(&upstream.host).is_none())
-        .map(|upstream| Problem::Setting {
-            flag: "--upstream",
-            value: upstream.to_string(),
-            expected: "a host name that a certificate can contain, or --upstream-tls-name as well"
-                .to_owned(),
-        })
-}
-
-/// The path as it was typed.
-fn text(path: &Option<PathBuf>) -> Option<&str> {
-    path.as_deref()?.to_str()
-}
-
-/// Loads the files for TLS with clients, if both flags are present. Listeners with the same files share
-/// them.
+/// Loads the files for TLS with clients, if both flags are present. Only listeners with the same flags share
+/// them, and with them the keys of session tickets.
 fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut Vec<Problem>) {
     let args = &line.args;
-    let Some(identity) = identity(args.tls_cert.as_ref(), args.tls_key.as_ref()) else {
-        return;
-    };
     let extra = line.extra_args();
     let tickets = match extra.no_tls_tickets {
         true => Tickets::Withheld,
         false => Tickets::Sent,
     };
-    let mut loaded: Vec<(Option<PathBuf>, Option<Arc<ListenerTls>>)> = Vec::new();
+    let mut loaded: Vec<(ListenerTlsFlags, Option<Arc<ListenerTls>>)> = Vec::new();
     for listener in listeners.iter_mut().filter(|it| it.listen.uses_tls) {
-        let client_ca = ForListener::of(&args.tls_client_ca, listener.listen.address).next();
-        let known = loaded.iter().find(|(ca, _)| ca.as_ref() == client_ca);
+        let flags = line.tls_of(listener.listen.address);
+        let Some(identity) = identity(flags.cert.as_ref(), flags.key.as_ref()) else {
+            continue;
+        };
+        let client_ca = flags.client_ca.as_ref();
+        let known = loaded.iter().find(|(other, _)| *other == flags);
         if let Some((_, tls)) = known {
             listener.tls.clone_from(tls);
             continue;
         }
         let files = ListenerTlsFiles {
-            identity: identity.clone(),
+            identity,
             client_ca: client_ca.cloned(),
             min_version: args.tls_min_version,
         };
@@ -271,7 +142,7 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
             client_crl: client_ca.and(args.tls_client_crl.clone()),
             max_record: args.tls_max_record,
         };
-        listener.tls = match load_listener(files.clone(), options, extra.tls_client_auth, tickets) {
+        listener.tls = match load_listener(files.clone(), options, flags.client_auth, tickets) {
             Ok(certificates) => Some(Arc::new(certificates)),
             Err(error) if ListenerTls::load(files.clone()).is_ok() => {
                 let flag = "--tls-client-crl";
@@ -285,13 +156,14 @@ fn load_clients(line: &CommandLine, listeners: &mut [Listener], problems: &mut V
                 None
             }
         };
-        loaded.push((client_ca.cloned(), listener.tls.clone()));
+        loaded.push((flags, listener.tls.clone()));
     }
 }
 
 /// Loads the files for TLS with the broker, if requested.
-fn upstream(args: &Args, problems: &mut Vec<Problem>) -> Option<UpstreamTls> {
-    if !args.upstream_tls {
+fn upstream(line: &CommandLine, problems: &mut Vec<Problem>) -> Option<UpstreamTls> {
+    let args = &line.args;
+    if !line.has_upstream_tls() {
         return None;
     }
     let ca = args.upstream_tls_ca.as_ref();
@@ -387,8 +259,8 @@ fn file_problems(
 }
 
 const MAX_LOGGED: usize = 10;
-const ISSUER: &str = "--upstream-tls-issuer";
-const ISSUER_KEY: &str = "--upstream-tls-issuer-key";
+pub(super) const ISSUER: &str = "--upstream-tls-issuer";
+pub(super) const ISSUER_KEY: &str = "--upstream-tls-issuer-key";
 const CLIENT_FILES: FileFlags = FileFlags {
     cert: "--tls-cert",
     key: "--tls-key",

@@ -216,7 +216,7 @@ impl Review<'_> {
         let has_vhosts = match args.mqtt_vhost {
             _ if args.protocol != ProtocolChoice::Only("mqtt") => true,
             VhostSource::UserName => true,
-            VhostSource::ServerName => !knows_tls || args.tls_cert.is_some(),
+            VhostSource::ServerName => !knows_tls || args.listen.iter().any(|it| it.uses_tls),
             VhostSource::Nowhere => false,
         };
         let hint = "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \

@@ -107,6 +107,11 @@ impl<S: Socket> Pump<S> {
         self.directions.set_broker(Some(broker));
     }
 
+    /// See [`Steps::broker_is_plain`](gate::internal::Steps::broker_is_plain).
+    pub(super) fn broker_is_plain(&mut self) {
+        self.gate.broker_is_plain();
+    }
+
     /// Counts the client as connected until the connection has ended.
     pub(super) fn keep_slot(&mut self, slot: Counted) {
         self._slot = Some(slot);

@@ -118,7 +118,8 @@ pub(super) async fn start_client(
     }
     let buffer = shared.client_counts.first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
-    let for_broker = ticket.filter(|_| route.tls.is_some());
+    let has_broker_tls = route.tls.is_some();
+    let for_broker = ticket.filter(|_| has_broker_tls);
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let tls = negotiation.tls;
@@ -137,7 +138,11 @@ pub(super) async fn start_client(
     if let Some(ticket) = for_broker {
         dial = Box::pin(ticket.run(dial));
     }
-    let started = start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
+    let mut started =
+        start_relay(shared, incoming.stream, record, &opening, handshake, dial).await?;
+    if !has_broker_tls {
+        started.pump.broker_is_plain();
+    }
     Some((started, origin.hop))
 }
 

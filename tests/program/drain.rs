@@ -111,7 +111,6 @@ fn a_worker_finishes_its_message_of_several_frames_but_gets_no_further_job() {
                 "amqp10" => vec![0, 0, 0, 8, 2, 0, 0, 0],
                 _ => amqp091::frame(8, 0, &[]),
             };
-            conversation.sidecar.get("/livez");
             broker.send([&heartbeat[..], &job(protocol, 1)].concat());
             client.expect(heartbeat, "the heartbeat");
             let (middle, last) = rest.split_at(rest.len() - 10);

@@ -282,13 +282,13 @@ fn a_flag_for_one_listener_needs_this_listener() {
         (
             "--proxy-protocol-from 127.0.0.1:5=10.0.0.0/8",
             "--proxy-protocol-from \"127.0.0.1:5\": expected the address of a listener before \
-             the equals sign",
+             the equals sign; the listeners are 127.0.0.1:1884",
         ),
         (
             "--listen tls://127.0.0.1:8883 --tls-cert a --tls-key b \
              --tls-client-ca 127.0.0.1:1884=ca",
             "--tls-client-ca \"127.0.0.1:1884\": expected the address of a tls:// or wss:// listener \
-             before the equals sign",
+             before the equals sign; the listeners are 127.0.0.1:1884, tls://127.0.0.1:8883",
         ),
         (
             "--listen tls://127.0.0.1:8883 --tls-cert a --tls-key b --tls-client-ca one \

@@ -49,6 +49,10 @@ pub trait Steps {
         None
     }
 
+    /// The broker is reached without TLS, so even with an issuer it does not see the client's certificate. Called before
+    /// the first step.
+    fn broker_is_plain(&mut self) {}
+
     /// Applies the settings in force. A step does that too.
     fn refresh(&mut self, _meter: &mut Meter) {}
 

@@ -213,7 +213,12 @@ impl Guard {
         self.names
             .subject
             .as_deref()
-            .filter(|_| self.settings.policy.has_issuer())
+            .filter(|_| self.settings.policy.has_issuer() && !self.is_broker_plain)
+    }
+
+    /// See [`Steps::broker_is_plain`](crate::contract::Steps::broker_is_plain).
+    pub(crate) fn broker_is_plain(&mut self) {
+        self.is_broker_plain = true;
     }
 
     /// Checks a response to a challenge. A broker could read an unexpected one as another login.

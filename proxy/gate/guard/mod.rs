@@ -62,6 +62,8 @@ pub(crate) struct Guard {
     has_client_paused: bool,
     /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
     broker: BrokerKind,
+    /// Whether the broker is reached without TLS.
+    is_broker_plain: bool,
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -118,6 +120,7 @@ impl Guard {
             library: None,
             has_client_paused: false,
             broker: BrokerKind::default(),
+            is_broker_plain: false,
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,

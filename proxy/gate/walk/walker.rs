@@ -43,6 +43,10 @@ impl<P: PacedHandler> Steps for P {
         Some(self)
     }
 
+    fn broker_is_plain(&mut self) {
+        self.guard_mut().broker_is_plain();
+    }
+
     fn refresh(&mut self, meter: &mut Meter) {
         refresh(self, meter);
     }

@@ -4,6 +4,7 @@ mod broker;
 mod check;
 mod clients;
 mod identity;
+mod listeners;
 mod reload;
 
 use std::io;

@@ -26,8 +26,17 @@ pub(super) fn disconnect_reason(code: u8) -> Option<Box<str>> {
 
 /// The reason of a CONNACK that refuses a client: a return code of MQTT 3.x, or a reason code.
 pub(super) fn refusal_reason(code: u8) -> Box<str> {
-    match disconnect_reason(code) {
-        Some(reason) if code >= 0x80 => reason,
-        _ => format!("return code {code}").into(),
+    if let Some(reason) = disconnect_reason(code).filter(|_| code >= 0x80) {
+        return reason;
     }
+    // MQTT 3.1.1 §3.2.2.3.
+    let meaning = match code {
+        1 => "unacceptable protocol version",
+        2 => "identifier rejected",
+        3 => "server unavailable",
+        4 => "bad user name or password",
+        5 => "not authorized",
+        _ => return format!("return code {code}").into(),
+    };
+    format!("return code {code} ({meaning})").into()
 }

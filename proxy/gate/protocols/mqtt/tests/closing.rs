@@ -222,7 +222,11 @@ fn the_first_close_is_kept_for_the_log_with_its_reason() {
         (Broker, vec![0xE0, 1, 0x8E], Some("0x8E session taken over")),
         (Broker, connack(V5, 0x87), Some("0x87 not authorized")),
         // A broker without MQTT 5.0 answers so.
-        (Broker, vec![0x20, 2, 0, 1], Some("return code 1")),
+        (
+            Broker,
+            vec![0x20, 2, 0, 1],
+            Some("return code 1 (unacceptable protocol version)"),
+        ),
     ] {
         let mut gate = new(Terms::DEFAULT);
         gate.forwards(Client, connect(V5, &[], 2, &[]));

@@ -1,0 +1,179 @@
+//! The rules between TLS flags. `tls.rs` loads the files that they name.
+
+use std::path::PathBuf;
+
+use certs::MinVersion;
+use certs::internal::ClientAuth;
+use tokio_rustls::rustls::pki_types::ServerName;
+
+use super::Problem;
+use super::tls::{ISSUER, ISSUER_KEY};
+use crate::cli::{CommandLine, TLS_CLIENT_AUTH, server_name};
+
+/// Violations of the rules between TLS flags.
+pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
+    let args = &line.args;
+    let client_auth =
+        (line.extra_args().tls_client_auth == ClientAuth::Optional).then_some("optional");
+    let min_version = (args.tls_min_version == MinVersion::Tls13).then_some("1.3");
+    let name = args.upstream_tls_name.as_ref().map(ServerName::to_str);
+    let name = name.as_deref();
+    let [cert, key] = any_identity(line);
+    let tls = cert.is_some() || key.is_some();
+    let upstream_tls = line.has_upstream_tls();
+    let ca = args.tls_client_ca.first().and_then(|ca| ca.value.to_str());
+    let upstream = [
+        &args.upstream_tls_cert,
+        &args.upstream_tls_key,
+        &args.upstream_tls_ca,
+    ];
+    let [upstream_cert, upstream_key, upstream_ca] = upstream.map(text);
+    let [crl, issuer, issuer_key] = [
+        &args.tls_client_crl,
+        &args.upstream_tls_issuer,
+        &args.upstream_tls_issuer_key,
+    ]
+    .map(text);
+    let max_record = args.tls_max_record.map(|size| size.to_string());
+    // A flag, its value, the flag that it requires, and whether that one is present.
+    let needs = [
+        ("--tls-cert", cert, "--tls-key", key.is_some()),
+        ("--tls-key", key, "--tls-cert", cert.is_some()),
+        ("--tls-client-ca", ca, "--tls-cert", tls),
+        ("--tls-min-version", min_version, "--tls-cert", tls),
+        ("--tls-max-record", max_record.as_deref(), "--tls-cert", tls),
+        ("--tls-client-crl", crl, "--tls-client-ca", ca.is_some()),
+        (
+            TLS_CLIENT_AUTH,
+            client_auth,
+            "--tls-client-ca",
+            ca.is_some(),
+        ),
+        (ISSUER, issuer, ISSUER_KEY, issuer_key.is_some()),
+        (ISSUER_KEY, issuer_key, ISSUER, issuer.is_some()),
+        (ISSUER, issuer, "--upstream-tls", upstream_tls),
+        (
+            "--upstream-tls-cert",
+            upstream_cert,
+            "--upstream-tls-key",
+            upstream_key.is_some(),
+        ),
+        (
+            "--upstream-tls-key",
+            upstream_key,
+            "--upstream-tls-cert",
+            upstream_cert.is_some(),
+        ),
+        (
+            "--upstream-tls-ca",
+            upstream_ca,
+            "--upstream-tls",
+            upstream_tls,
+        ),
+        ("--upstream-tls-name", name, "--upstream-tls", upstream_tls),
+        (
+            "--upstream-tls-cert",
+            upstream_cert,
+            "--upstream-tls",
+            upstream_tls,
+        ),
+        (
+            "--upstream-tls-key",
+            upstream_key,
+            "--upstream-tls",
+            upstream_tls,
+        ),
+    ];
+    let needs = needs
+        .into_iter()
+        .filter_map(|(flag, value, other, is_there)| {
+            let value = value.filter(|_| !is_there)?.to_owned();
+            let expected = format!("{other} as well");
+            Some(Problem::Setting {
+                flag,
+                value,
+                expected,
+            })
+        });
+    needs
+        .chain(tls_listeners(line))
+        .chain(unchecked_listeners(line))
+        .chain(unnamed_brokers(line))
+        .collect()
+}
+
+/// A value of `--tls-cert` and one of `--tls-key`, for whichever listener.
+fn any_identity(line: &CommandLine) -> [Option<&str>; 2] {
+    let flags = [
+        ("--tls-cert", &line.args.tls_cert),
+        ("--tls-key", &line.args.tls_key),
+    ];
+    flags.map(|(flag, common)| {
+        let mut own = line
+            .typed
+            .iter()
+            .filter(|it| it.flag == flag && it.for_listener().is_some());
+        text(common).or_else(|| own.next()?.value.as_deref())
+    })
+}
+
+/// A certificate needs a listener that uses it, and the other way round.
+fn tls_listeners(line: &CommandLine) -> Option<Problem> {
+    let mut listeners = line.args.listen.iter().filter(|it| it.uses_tls).peekable();
+    if listeners.peek().is_none() {
+        return Some(Problem::Setting {
+            flag: "--tls-cert",
+            value: text(&line.args.tls_cert)?.to_owned(),
+            expected: "a tls:// or wss:// listener as well, such as --listen tls://0.0.0.0:8883"
+                .to_owned(),
+        });
+    }
+    // Without any key, the certificate has been reported already.
+    let [_, any_key] = any_identity(line);
+    let lacking = listeners.find(|listener| {
+        let flags = line.tls_of(listener.address);
+        flags.cert.is_none() || flags.key.is_none() && any_key.is_some()
+    });
+    Some(Problem::Setting {
+        flag: "--listen",
+        value: lacking?.to_string(),
+        expected: "--tls-cert and --tls-key as well".to_owned(),
+    })
+}
+
+/// A listener without a CA asks for no certificate, whatever its own `--tls-client-auth` promises.
+fn unchecked_listeners(line: &CommandLine) -> impl Iterator<Item = Problem> {
+    line.prefixes().filter_map(|(flag, listener)| {
+        let mut listeners = line.args.listen.iter();
+        let exists = listeners.any(|it| it.uses_tls && it.address == listener);
+        (flag == TLS_CLIENT_AUTH && exists && line.tls_of(listener).client_ca.is_none()).then(
+            || Problem::Setting {
+                flag,
+                value: listener.to_string(),
+                expected: format!("--tls-client-ca {listener}=FILE as well"),
+            },
+        )
+    })
+}
+
+/// A broker with TLS needs a name that a certificate can contain.
+fn unnamed_brokers(line: &CommandLine) -> impl Iterator<Item = Problem> {
+    let is_asked = line.has_upstream_tls() && line.args.upstream_tls_name.is_none();
+    let plain = line.plain_upstreams_of_mix();
+    let upstreams = line.args.upstream.iter().enumerate();
+    upstreams
+        .filter(move |(position, _)| is_asked && !plain.contains(position))
+        .map(|(_, upstream)| upstream)
+        .filter(|upstream| server_name(&upstream.host).is_none())
+        .map(|upstream| Problem::Setting {
+            flag: "--upstream",
+            value: upstream.to_string(),
+            expected: "a host name that a certificate can contain, or --upstream-tls-name as well"
+                .to_owned(),
+        })
+}
+
+/// The path as it was typed.
+fn text(path: &Option<PathBuf>) -> Option<&str> {
+    path.as_deref()?.to_str()
+}
