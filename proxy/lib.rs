@@ -42,6 +42,7 @@
 
 #[doc(hidden)]
 pub mod admin;
+mod brokers;
 pub mod cli;
 #[doc(hidden)]
 pub mod commands;

@@ -9,7 +9,6 @@ use ipnet::IpNet;
 use crate::cli::OnBrokerDown;
 use crate::config::{Config, ConfiguredRoute, Destination, Listener};
 use crate::listen::{self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect};
-use crate::run::RunError;
 use crate::upstream::{OwnConnections, Route};
 
 /// The ports for clients.
@@ -32,6 +31,12 @@ pub(crate) struct ListeningSocket {
     pub(crate) http_proxies: Arc<[IpNet]>,
 }
 
+/// A port could not be opened.
+pub(crate) struct ListenError {
+    pub(crate) address: SocketAddr,
+    pub(crate) source: io::Error,
+}
+
 /// The port of one listener.
 struct BoundPort {
     address: SocketAddr,
@@ -41,7 +46,7 @@ struct BoundPort {
 }
 
 impl ClientPorts {
-    pub(crate) fn open(config: &Config) -> Result<Self, RunError> {
+    pub(crate) fn open(config: &Config) -> Result<Self, ListenError> {
         let bound = config.listeners.iter().map(|listener| {
             BoundPort::new(config, listener)
                 .map_err(|error| listen_error("--listen", listener.listen.address, &error))
@@ -123,7 +128,10 @@ fn route(
 }
 
 /// Opens a port for operators, and returns its address.
-pub(crate) fn open(flag: &str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), RunError> {
+pub(crate) fn open(
+    flag: &str,
+    address: SocketAddr,
+) -> Result<(TcpListener, SocketAddr), ListenError> {
     let socket = listen::bind(address, PortSharing::Exclusive);
     let opened = socket.and_then(|socket| {
         let address = socket.local_addr()?;
@@ -132,8 +140,8 @@ pub(crate) fn open(flag: &str, address: SocketAddr) -> Result<(TcpListener, Sock
     opened.map_err(|error| listen_error(flag, address, &error))
 }
 
-fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> RunError {
-    RunError::Listen {
+fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> ListenError {
+    ListenError {
         address,
         source: io::Error::new(error.kind(), format!("{error}; change {flag}")),
     }

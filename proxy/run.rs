@@ -22,7 +22,7 @@ use crate::lifecycle::{
 };
 use crate::listen;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
-use crate::ports::{self, ClientPorts, ListeningSocket};
+use crate::ports::{self, ClientPorts, ListenError, ListeningSocket};
 use crate::relay::{ClientCounts, ClientReception, RelayContext, TimeShare};
 use crate::telemetry::{self, MemoryLimit, Metrics};
 use crate::tools::live;
@@ -127,7 +127,11 @@ impl Sidecar {
             admin,
             live,
             threads,
-            watches: BrokerWatch::for_ports(closable, &shared.metrics, shared.connect_timeout),
+            watches: BrokerWatch::for_ports(
+                closable,
+                shared.metrics.brokers(),
+                shared.connect_timeout,
+            ),
             admin_listener,
             live_listener,
             top_listener: top_listener.ok(),
@@ -209,8 +213,11 @@ impl Sidecar {
             .iter()
             .map(|socket| Arc::clone(&socket.route))
             .collect();
-        let brokers =
-            BrokerProbes::new(routes, Arc::clone(&shared.metrics), shared.connect_timeout);
+        let brokers = BrokerProbes::new(
+            routes,
+            Arc::clone(shared.metrics.brokers()),
+            shared.connect_timeout,
+        );
         spawn(shared, Arc::clone(&brokers).keep_current());
         // Before readiness is reported, so that a client that connects then finds the port of a running broker open.
         let starts = JoinSet::from_iter(self.watches.into_iter().map(BrokerWatch::start));
@@ -357,6 +364,12 @@ pub enum RunError {
     /// A thread could not be started.
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
+}
+
+impl From<ListenError> for RunError {
+    fn from(ListenError { address, source }: ListenError) -> Self {
+        Self::Listen { address, source }
+    }
 }
 
 /// The list of events then takes less than a page, so it lies in pages that are in use already. The first use of a page

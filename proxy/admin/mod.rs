@@ -35,7 +35,7 @@ pub(crate) struct AdminPort {
 
 impl AdminPort {
     fn without_routes(metrics: Arc<Metrics>, lifecycle: Arc<Lifecycle>) -> Self {
-        let brokers = BrokerProbes::new(Vec::new(), Arc::clone(&metrics), Duration::ZERO);
+        let brokers = BrokerProbes::new(Vec::new(), Arc::clone(metrics.brokers()), Duration::ZERO);
         Self {
             metrics,
             lifecycle,

@@ -17,12 +17,12 @@ use prometheus::{
 };
 use tokio::time::Instant;
 
-use super::brokers::BrokerStates;
 use super::notices::NamedAddresses;
 use super::protocol::{OwnSeries, ProtocolMetrics};
 use super::rules::{RuleMetrics, RuleVecs};
 use super::sizes::SizeHistograms;
 use super::{RefusalLog, labels, process};
+use crate::brokers::BrokerStates;
 use crate::memory::Budget;
 use crate::traffic::{Sums, Traffic};
 
@@ -38,7 +38,7 @@ pub struct Metrics {
     forwarded: [IntCounter; 2],
     lost: [IntCounter; 2],
     upstream_up: IntGauge,
-    brokers: BrokerStates,
+    brokers: Arc<BrokerStates>,
     upstream_errors: IntCounterVec,
     certificate_expiry: IntGaugeVec,
     certificate_reloads: [IntCounter; 2],
@@ -114,7 +114,7 @@ impl Metrics {
             started: SystemTime::now(),
             forwarded: Direction::ALL.map(|it| forwarded.with_label_values(&[it.as_str()])),
             lost: Direction::ALL.map(|it| lost.with_label_values(&[it.as_str()])),
-            brokers: BrokerStates::new(upstream_up.clone()),
+            brokers: Arc::new(BrokerStates::new(upstream_up.clone())),
             upstream_up,
             upstream_errors,
             certificate_expiry: CERTIFICATE_EXPIRY.gauges(&registry)?,
@@ -234,7 +234,7 @@ impl Metrics {
     }
 
     /// The state of each broker, from which `sizegate_upstream_up` follows.
-    pub(crate) fn brokers(&self) -> &BrokerStates {
+    pub(crate) fn brokers(&self) -> &Arc<BrokerStates> {
         &self.brokers
     }
 

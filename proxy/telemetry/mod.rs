@@ -3,7 +3,6 @@
 //! `metrics.rs` defines all metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
 //! connections, and `debug.rs` the lines that follow one of them.
 
-mod brokers;
 mod ceiling;
 mod debug;
 mod incident;
@@ -29,7 +28,6 @@ pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, sta
 pub use crate::deprecated::telemetry::*;
 pub use crate::names::{ClientKey, ConnectionFields};
 pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
-pub(crate) use brokers::BrokerState;
 pub(crate) use debug::{MessageLine, Milestone};
 pub(crate) use incident::Incident;
 pub use metrics::{Metrics, UPSTREAM_REASONS};

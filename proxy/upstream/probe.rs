@@ -21,16 +21,16 @@ use tracing::{info, warn};
 
 use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
+use crate::brokers::{BrokerState, BrokerStates};
 use crate::config::Upstream;
 use crate::lock::lock;
-use crate::telemetry::{BrokerState, Metrics};
 use crate::transport::{ClientOrigin, HandshakeError, Hop, fault};
 
 /// Finds out whether the brokers of all listeners are reachable.
 #[derive(Debug)]
 pub(crate) struct BrokerProbes {
     routes: Vec<Arc<Route>>,
-    metrics: Arc<Metrics>,
+    states: Arc<BrokerStates>,
     connect_timeout: Duration,
     /// The history of each broker. A running probe holds its lock.
     histories: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<ProbeHistory>>>>,
@@ -47,15 +47,15 @@ struct ProbeHistory {
 impl BrokerProbes {
     pub(crate) fn new(
         routes: Vec<Arc<Route>>,
-        metrics: Arc<Metrics>,
+        states: Arc<BrokerStates>,
         connect_timeout: Duration,
     ) -> Arc<Self> {
         for upstream in routes.iter().filter_map(|it| it.destination.upstream()) {
-            metrics.brokers().configure(upstream.to_string());
+            states.configure(upstream.to_string());
         }
         Arc::new(Self {
             routes,
-            metrics,
+            states,
             connect_timeout,
             histories: Mutex::default(),
         })
@@ -63,14 +63,14 @@ impl BrokerProbes {
 
     /// Whether all brokers are reachable. While a slow probe runs, the previous result holds.
     pub(crate) async fn are_reachable(self: &Arc<Self>) -> bool {
-        let histories = self.start_due_probes(self.metrics.brokers().required());
+        let histories = self.start_due_probes(self.states.required());
         let ended = async {
             for history in histories {
                 drop(history.lock().await);
             }
         };
         let _ = timeout(MAX_WAIT, ended).await;
-        let states = self.metrics.brokers().required();
+        let states = self.states.required();
         states.values().all(BrokerState::is_healthy)
     }
 
@@ -78,7 +78,7 @@ impl BrokerProbes {
     pub(crate) async fn keep_current(self: Arc<Self>) {
         loop {
             sleep(RECHECK_PAUSE).await;
-            self.start_due_probes(self.metrics.brokers().expected_back());
+            self.start_due_probes(self.states.expected_back());
         }
     }
 
@@ -87,7 +87,7 @@ impl BrokerProbes {
         self: &Arc<Self>,
         brokers: BTreeMap<String, BrokerState>,
     ) -> Vec<Arc<tokio::sync::Mutex<ProbeHistory>>> {
-        let required = self.metrics.brokers().required();
+        let required = self.states.required();
         let mut histories = lock(&self.histories);
         histories.retain(|broker, _| required.contains_key(broker) || brokers.contains_key(broker));
         let start = |(broker, state): (String, BrokerState)| {
@@ -124,7 +124,7 @@ impl BrokerProbes {
             Ok(()) if before.awaits_probe() => info!(broker, "broker reachable"),
             _ => {}
         }
-        self.metrics.brokers().probed(&broker, &result);
+        self.states.probed(&broker, &result);
     }
 
     /// Checks the port, and TLS if that is due; none if the result of the last handshake still holds.

@@ -13,9 +13,9 @@ use tracing::{info, warn};
 
 use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any};
+use crate::brokers::BrokerStates;
 use crate::config::Upstream;
 use crate::listen::ClosablePort;
-use crate::telemetry::Metrics;
 
 /// A broker, and the ports of its listeners.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct BrokerWatch {
     /// The broker's address, as in the log.
     broker: String,
     ports: Vec<ClosablePort>,
-    metrics: Arc<Metrics>,
+    states: Arc<BrokerStates>,
     connect_timeout: Duration,
 }
 
@@ -33,7 +33,7 @@ impl BrokerWatch {
     /// One watch for each broker of these ports.
     pub(crate) fn for_ports(
         ports: Vec<(ClosablePort, Arc<Route>)>,
-        metrics: &Arc<Metrics>,
+        states: &Arc<BrokerStates>,
         connect_timeout: Duration,
     ) -> Vec<Self> {
         let mut watches: Vec<Self> = Vec::new();
@@ -47,7 +47,7 @@ impl BrokerWatch {
                     broker: upstream.to_string(),
                     upstream,
                     ports: vec![port],
-                    metrics: Arc::clone(metrics),
+                    states: Arc::clone(states),
                     connect_timeout,
                 }),
             }
@@ -70,7 +70,7 @@ impl BrokerWatch {
         let mut is_prompted = false;
         loop {
             // Taken before the check, because a connection that ends during the check may be the first sign.
-            let next_sign = self.metrics.brokers().next_sign_of_outage();
+            let next_sign = self.states.next_sign_of_outage();
             if let Err(error) = self.find_broker().await {
                 self.close_ports(&error);
                 sleep(presence::CHECK_PAUSE).await;
@@ -93,11 +93,7 @@ impl BrokerWatch {
                     .map(drop)
             }
         };
-        let has_client_connected = || {
-            self.metrics
-                .brokers()
-                .was_reached_since(&self.broker, began)
-        };
+        let has_client_connected = || self.states.was_reached_since(&self.broker, began);
         let found = presence::find(check, has_client_connected, self.connect_timeout).await;
         found.map_err(|error| match error {
             ConnectError::Timeout => self.route.timeout_error(),
@@ -106,8 +102,8 @@ impl BrokerWatch {
     }
 
     fn close_ports(&self, error: &ConnectError) {
-        let (brokers, broker) = (self.metrics.brokers(), &self.broker);
-        // No client will show the outage to the metrics any more.
+        let (brokers, broker) = (&self.states, &self.broker);
+        // No client will show the outage to the states any more.
         brokers.probed(broker, &Err::<(), _>(error));
         for port in &self.ports {
             let listen = port.address();
@@ -122,7 +118,7 @@ impl BrokerWatch {
     }
 
     fn open_ports(&self) {
-        let (brokers, broker) = (self.metrics.brokers(), &self.broker);
+        let (brokers, broker) = (&self.states, &self.broker);
         for port in &self.ports {
             let listen = port.address();
             match port.open() {

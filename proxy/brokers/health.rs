@@ -43,7 +43,7 @@ pub(crate) struct BrokerState {
 }
 
 impl BrokerStates {
-    pub(super) fn new(gauge: IntGauge) -> Self {
+    pub(crate) fn new(gauge: IntGauge) -> Self {
         Self {
             states: Mutex::default(),
             gauge,

@@ -1,0 +1,7 @@
+//! What is known about each broker. Failover, `/brokerz` and the operator's tools rest on it.
+//!
+//! The relay and the probes in `upstream` report what they find. This module opens no connection itself.
+
+mod health;
+
+pub(crate) use health::{BrokerState, BrokerStates};
