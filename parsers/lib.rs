@@ -21,7 +21,7 @@ pub mod internal {
     pub use crate::amqp10::message::routing_key;
     pub use crate::amqp10::redirect::other_addresses;
     pub use crate::amqp10::size::size_before_body;
-    pub use crate::amqp10::state::undeliverable_state;
+    pub use crate::amqp10::state::{rejection, undeliverable_state};
     pub use crate::amqp091::mark::with_header;
     pub use crate::amqp091::qos::{BASIC_QOS, QosScope, basic_qos};
     pub use crate::mqtt::connack::{has_shared_subscriptions, server_reference};

@@ -28,6 +28,7 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
     match Command::from_args(&["sizegate", name], &for_argh(words)).map_err(EarlyExit::of_argh)? {
         Command::Top(args) => live::top::show(&args)?,
         Command::Suggest(args) => suggest(&args)?,
+        Command::Verify(args) => return Err(tools::verify(&args)?),
         Command::Snapshot(args) => {
             return Err(EarlyExit::done(live::ask_for_snapshot(
                 args.listen.as_deref(),

@@ -25,8 +25,8 @@ use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
 use crate::ports::{self, ClientPorts, ListenError, ListeningSocket};
 use crate::relay::{ClientCounts, ClientReception, RelayContext, TimeShare};
 use crate::telemetry::{self, MemoryLimit, Metrics};
-use crate::tools::live;
 use crate::tools::live::report::LiveFacts;
+use crate::tools::{Site, live};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, BrokerWatch};
 
@@ -231,7 +231,7 @@ impl Sidecar {
             let admin = AdminPort {
                 metrics: Arc::clone(&shared.metrics),
                 lifecycle: Arc::clone(&shared.lifecycle),
-                brokers,
+                brokers: Arc::clone(&brokers),
             };
             spawn(shared, admin.serve(listener));
         }
@@ -246,7 +246,16 @@ impl Sidecar {
         }
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
-            spawn(shared, live::socket::serve(listener, user, facts));
+            let destinations = sockets.iter().map(|it| it.route.destination.clone());
+            let site = Site {
+                listeners: self.listen.iter().copied().zip(destinations).collect(),
+                operator_ports: self.admin.into_iter().chain(self.live).collect(),
+                probes: brokers,
+            };
+            spawn(
+                shared,
+                live::socket::serve_site(listener, user, facts, Some(site)),
+            );
         }
         let upstream = sockets.iter().map(|socket| &socket.route.destination);
         info!(

@@ -55,6 +55,19 @@ pub fn delivery_state(raw: &[u8]) -> DeliveryState<'_> {
     }
 }
 
+/// The error in the delivery state `rejected`, also within a transactional-state.
+pub fn rejection(raw: &[u8]) -> Option<AmqpError<'_>> {
+    let outcome = match delivery_state(raw) {
+        DeliveryState::Transactional { outcome, .. } => outcome?,
+        _ => raw,
+    };
+    let Ok(Some((0x25, fields))) = described_list(outcome) else {
+        return None;
+    };
+    let (_, error) = optional(any)(fields).ok()?;
+    error.map(AmqpError::read)
+}
+
 /// Appends an outcome as a delivery state. If the delivery belongs to a transaction, the outcome is
 /// wrapped in a transactional-state (AMQP 1.0 §4.4.2).
 pub fn state(out: &mut Vec<u8>, outcome: &Outcome<'_>, txn_id: Option<&[u8]>) {

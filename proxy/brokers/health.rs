@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use prometheus::IntGauge;
@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
+use super::limits::BrokerLimits;
 use crate::lock::lock;
 
 /// The state of all brokers, by their address as in the log.
@@ -22,10 +23,11 @@ pub(crate) struct BrokerStates {
     /// 0 while any broker is unreachable.
     gauge: IntGauge,
     /// The brokers and protocols with which a client has been accepted since the start; at most [`MAX_SERVED`].
-    served: Mutex<BTreeSet<(String, &'static str)>>,
+    served: Mutex<BTreeSet<(Arc<str>, &'static str)>>,
     /// The listeners that refuse connections, each with the reason.
     closed_ports: Mutex<BTreeMap<SocketAddr, String>>,
     signs_of_outage: Notify,
+    limits: BrokerLimits,
 }
 
 /// The state of one broker.
@@ -50,28 +52,42 @@ impl BrokerStates {
             served: Mutex::default(),
             closed_ports: Mutex::default(),
             signs_of_outage: Notify::new(),
+            limits: BrokerLimits::default(),
         }
     }
 
-    /// Records that a broker has accepted a client.
-    pub(crate) fn accepted(&self, broker: String, protocol: &'static str) {
+    /// The brokers' own size limits.
+    pub(crate) fn limits(&self) -> &BrokerLimits {
+        &self.limits
+    }
+
+    /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.
+    pub(crate) fn accepted(&self, broker: &str, protocol: &'static str) -> Arc<str> {
         let mut states = lock(&self.states);
-        let state = states.get_mut(&broker);
+        let state = states.get_mut(broker);
         if state.is_some_and(|state| state.untestable_failure.take().is_some()) {
-            self.update(&mut states, &broker, &Ok::<_, ()>(()));
+            self.update(&mut states, broker, &Ok::<_, ()>(()));
         }
         drop(states);
         let mut served = lock(&self.served);
-        served.insert((broker, protocol));
+        if let Some((name, _)) = served
+            .iter()
+            .find(|it| (&*it.0, it.1) == (broker, protocol))
+        {
+            return Arc::clone(name);
+        }
+        let name = Arc::from(broker);
+        served.insert((Arc::clone(&name), protocol));
         if served.len() > MAX_SERVED {
             served.pop_first();
         }
+        name
     }
 
     /// The protocols in which a broker has accepted a client since the start.
     pub(crate) fn served(&self, broker: &str) -> Vec<&'static str> {
         let served = lock(&self.served);
-        let protocols = served.iter().filter(|(known, _)| known == broker);
+        let protocols = served.iter().filter(|(known, _)| **known == *broker);
         protocols.map(|&(_, protocol)| protocol).collect()
     }
 
@@ -173,6 +189,9 @@ impl BrokerStates {
         result: &Result<T, E>,
     ) {
         if let Some(state) = states.get_mut(broker) {
+            if result.is_err() && state.is_up == Some(true) {
+                self.limits.forget(broker);
+            }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();
         }
@@ -204,7 +223,7 @@ impl BrokerState {
         self.is_up == Some(false) && self.untestable_failure.is_none()
     }
 
-    fn is_down(&self) -> bool {
+    pub(crate) fn is_down(&self) -> bool {
         self.is_up == Some(false) || self.untestable_failure.is_some()
     }
 
@@ -265,14 +284,14 @@ mod tests {
         tokio::time::advance(RETRY_AFTER).await;
         assert_eq!(state(), (0, true));
         brokers.failed_untestably("b");
-        brokers.accepted("b".into(), "mqtt");
+        brokers.accepted("b", "mqtt");
         assert_eq!(state(), (1, true));
     }
 
     #[test]
     fn the_brokers_that_have_served_a_client_are_limited() {
         let brokers = brokers();
-        (0..2 * MAX_SERVED).for_each(|it| brokers.accepted(it.to_string(), "mqtt"));
+        (0..2 * MAX_SERVED).for_each(|it| _ = brokers.accepted(&it.to_string(), "mqtt"));
         assert_eq!(lock(&brokers.served).len(), MAX_SERVED);
     }
 

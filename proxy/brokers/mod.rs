@@ -3,5 +3,9 @@
 //! The relay and the probes in `upstream` report what they find. This module opens no connection itself.
 
 mod health;
+mod limits;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use health::{BrokerState, BrokerStates};
+pub(crate) use limits::Conflict;

@@ -65,10 +65,11 @@ sizegate --listen 127.0.0.1:1883 --upstream 127.0.0.1:1884 \\
     --max-message-size 1Mi --limit 'address:backup/#=8Mi' --no-advertise";
 
 const COMMANDS: &str = "\
-sizegate top       show who sends what through a running sizegate
-sizegate suggest   print a limits file that fits the traffic, or merge files
-sizegate snapshot  save what it has seen, for top --from and suggest --from
-sizegate explain   show which rule applies to a message
+sizegate top       Who sends what?
+sizegate suggest   Which limits fit the traffic?
+sizegate explain   Which rule applies to a message?
+sizegate verify    Is the broker protected?
+sizegate snapshot  What has this node seen? The file is for --from.
 Each command has its own --help.";
 
 pub(super) const NOTES: &str = "\
@@ -77,5 +78,6 @@ A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
 for powers of 1000: 512B, 1.5MiB, 2MB.
 A DURATION has a unit: 500ms, 10s, 2m, 1h.
 
-Exit codes: 0 done; 1 failed, or connections were cut at the end; 64 the command
-line is not understood; 78 the configuration can't be run.";
+Exit codes: 0 done; 1 failed, or connections were cut at the end; 2 a command has
+a finding; 64 the command line is not understood; 78 the configuration can't be
+run.";

@@ -41,6 +41,14 @@ impl EarlyExit {
         }
     }
 
+    /// Requested output that has a finding.
+    pub(crate) fn finding(text: String) -> Self {
+        Self {
+            code: FINDING,
+            ..Self::done(text)
+        }
+    }
+
     /// An invalid command line: one line for each error.
     pub fn usage(faults: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         Self::error(faults, USAGE)
@@ -115,6 +123,8 @@ fn shortened(line: String) -> String {
 const MAX_ERRORS: usize = 20;
 /// Only an error that quotes a very long value has more.
 const MAX_CHARACTERS: usize = 1000;
+/// A command has done its work, and the operator has to act on the result.
+const FINDING: u8 = 2;
 /// EX_USAGE of sysexits.h: the command line is invalid.
 const USAGE: u8 = 64;
 /// EX_CONFIG of sysexits.h: the configuration is invalid.

@@ -14,6 +14,7 @@ pub(crate) enum Command {
     Top(TopArgs),
     Suggest(SuggestArgs),
     Snapshot(SnapshotArgs),
+    Verify(VerifyArgs),
 }
 
 /// Show who sends what through a running sizegate.
@@ -65,6 +66,34 @@ pub(crate) struct SnapshotArgs {
     pub(crate) listen: Option<String>,
 }
 
+/// Check that a running sizegate protects its broker. It only reads.
+#[derive(Debug, FromArgs, ArgsInfo)]
+#[argh(subcommand, name = "verify", help_triggers("-h", "--help", "help"))]
+#[argh(
+    error_code(1, "No sizegate answers."),
+    error_code(2, "A check has failed.")
+)]
+pub(crate) struct VerifyArgs {
+    /// accept that the broker's user listens on this port beyond loopback. Repeatable
+    #[argh(option, arg_name = "PORT", from_str_fn(port))]
+    pub(crate) allow_port: Vec<u16>,
+
+    /// print the checks as JSON
+    #[argh(switch)]
+    pub(crate) json: bool,
+
+    /// the address of the first listener, if several sizegates are running
+    #[argh(positional, arg_name = "ADDR:PORT")]
+    pub(crate) listen: Option<String>,
+}
+
+fn port(word: &str) -> Result<u16, String> {
+    let port = word.parse().ok().filter(|port| *port > 0);
+    port.ok_or_else(|| {
+        "expected one port from 1 to 65535; repeat the flag for further ports".to_owned()
+    })
+}
+
 /// The words of a subcommand as argh needs them. It knows neither `--flag=value`, nor a flag with several values, which
 /// is what a shell makes of `--from *.json`.
 pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
@@ -74,7 +103,7 @@ pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
         if word.starts_with('-') && word != "-" {
             let joined = word
                 .split_once('=')
-                .filter(|(flag, _)| ["--merge", FROM].contains(flag));
+                .filter(|(flag, _)| ["--merge", "--allow-port", FROM].contains(flag));
             lists_snapshots = joined.map_or(word, |(flag, _)| flag) == FROM;
             match joined {
                 Some((flag, value)) => words.extend([flag, value]),

@@ -220,7 +220,8 @@ pub(crate) fn differs_on_disk(path: &Path, in_force: &str) -> bool {
     contents(path).is_ok_and(|text| *text != *in_force)
 }
 
-fn contents(path: &Path) -> Result<Arc<str>, String> {
+/// Reads a file that a running sizegate follows.
+pub(crate) fn contents(path: &Path) -> Result<Arc<str>, String> {
     // Reading a pipe could wait forever, and would return its contents only once.
     if metadata(path).is_ok_and(|it| !it.is_file()) {
         return Err("cannot be read: expected a regular file".to_owned());

@@ -61,7 +61,7 @@ mod walk;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::contract::hints::{Hints, MissedAnswer, Remedy};
-    pub use crate::contract::notice::Notice;
+    pub use crate::contract::notice::{BrokerLimit, LimitSign, Notice};
     pub use crate::contract::recorder::{Observer, Recorder};
     pub use crate::contract::relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
     pub use crate::guard::token::find_signature;

@@ -17,6 +17,7 @@ use super::expiry::Expiries;
 use super::{Lifecycle, ReloadSignal};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
 use crate::telemetry::Metrics;
+use crate::traffic::LIMITS_NOT_RELOADED;
 
 /// The files that may change.
 #[derive(Debug)]
@@ -155,6 +156,7 @@ impl LiveLimits {
             (&reload, self.settings.replacement())
         {
             metrics.follow_labels(&settings.policy);
+            metrics.brokers().limits().follow(&settings.policy);
         }
         reload
     }
@@ -167,7 +169,7 @@ impl LiveLimits {
             metrics
                 .traffic()
                 .problems()
-                .replace("limits not reloaded", errors);
+                .replace(LIMITS_NOT_RELOADED, errors);
         };
         match reload {
             LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {

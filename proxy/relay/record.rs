@@ -68,7 +68,8 @@ enum Unlogged {
 enum BrokerAnswer {
     Unknown,
     Awaited(Box<BrokerLeg>),
-    Accepted,
+    /// By the broker with this address.
+    Accepted(Arc<str>),
     Missing,
 }
 
@@ -216,11 +217,20 @@ impl ConnectionRecord {
         }
     }
 
-    /// Logs the gate's notice, if it has one.
+    /// Logs the gate's notice, and records what it has seen of the broker's own limit.
     #[inline(always)]
     pub(super) fn log_notice(&self, gate: &mut dyn Facts) {
         if let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
+        }
+        for shown in gate.take_broker_limits() {
+            if let (BrokerAnswer::Accepted(broker), Some(limits)) = (&self.answer, gate.limits()) {
+                let fields = self.details.fields(Some(gate));
+                self.metrics
+                    .brokers()
+                    .limits()
+                    .record(broker, &shown, &fields, limits);
+            }
         }
     }
 
@@ -280,11 +290,10 @@ impl ConnectionRecord {
             && gate.closed_by().is_none_or(|it| it.side == Side::Client);
         if self.details.is_accepted
             && let (BrokerAnswer::Awaited(leg), Some(protocol)) =
-                (&mut self.answer, self.details.protocol)
+                (&self.answer, self.details.protocol)
         {
-            let broker = std::mem::take(&mut leg.broker);
-            self.metrics.brokers().accepted(broker, protocol);
-            self.answer = BrokerAnswer::Accepted;
+            let broker = self.metrics.brokers().accepted(&leg.broker, protocol);
+            self.answer = BrokerAnswer::Accepted(broker);
         }
         let fields = self.details.fields(Some(gate));
         match outcome {

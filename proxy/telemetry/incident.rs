@@ -40,6 +40,8 @@ pub(crate) enum Incident<'a> {
 
 impl Incident<'_> {
     pub(crate) const MALFORMED: &'static str = "malformed data received";
+    pub(crate) const MISMATCH: &'static str = "broker handshake failed";
+    pub(crate) const UNCHECKED_WEBSOCKET: &'static str = "WebSocket not checked";
     pub(crate) const CONTROL_OVERSIZE: &'static str = "control packet too large";
 
     /// Counts, logs and lists the incident.
@@ -97,12 +99,12 @@ impl Incident<'_> {
                 error,
                 hint,
             } => {
-                let kind = "broker handshake failed";
+                let kind = Self::MISMATCH;
                 connection_line!(warn, fields, broker, looks_like, error, hint, "{kind}");
                 (kind, format!("{broker}: {hint}"))
             }
             Self::UncheckedWebSocket => {
-                let kind = "WebSocket not checked";
+                let kind = Self::UNCHECKED_WEBSOCKET;
                 let hint = "no limit applies inside a forwarded WebSocket; use a ws:// or wss:// listener, and change \
                     --upstream from the broker's WebSocket listener to its MQTT or AMQP port";
                 connection_line!(warn, fields, hint, "{kind}");

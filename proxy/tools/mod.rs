@@ -7,6 +7,7 @@
 //! | `suggest` | fits the limits file to the traffic |
 //! | `merge` | `sizegate suggest --merge`, which unites several limits files |
 //! | `explain` | `sizegate explain`, which shows the rules for one client and address |
+//! | `verify` | `sizegate verify`, which checks that the broker is protected |
 //! | `draft` | a limits file while `suggest` or `merge` edits it |
 //! | `text` | numbers and tables for a terminal |
 
@@ -16,7 +17,9 @@ pub mod live;
 mod merge;
 mod suggest;
 mod text;
+mod verify;
 
 pub(crate) use draft::IDLE;
 pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use merge::merge;
+pub(crate) use verify::{Site, verify};

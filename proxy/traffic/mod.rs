@@ -50,7 +50,7 @@ pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
 pub(crate) use note::{COPY_FACTOR, Note, Peak, Peaks};
 pub(crate) use pace::Busiest;
-pub(crate) use problems::{ProblemReport, REMOTE_GUEST};
+pub(crate) use problems::{LIMITS_NOT_RELOADED, ProblemReport, REMOTE_GUEST};
 pub(crate) use sampler::RULE_PERIOD;
 pub(crate) use users::UserSums;
 

@@ -93,6 +93,20 @@ impl Note {
         }
     }
 
+    /// A note without a message, which lets later rules be applied to a client and an address.
+    pub(crate) fn of_sender(fields: &ConnectionFields<'_>, limits: &Limits, address: &str) -> Self {
+        let sample = SampledMessage::new(&JudgedMessage {
+            direction: Direction::ToBroker,
+            size: 0,
+            address: address.as_bytes(),
+            set_by: SetBy::Other,
+            verdict: VerdictKind::Allowed,
+            limit: limits.largest(Direction::ToBroker),
+            limits,
+        });
+        Self::new(sample, fields, 0)
+    }
+
     /// For a delivery to an AMQP consumer: the copy that the consumer may send if this job fails. Its address is unknown.
     pub(super) fn copy_of_job(&self) -> Option<Self> {
         let is_job = self.direction == Direction::ToClient

@@ -164,6 +164,8 @@ impl ProblemList {
 
 /// The kind of [`ProblemList::add_remote_guest`].
 pub(crate) const REMOTE_GUEST: &str = "remote guest accepted";
+/// The kind of the errors in a limits file.
+pub(crate) const LIMITS_NOT_RELOADED: &str = "limits not reloaded";
 /// A client that reconnects must not fill the log.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.

@@ -50,4 +50,6 @@ mod snapshot;
 mod tls;
 mod tokens;
 mod unread_log;
+#[cfg(target_os = "linux")]
+mod verify;
 mod websocket;

@@ -27,7 +27,7 @@ pub use meter::{
     Histogram, LargeMessage, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal,
     Report,
 };
-pub(crate) use notice::Notice;
+pub(crate) use notice::{BrokerLimit, LimitSign, Notice};
 #[doc(hidden)]
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
 pub(crate) use recorder::Recorder;

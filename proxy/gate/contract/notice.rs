@@ -17,3 +17,33 @@ pub enum Notice {
     /// A worker has acknowledged its job without waiting for the nack of its result, so its channel was closed.
     JobKept,
 }
+
+/// What a broker has shown about a size limit of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerLimit {
+    /// How it has shown that.
+    pub sign: LimitSign,
+    /// The limit in bytes; none if the broker has named no number.
+    pub size: Option<u64>,
+    /// The address of an AMQP 1.0 link; none if the limit is for all messages of the client.
+    pub address: Option<Box<str>>,
+}
+
+/// How a broker shows its limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum LimitSign {
+    /// In the CONNACK of MQTT 5.0, or the attach of AMQP 1.0.
+    Advertised,
+    /// It has refused a message for its size.
+    Refused,
+}
+
+impl BrokerLimit {
+    pub(crate) fn new(sign: LimitSign, size: Option<u64>) -> Self {
+        Self {
+            sign,
+            size,
+            address: None,
+        }
+    }
+}

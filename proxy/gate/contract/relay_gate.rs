@@ -6,8 +6,8 @@
 use std::time::{Duration, Instant};
 
 use super::{
-    Ceiling, Ending, Identity, Limits, LoginOutcome, Meter, Notice, Paced, PeerClose, Phase,
-    Recorder, Side, Step,
+    BrokerLimit, Ceiling, Ending, Identity, Limits, LoginOutcome, Meter, Notice, Paced, PeerClose,
+    Phase, Recorder, Side, Step,
 };
 
 /// Decides on each byte between the two sides of one connection.
@@ -211,6 +211,11 @@ pub trait Facts {
     /// The ceiling that ended the connection, or after which it was forwarded unread.
     fn exceeded(&self) -> Option<Ceiling> {
         None
+    }
+
+    /// Removes and returns what the broker has shown about its own size limit since the last call.
+    fn take_broker_limits(&mut self) -> Vec<BrokerLimit> {
+        Vec::new()
     }
 
     /// Removes and returns the latest notice.

@@ -32,7 +32,7 @@ pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
-use crate::contract::notice::Notice;
+use crate::contract::notice::{BrokerLimit, Notice};
 use crate::contract::{
     Ceiling, Ending, Hints, Identity, Limits, LoginRefusal, Meter, PeerClose, PerSide, Reason,
     Recorder, Refusal, Remedy, Report, Side, Standing, VerdictKind,
@@ -71,6 +71,8 @@ pub(crate) struct Guard {
     closed_by: Option<Box<PeerClose>>,
     /// The latest notice that the relay has not taken.
     notice: Option<Box<Notice>>,
+    /// Those that the relay has not taken; at most [`MAX_BROKER_LIMITS`].
+    broker_limits: Vec<BrokerLimit>,
 }
 
 /// The properties of a protocol that the shared rules depend on.
@@ -125,6 +127,7 @@ impl Guard {
             exceeded: None,
             closed_by: None,
             notice: None,
+            broker_limits: Vec::new(),
         }
     }
 
@@ -422,6 +425,20 @@ impl Guard {
         self.notice.take()
     }
 
+    /// Records what the broker has shown about its own limit.
+    #[cold]
+    pub(crate) fn note_broker_limit(&mut self, limit: BrokerLimit) {
+        if self.broker_limits.len() < MAX_BROKER_LIMITS && !self.broker_limits.contains(&limit) {
+            self.broker_limits.push(limit);
+        }
+    }
+
+    /// See [`Facts::take_broker_limits`](crate::contract::Facts::take_broker_limits).
+    #[inline]
+    pub(crate) fn take_broker_limits(&mut self) -> Vec<BrokerLimit> {
+        std::mem::take(&mut self.broker_limits)
+    }
+
     fn may_stop_reading(&self) -> bool {
         self.only_observes() && self.reading != Reading::Rewriting
     }
@@ -431,3 +448,6 @@ impl Guard {
         self.settings.policy.mode() == Mode::Enforce
     }
 }
+
+/// Enough for the links that a client attaches at once.
+const MAX_BROKER_LIMITS: usize = 16;

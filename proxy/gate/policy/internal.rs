@@ -82,6 +82,16 @@ pub fn default_limit(policy: &Policy, direction: Direction) -> &Limit {
     policy.sizes.get(direction).limit(None)
 }
 
+/// Each limit that can apply to a client.
+pub fn applicable_limits(limits: &Limits, direction: Direction) -> impl Iterator<Item = &Limit> {
+    limits.all(direction)
+}
+
+/// Whether an address takes requests to the broker itself.
+pub fn is_management(limits: &Limits, address: &[u8]) -> bool {
+    limits.is_management(address)
+}
+
 /// What has set the limit with this text.
 pub fn set_by(policy: &Policy, direction: Direction, text: &str) -> SetBy {
     policy.set_by(direction, text)

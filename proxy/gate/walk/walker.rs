@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::{FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step};
 use crate::contract::{
-    Ceiling, Drops, Ending, Facts, Identity, Limits, LoginOutcome, Meter, Notice, Paced, PeerClose,
-    Phase, Recorder, SIDES, Side, Step, Steps, Timing,
+    BrokerLimit, Ceiling, Drops, Ending, Facts, Identity, Limits, LoginOutcome, Meter, Notice,
+    Paced, PeerClose, Phase, Recorder, SIDES, Side, Step, Steps, Timing,
 };
 use crate::timer::earliest;
 
@@ -147,6 +147,10 @@ impl<P: FrameHandler> Facts for P {
 
     fn exceeded(&self) -> Option<Ceiling> {
         self.guard().exceeded()
+    }
+
+    fn take_broker_limits(&mut self) -> Vec<BrokerLimit> {
+        self.guard_mut().take_broker_limits()
     }
 
     fn take_notice(&mut self) -> Option<Box<Notice>> {

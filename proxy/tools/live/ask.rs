@@ -34,6 +34,11 @@ pub(crate) fn ask_for_snapshot(listen: Option<&str>) -> Result<String, EarlyExit
     Ok(json)
 }
 
+/// Asks a running sizegate for its part of `sizegate verify`, as JSON.
+pub(crate) fn ask_for_checks(listen: Option<&str>) -> Result<String, EarlyExit> {
+    Instance::find("verify", listen)?.json(Question::Checks)
+}
+
 /// The suggestion of some snapshots, or else of a running sizegate. Returns the file, and the remarks for standard error.
 pub(crate) fn ask_for_suggestion(
     listen: Option<&str>,

@@ -33,6 +33,8 @@ pub struct LiveFacts {
 pub(super) enum Question {
     Report(Suggestion),
     Snapshot,
+    /// The part of `sizegate verify` that only the running program knows.
+    Checks,
 }
 
 impl LiveFacts {
@@ -41,6 +43,8 @@ impl LiveFacts {
         let json = spawn_blocking(move || match question {
             Question::Report(suggestion) => self.full_report(suggestion).json(),
             Question::Snapshot => self.snapshot(),
+            // This needs a `Site`, which a program that serves the socket by itself does not have.
+            Question::Checks => "null".to_owned(),
         });
         json.await.expect("the runtime still runs")
     }
@@ -60,7 +64,7 @@ impl LiveFacts {
         snapshot::write(&self.observe(policy), policy, self.metrics.traffic().id())
     }
 
-    fn settings_in_force(&self) -> Arc<Settings> {
+    pub(in crate::tools) fn settings_in_force(&self) -> Arc<Settings> {
         self.settings
             .replacement()
             .unwrap_or_else(|| Arc::clone(&self.settings))
@@ -113,7 +117,13 @@ impl LiveFacts {
                 &format!("{listen} refuses clients; {reason}"),
             )
         });
-        Vec::from_iter(ports.chain(brokers).chain(traffic.problems().report()))
+        let limits = self.metrics.brokers().limits().problems();
+        Vec::from_iter(
+            ports
+                .chain(brokers)
+                .chain(limits)
+                .chain(traffic.problems().report()),
+        )
     }
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.

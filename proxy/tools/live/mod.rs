@@ -20,6 +20,7 @@ pub mod socket;
 /// The socket of `sizegate top`, which only Linux has.
 #[cfg(not(all(target_os = "linux", not(portable))))]
 pub mod socket {
+    pub(crate) use super::no_socket::serve_site;
     pub use super::no_socket::{ask, bind, find, serve};
 }
 mod tables;
@@ -28,4 +29,4 @@ mod tests;
 pub mod top;
 mod view;
 
-pub(crate) use ask::{ask_for_snapshot, ask_for_suggestion};
+pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};

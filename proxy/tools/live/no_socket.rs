@@ -5,6 +5,7 @@ use std::io::{Error, ErrorKind, Result};
 use std::os::unix::net::UnixListener;
 
 use super::facts::{LiveFacts, Question};
+use crate::tools::Site;
 
 /// There is no socket.
 pub fn bind(_: &str) -> Result<UnixListener> {
@@ -14,6 +15,16 @@ pub fn bind(_: &str) -> Result<UnixListener> {
 /// Serves nothing.
 pub async fn serve(_: UnixListener, _: u32, _: LiveFacts) {
     ready(()).await;
+}
+
+/// Serves nothing.
+pub(crate) async fn serve_site(
+    listener: UnixListener,
+    user: u32,
+    facts: LiveFacts,
+    _: Option<Site>,
+) {
+    serve(listener, user, facts).await;
 }
 
 /// There is no answer.

@@ -3,7 +3,7 @@
 //! It has an abstract name with the address of the first listener, so it needs no file system, and each
 //! sizegate in a network namespace has another one. Only root and the user of the program get an answer.
 //!
-//! A caller may send one byte to omit the suggestion or to get a snapshot, and then ends its side. The answer is JSON.
+//! A caller may send one byte to omit the suggestion or to get a snapshot or the checks of `verify`, and then ends its side. The answer is JSON.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::Shutdown;
@@ -17,6 +17,7 @@ use tracing::warn;
 
 use super::collect::Suggestion;
 use super::facts::{LiveFacts, Question};
+use crate::tools::Site;
 
 /// Opens the socket of the sizegate whose first listener has this address.
 pub fn bind(listen: &str) -> io::Result<UnixListener> {
@@ -27,6 +28,16 @@ pub fn bind(listen: &str) -> io::Result<UnixListener> {
 
 /// Sends the facts to each caller that is this user or root, until the task ends.
 pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
+    serve_site(listener, user, facts, None).await;
+}
+
+/// Serves the facts as [`serve`] does, and the checks of a site.
+pub(crate) async fn serve_site(
+    listener: UnixListener,
+    user: u32,
+    facts: LiveFacts,
+    site: Option<Site>,
+) {
     let listener = match tokio::net::UnixListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return warn!(%error, "sizegate top unavailable"),
@@ -40,7 +51,10 @@ pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
             .peer_cred()
             .is_ok_and(|peer| may_ask(peer.uid(), user))
         {
-            let json = facts.clone().answer(request(&mut stream).await).await;
+            let json = match (request(&mut stream).await, &site) {
+                (Question::Checks, Some(site)) => site.clone().answer(facts.clone()).await,
+                (question, _) => facts.clone().answer(question).await,
+            };
             // A caller that does not read its answer loses it.
             let _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await;
         }
@@ -52,6 +66,7 @@ async fn request(stream: &mut tokio::net::UnixStream) -> Question {
     match timeout(REQUEST_TIMEOUT, stream.read_u8()).await {
         Ok(Ok(WITHOUT_SUGGESTION)) => Question::Report(Suggestion::Omitted),
         Ok(Ok(SNAPSHOT)) => Question::Snapshot,
+        Ok(Ok(CHECKS)) => Question::Checks,
         _ => Question::Report(Suggestion::Included),
     }
 }
@@ -79,6 +94,7 @@ pub(super) fn ask_for(listen: &str, question: Question) -> io::Result<String> {
         Question::Report(Suggestion::Included) => &[],
         Question::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
         Question::Snapshot => &[SNAPSHOT],
+        Question::Checks => &[CHECKS],
     });
     _ = stream.shutdown(Shutdown::Write);
     let mut json = String::new();
@@ -109,6 +125,8 @@ const PREFIX: &str = "sizegate/";
 const WITHOUT_SUGGESTION: u8 = b'-';
 /// The request for a snapshot. Versions before 0.1.6 answer it with their report.
 const SNAPSHOT: u8 = b's';
+/// The request of `sizegate verify`. Versions before 0.1.7 answer it with their report.
+const CHECKS: u8 = b'v';
 /// The time for a request. The callers of version 0.1.1 send none, and get all facts after this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 /// The time for an answer.

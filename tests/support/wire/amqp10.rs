@@ -148,7 +148,7 @@ pub fn data(body: &[u8]) -> Vec<u8> {
 }
 
 fn attach(link: Link, is_receiver: bool) -> Vec<u8> {
-    let terminus = |code| [&[0x00, 0x53, code][..], &list(&[text(link.address)])].concat();
+    let terminus = |code| described(code, &[text(link.address)]);
     let initial_delivery_count = if is_receiver { NULL.to_vec() } else { uint(0) };
     // snd-settle-mode mixed and rcv-settle-mode first.
     let fields = [
@@ -167,7 +167,11 @@ fn attach(link: Link, is_receiver: bool) -> Vec<u8> {
 }
 
 /// A frame: size, doff, type, channel, descriptor, list.
-fn performative(code: u8, fields: &[Vec<u8>]) -> Vec<u8> {
+pub fn described(code: u8, fields: &[Vec<u8>]) -> Vec<u8> {
+    [&[0x00, 0x53, code][..], &list(fields)].concat()
+}
+
+pub fn performative(code: u8, fields: &[Vec<u8>]) -> Vec<u8> {
     let fields = list(fields);
     let size = (11 + fields.len() as u32).to_be_bytes();
     [&size[..], &[2, 0, 0, 0, 0x00, 0x53, code], &fields].concat()

@@ -177,7 +177,7 @@ impl Limits {
         rule: Option<RuleId>,
         address: &[u8],
     ) -> Option<&Limit> {
-        if self.syntax != AddressSyntax::Node || !self.management_nodes.contain(address) {
+        if !self.is_management(address) {
             return None;
         }
         let (sizes, least) = (
@@ -274,6 +274,18 @@ impl Limits {
     pub fn largest(&self, direction: Direction) -> &Limit {
         self.sizes(direction)
             .largest(self.applicable.get(direction), self.syntax)
+    }
+
+    /// Each limit that can apply to the client's own names.
+    pub(in crate::policy) fn all(&self, direction: Direction) -> impl Iterator<Item = &Limit> {
+        self.sizes(direction)
+            .all(self.applicable.get(direction), self.syntax)
+    }
+
+    /// Whether an address takes requests to the broker itself.
+    #[inline]
+    pub(in crate::policy) fn is_management(&self, address: &[u8]) -> bool {
+        self.syntax == AddressSyntax::Node && self.management_nodes.contain(address)
     }
 
     /// The virtual host under which this client is counted: one of [`Policy::vhost_labels`].

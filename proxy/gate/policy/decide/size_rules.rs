@@ -94,6 +94,26 @@ impl SizeRules {
         table.rule(found.fold(applicable.everywhere, Position::min))
     }
 
+    /// Each limit that can apply to a client.
+    pub(super) fn all<'a>(
+        &'a self,
+        applicable: &'a ApplicableRules,
+        syntax: AddressSyntax,
+    ) -> impl Iterator<Item = &'a Limit> {
+        let (table, everywhere) = (self.set.table(syntax), applicable.everywhere);
+        let earlier = move |&scope| {
+            table
+                .with_address(scope)
+                .take_while(move |it| *it < everywhere)
+        };
+        let positions = applicable
+            .scopes
+            .iter()
+            .flat_map(earlier)
+            .chain([everywhere]);
+        positions.map(move |position| self.limit(table.rule(position)))
+    }
+
     /// The largest limit that can apply to a client.
     pub(super) fn largest(&self, applicable: &ApplicableRules, syntax: AddressSyntax) -> &Limit {
         self.limit(self.set.table(syntax).rule(applicable.largest))

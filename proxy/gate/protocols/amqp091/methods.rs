@@ -10,7 +10,8 @@ use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
-use crate::contract::{Recorder, Side};
+use crate::contract::{BrokerLimit, LimitSign, Recorder, Side};
+use crate::quirks::rabbitmq::exceeded_size;
 use crate::walk::MAX_TO_SEND;
 
 impl Connection {
@@ -75,7 +76,15 @@ impl Connection {
         }
         match (from, method, &mut state.mode) {
             (Side::Client, M::ChannelOpen, _) => self.channel_open(channel)?,
-            (_, M::ChannelClose(_), _) => return self.channel_close(from, channel, len),
+            (_, M::ChannelClose(close), _) => {
+                if from == Side::Broker
+                    && let Some(size) = exceeded_size(close.reply_text)
+                {
+                    self.guard
+                        .note_broker_limit(BrokerLimit::new(LimitSign::Refused, Some(size)));
+                }
+                return self.channel_close(from, channel, len);
+            }
             (_, M::ChannelCloseOk, _) => return self.channel_close_ok(from, channel, len),
             (Side::Broker, M::ChannelOpenOk | M::ConfirmSelectOk, _) => {
                 state.outbox.answered();

@@ -13,7 +13,7 @@ use super::client::{Client, log_in};
 use super::codes::refusal_reason;
 use super::connection::Connection;
 use super::{Fault, Halt, LONGEST_PACKET, MessageSize, Stage};
-use crate::contract::{Direction, Hints, Recorder, Side};
+use crate::contract::{BrokerLimit, Direction, Hints, LimitSign, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
 use crate::quirks::emqx::DeliveryRefusal;
@@ -126,6 +126,8 @@ impl Connection {
                 self.delivery_refusal = DeliveryRefusal::AlwaysError;
             }
             let own = maximum_packet_size(header, whole);
+            self.guard
+                .note_broker_limit(BrokerLimit::new(LimitSign::Advertised, own.map(u64::from)));
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);
             let takes = |bytes: &Vec<u8>| {
                 let client = self.client.as_ref();

@@ -4,12 +4,12 @@ use parsers::internal::server_reference;
 use parsers::mqtt::{FixedHeader, PacketType, Version, common_publish, fixed_header, publish};
 
 use super::client::Client;
-use super::codes::{SERVER_MOVED, USE_ANOTHER_SERVER, disconnect_reason};
+use super::codes::{PACKET_TOO_LARGE, SERVER_MOVED, USE_ANOTHER_SERVER, disconnect_reason};
 use super::connection::Connection;
 use super::measure::PublishHead;
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
-use crate::contract::{Meter, Notice, Recorder, Side, VerdictKind};
+use crate::contract::{BrokerLimit, LimitSign, Meter, Notice, Recorder, Side, VerdictKind};
 use crate::walk::arrived;
 
 impl Connection {
@@ -190,6 +190,13 @@ impl Connection {
             }
             P::Disconnect if version == Version::V5 => reason = Some(reason_code(header, packet)?),
             P::Pubrel => self.pubrel(Side::Broker, header, packet)?,
+            // mosquitto's `message_size_limit` uses this code, although MQTT 5.0 §3.4.2.1 does not list it.
+            P::Puback | P::Pubrec if header.remaining_length > 2 && version == Version::V5 => {
+                let code = packet
+                    .get(header.len + 2)
+                    .ok_or(Halt::NeedMore(header.len + 3))?;
+                self.note_size_refusal(*code);
+            }
             _ => {}
         }
         let len = header.packet_len();
@@ -208,9 +215,18 @@ impl Connection {
             self.connack(version, header, packet, answer)?;
         }
         if let Some(reason) = reason {
+            self.note_size_refusal(reason);
             self.disconnected(Side::Broker, disconnect_reason(reason));
         }
         Ok(len)
+    }
+
+    /// Records it if a reason code of the broker refuses a packet for its size.
+    fn note_size_refusal(&mut self, code: u8) {
+        if code == PACKET_TOO_LARGE {
+            self.guard
+                .note_broker_limit(BrokerLimit::new(LimitSign::Refused, None));
+        }
     }
 
     /// A client that follows a Server Reference may bypass sizegate.

@@ -11,7 +11,7 @@ use super::super::incoming::IncomingTransfer;
 use super::super::session::Session;
 use super::super::store::{MAX_SESSIONS, SessionKey};
 use super::super::{Halt, unexpected};
-use super::{Connection, Layer};
+use super::{Connection, Layer, broker_limit};
 use crate::contract::notice::Notice;
 use crate::contract::{Ceiling, Meter, Recorder, Side};
 use crate::policy::OnOversize;
@@ -112,6 +112,14 @@ impl Connection {
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
+            if len >= broker_limit::MIN_REFUSAL && !self.sides.broker.is_closed {
+                let session = self
+                    .session_of(from, header.channel)
+                    .map(|at| &self.sessions[at]);
+                if let Some(limit) = broker_limit::refusal(&body, session) {
+                    self.guard.note_broker_limit(limit);
+                }
+            }
         }
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.session_of(from, header.channel)) {
@@ -126,7 +134,13 @@ impl Connection {
                 return Err(Halt::drop(len));
             }
             (Descriptor::Attach, Some(at)) => {
-                return self.with_session(at, |it, cx| it.attach(from, &body, cx));
+                let next = self.with_session(at, |it, cx| it.attach(from, &body, cx));
+                if from == Side::Broker
+                    && let Some(limit) = broker_limit::advertised(&body, &self.sessions[at])
+                {
+                    self.guard.note_broker_limit(limit);
+                }
+                return next;
             }
             (Descriptor::Flow, Some(at)) => {
                 return self.with_session(at, |it, cx| it.flow(from, &body, cx));

@@ -3,6 +3,7 @@
 //! Each stream is read frame by frame. Most frames are forwarded unchanged, in runs. For any other frame
 //! there is a [`Decision`], which is carried out after the run before it.
 
+mod broker_limit;
 mod context;
 mod ending;
 mod frames;

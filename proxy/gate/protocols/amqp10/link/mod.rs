@@ -11,7 +11,7 @@ use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
-use crate::contract::{Limits, PerSide, Side};
+use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, Side};
 use crate::text::cut;
 
 /// A link that at least one side has attached.
@@ -122,6 +122,16 @@ impl Link {
         self.limit
             .largest(limits)
             .filter(|&ours| self.max_message_size.is_none_or(|theirs| ours < theirs))
+    }
+
+    /// The limit of its receiver, for a link to the broker.
+    pub(super) fn broker_limit(&self, sign: LimitSign) -> BrokerLimit {
+        let address = self.address().filter(|_| !self.limit.is_by_message());
+        BrokerLimit {
+            sign,
+            size: self.max_message_size,
+            address: address.map(Into::into),
+        }
     }
 
     /// The snd-settle-mode to show to the other side, if it has to change because pre-settled deliveries are

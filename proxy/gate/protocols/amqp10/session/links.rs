@@ -1,6 +1,6 @@
 //! Attach and detach. Limits are advertised in attach.
 
-use parsers::amqp10::{Attach, Performative, Role, encode};
+use parsers::amqp10::{Attach, Handle, Performative, Role, encode};
 
 use super::super::connection::Context;
 use super::super::link::Link;
@@ -63,6 +63,12 @@ impl Session {
             Some(head) => Err(Halt::replace(body.payload_at, head, payload_len)),
             None => Ok(len),
         }
+    }
+
+    /// The link with this handle of the broker, if the client sends on it and sizegate has not detached it.
+    pub(in super::super) fn link_to_broker(&self, handle: Handle) -> Option<&Link> {
+        let link = &self.links[self.key(Side::Broker, handle)?];
+        (link.sender() == Side::Client && link.closed_for().is_none()).then_some(link)
     }
 
     /// A detach (AMQP 1.0 §2.7.7).

@@ -1,0 +1,134 @@
+//! `sizegate verify`: is this broker protected? It only reads what is known, and says what is not.
+//!
+//! | module | runs in | job |
+//! | --- | --- | --- |
+//! | `site` | the server | checks the limits in force, and what the brokers have shown |
+//! | `sockets` | the command | reads the listening sockets, which would delay the server's clients |
+//! | `exposure` | the command | finds the ports among them by which a client can go around sizegate |
+
+mod exposure;
+mod site;
+mod sockets;
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::site::Site;
+use self::site::SiteReport;
+use super::live::ask_for_checks;
+use super::text::printable;
+use crate::cli::EarlyExit;
+use crate::cli::subcommands::VerifyArgs;
+
+/// One line of the result. The fields are the keys of `--json`.
+#[derive(Debug, Serialize, Deserialize)]
+struct Check {
+    status: Status,
+    check: Topic,
+    text: String,
+    /// What to do; each failure has one.
+    remedy: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Status {
+    Ok,
+    Fail,
+    Unknown,
+    Note,
+}
+
+/// What a check is about, in the order of the output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Topic {
+    Limits,
+    Broker,
+    BrokerLimit,
+    BrokerRefusal,
+    UpstreamPort,
+    OtherPorts,
+}
+
+/// The output and the exit code. Fails if no sizegate answers.
+pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
+    let site: SiteReport =
+        serde_json::from_str(&ask_for_checks(args.listen.as_deref())?).map_err(|_| {
+            EarlyExit::failed("the running sizegate has another version; restart it with this one")
+        })?;
+    let mut checks = site.checks;
+    match sockets::listening() {
+        Ok(mut listening) => {
+            // In a pod, sizegate may have the broker's user.
+            listening.retain(|it| !site.own_ports.iter().any(|own| it.is_at(*own)));
+            checks.extend(exposure::checks(
+                &sockets::locate(&site.upstreams),
+                &listening,
+                &args.allow_port,
+            ));
+        }
+        Err(error) => checks.push(
+            Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),
+        ),
+    }
+    checks.push(Topic::OtherPorts.note("firewalls and network policies cannot be seen from here"));
+    checks.sort_by_key(|it| it.check);
+    let findings = checks.iter().filter(|it| it.status == Status::Fail).count();
+    let text = match args.json {
+        true => serde_json::json!({ "findings": findings, "checks": checks }).to_string(),
+        false => Vec::from_iter(checks.iter().flat_map(Check::lines)).join("\n"),
+    };
+    Ok(match findings {
+        0 => EarlyExit::done(text),
+        _ => EarlyExit::finding(text),
+    })
+}
+
+impl Check {
+    fn advise(self, remedy: impl Into<String>) -> Self {
+        Self {
+            remedy: Some(remedy.into()),
+            ..self
+        }
+    }
+
+    fn lines(&self) -> impl Iterator<Item = String> {
+        let status = match self.status {
+            Status::Ok => "ok",
+            Status::Fail => "FAIL",
+            Status::Unknown => "unknown",
+            Status::Note => "note",
+        };
+        let lines = [(status, &self.text)]
+            .into_iter()
+            .chain(self.remedy.iter().map(|it| ("", it)));
+        lines.map(|(status, text)| format!("{status:<7}  {}", printable(text)))
+    }
+}
+
+impl Topic {
+    fn ok(self, text: impl Into<String>) -> Check {
+        self.with(Status::Ok, text)
+    }
+
+    fn fail(self, text: impl Into<String>, remedy: impl Into<String>) -> Check {
+        self.with(Status::Fail, text).advise(remedy)
+    }
+
+    fn unknown(self, text: impl Into<String>) -> Check {
+        self.with(Status::Unknown, text)
+    }
+
+    fn note(self, text: impl Into<String>) -> Check {
+        self.with(Status::Note, text)
+    }
+
+    fn with(self, status: Status, text: impl Into<String>) -> Check {
+        Check {
+            status,
+            check: self,
+            text: text.into(),
+            remedy: None,
+        }
+    }
+}
