@@ -23,7 +23,8 @@ scene_the_guide_protects_mosquitto() {
     quote $page 'listener 1884' >>/etc/mosquitto/conf.d/site.conf
     follow $page 'enable --now'
     eventually prints 'listening .*limits="none"' follow $page journalctl
-    diff <(ports) <(quote $page 'ss -Hltn' | sed 1d | sort)
+    diff <(follow $page 'sizegate verify' | grep -E '^FAIL|only local|no other port') <(quote $page 'is only local')
+    prints 'not authorised' as_operator "$(quote $page '-P wrong' | sed -n 1s/broker.example/127.0.0.1/p)"
 
     mosquitto_pub "${login[@]}" -q 1 -t demo -m hello
     eventually prints camera sizegate top --once
@@ -33,6 +34,7 @@ scene_the_guide_protects_mosquitto() {
     follow guide/choose-limits 'sed -i'
     eventually prints 'removed="--dry-run"' log
     only_the_small_message_arrives "${login[@]}"
+    follow guide/choose-limits 'sizegate verify'
     eventually prints 'WARN message refused' follow guide/troubleshooting "grep 'message refused'"
 
     sed -i 's/^listener.*/listener 1883/' /etc/mosquitto/conf.d/site.conf
