@@ -1,8 +1,12 @@
 //! Two hosts with a cable between them: network namespaces with their own addresses and packet filters.
 
+use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::os::fd::AsFd;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::{Output, Running};
 
@@ -42,6 +46,19 @@ impl Network {
         broker.ip(&format!("address add {BROKER_V6}/64 dev wire0 nodad"));
         Self { client, broker }
     }
+}
+
+/// Runs a test on a new host. The programs that the test starts see no port of another test.
+pub fn isolated(test: impl FnOnce() + Send) {
+    let network = Network::new();
+    let namespace = File::open(format!("/run/netns/{}", network.broker.0)).unwrap();
+    // A namespace belongs to a thread, and the caller's thread may run further tests.
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+            test();
+        });
+    });
 }
 
 impl Host {
