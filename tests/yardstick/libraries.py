@@ -5,6 +5,7 @@ import json
 import os
 import select
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -13,6 +14,8 @@ from sites import JAVA, ROOT
 
 MQTT, AMQP_091, AMQP_10 = "MQTT", "AMQP 0-9-1", "AMQP 1.0"
 DRIVERS = ROOT / "tests/clients/drivers"
+OLDER = ROOT / "target/test-older"
+NODE_MODULES = os.environ.get("SIZEGATE_TEST_NODE") or ROOT / "target/test-node/node_modules"
 PATIENCE = 40
 """The seconds after which a command counts as hung."""
 
@@ -30,8 +33,8 @@ class Library:
 
     def command(self) -> list[str]:
         module = self.name.lower().replace(".", "").replace("-", "_").replace(" ", "_")
-        python = ROOT / "target" / ("test-older" if self.is_older else "test-venv") / "bin/python"
-        modules = ROOT / "target" / ("test-older" if self.is_older else "test-node") / "node_modules"
+        python = OLDER / "bin/python" if self.is_older else sys.executable
+        modules = OLDER / "node_modules" if self.is_older else NODE_MODULES
         php = Path("/") if self.is_older else ROOT / "target/test-php/root"
         return {
             "Python": [str(python), "-B", str(DRIVERS / "driver.py"), module],

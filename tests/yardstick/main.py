@@ -19,11 +19,12 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from accepted import ACCEPTED, BUILD, DIRECT, MANUAL, Difference
+from accepted import ACCEPTED, BUILD, DIRECT, MANUAL
 from libraries import LIBRARIES
-from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, WITH_A_NAME_SERVER, backlog_under_a_rate, broker_pauses
+from play import DELAY, NO_REASON, UNTOLD, Case, Faults, Play
+from scenarios import SCENARIOS, WITH_A_NAME_SERVER, backlog_under_a_rate, broker_pauses, job_during_a_shutdown
 from sites import LIMIT, ROOT, Entrance, Site
+from verdicts import Results, failures, judge, needs_another_play
 
 PATHS = list(itertools.product([False, True], repeat=2))
 MAX_PLAYS = 200
@@ -31,12 +32,6 @@ MAX_PLAYS = 200
 MAX_JAVA_PLAYS = 6
 MAX_RUNNABLE = 3 * (os.cpu_count() or 1)
 """A play begins only while fewer threads want a processor, so that the shortened timers do not expire from load."""
-MAX_DELAY = 100
-"""The milliseconds by which a median delay may exceed that of another way. Waiting for a timer of TCP costs 200."""
-FINAL = (HUNG, DUPLICATED, LEAKED, DECEIVED)
-"""The faults that count even if a second play does not show them."""
-
-Results = dict[str, Faults]
 
 
 def cases(*, all_paths: bool) -> Iterator[Case]:
@@ -83,11 +78,13 @@ def play_all(site: Site, ways: dict[Case, dict[str, Entrance]], chosen: list[Cas
 
     plays = {}
     for max_plays in sorted(set(map(company, chosen)), reverse=True):
+        began, earlier = time.monotonic(), len(plays)
         with ThreadPoolExecutor(max_plays) as pool:
             for case in chosen:
                 if company(case) == max_plays:
                     wait_for_a_processor()
                     plays[case] = {way: pool.submit(play, case, way) for way in ways[case]}
+        print(f"{len(plays) - earlier} rows, {max_plays} plays at a time: {time.monotonic() - began:.0f} s", flush=True)
     return {case: {way: it.result() for way, it in results.items()} for case, results in plays.items()}
 
 
@@ -99,6 +96,9 @@ def company(case: Case) -> int:
     if case.scenario in WITH_A_NAME_SERVER:
         # sizegate times its name server, which is a thread of this program.
         return 4
+    if case.scenario is job_during_a_shutdown:
+        # sizegate waits only half a second for a result that follows the acknowledgement.
+        return 8
     # The start of a Java program takes seconds of processor time.
     return MAX_JAVA_PLAYS if case.library.language == "Java" else MAX_PLAYS
 
@@ -111,39 +111,9 @@ def wait_for_a_processor() -> None:
             return
 
 
-def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
-    """Where this build is worse than another way, and the accepted differences that it shows."""
-    own = results[BUILD]
-    # These two are wrong even if the other ways have them too.
-    worse = [fault for fault in (HUNG, LEAKED) if fault in own]
-    # A scenario that fails within the limit without sizegate would compare nothing.
-    if results[DIRECT].keys() - {DELAY} and not case.is_oversized:
-        worse.append("the scenario fails directly")
-    accepted = []
-    # So is a false success, unless it is the library's own.
-    if DECEIVED in own:
-        accepted = [it for it in ACCEPTED if DECEIVED in it.faults and it.applies(case, BUILD, own)][:1]
-        worse += [] if accepted else [DECEIVED]
-    for way, other in results.items():
-        # A client that hangs has no further faults, but is worse off than any other.
-        for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED, DECEIVED}:
-            if own[fault] > other.get(fault, 0) + MAX_DELAY * (fault == DELAY):
-                candidates = [it for it in ACCEPTED if fault in it.faults and own[fault] <= it.most]
-                reasons = [it for it in candidates if it.applies(case, way, other)]
-                accepted += reasons[:1]
-                worse += [] if reasons else [f"{fault} (not {way})"]
-    return sorted(worse), accepted
-
-
 def cell(faults: Faults) -> str:
     shown = {fault: count for fault, count in faults.items() if fault != NO_REASON or UNTOLD not in faults}
     return ", ".join(f"{count} {fault}" if count > 1 or fault == DELAY else fault for fault, count in sorted(shown.items())) or "ok"
-
-
-def has_failed(case: Case, plays: list[Results]) -> bool:
-    """The last play decides, unless an earlier one has shown a fault that no busy machine explains."""
-    verdicts = [judge(case, results)[0] for results in plays]
-    return bool(verdicts[-1]) or any(it.startswith(FINAL) for worse in verdicts for it in worse)
 
 
 def print_table(table: dict[Case, list[Results]]) -> None:
@@ -153,10 +123,10 @@ def print_table(table: dict[Case, list[Results]]) -> None:
         for number, results in enumerate(plays):
             worse, accepted = judge(case, results)
             numbers = sorted({f"[{ACCEPTED.index(it) + 1}]" for it in accepted})
-            weight = "WORSE" if has_failed(case, plays) else "worse once"
+            weight = "WORSE" if failures(case, plays) else "worse by chance"
             verdict = f"{weight}: {', '.join(worse)}" if worse else " ".join(numbers)
             name, *columns = str(case).split(" | ")
-            rows.append([name + ", again" * number, *columns, *map(cell, results.values()), verdict])
+            rows.append([name + ", again" * (number > 0), *columns, *map(cell, results.values()), verdict])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         print("  ".join(text.ljust(width) for text, width in zip(row, widths, strict=True)).rstrip())
@@ -170,7 +140,7 @@ def steps_back(table: dict[Case, list[Results]]) -> Iterator[str]:
         own = plays[-1][BUILD]
         for way, other in plays[-1].items():
             is_worse = any(own[fault] > other.get(fault, 0) for fault in own.keys() - {DELAY})
-            if way != DIRECT and is_worse and not has_failed(case, plays):
+            if way != DIRECT and is_worse and not failures(case, plays):
                 yield f"accepted, but worse than {way}: {case}"
 
 
@@ -189,6 +159,7 @@ def missing_in_the_manual() -> list[str]:
 
 def compare(arguments: argparse.Namespace, folder: Path) -> int:
     chosen = [it for it in cases(all_paths=arguments.all_paths) if re.search(arguments.only, str(it))]
+    chosen = [it for it in chosen if arguments.older or not it.library.is_older]
     if not chosen:
         sys.exit(f"no case matches {arguments.only}")
     programs = {it.name: it for it in arguments.release} | {BUILD: arguments.program}
@@ -196,23 +167,24 @@ def compare(arguments: argparse.Namespace, folder: Path) -> int:
     ways = open_ways(site, chosen, programs)
     site.wait_until_ready()
     table = {case: [results] for case, results in play_all(site, ways, chosen).items()}
-    # On a busy machine, a broker's shortened timer can expire in one way only. A real difference shows again.
-    doubtful = [case for case, plays in table.items() if has_failed(case, plays)]
-    # A sizegate remembers the address from the first play, which would hide a fault of its first look-up.
-    if by_name := [case for case in doubtful if case.scenario in WITH_A_NAME_SERVER]:
-        ways |= open_ways(site, by_name, programs)
-        site.wait_until_ready()
-    for case, results in play_all(site, ways, doubtful).items():
-        table[case].append(results)
+    while doubtful := [case for case, plays in table.items() if needs_another_play(case, plays)]:
+        # A sizegate remembers the broker's address, which would hide a fault of its first look-up. It also remembers
+        # the debt of a backlog.
+        if afresh := [case for case in doubtful if case.scenario in (backlog_under_a_rate, *WITH_A_NAME_SERVER)]:
+            ways |= open_ways(site, afresh, programs)
+            site.wait_until_ready()
+        for case, results in play_all(site, ways, doubtful).items():
+            table[case].append(results)
     print_table(table)
-    failed = [case for case, plays in table.items() if has_failed(case, plays)]
+    failed = [case for case, plays in table.items() if failures(case, plays)]
     # The table is long, and a CI may show only the end of the output.
-    faults = [f"failed: {case}: {[judge(case, it)[0] for it in table[case]]}" for case in failed]
+    faults = [f"failed: {case}: {failures(case, table[case])}" for case in failed]
     faults += site.faults() + missing_in_the_manual()
-    for case in doubtful:
+    replayed = [case for case, plays in table.items() if len(plays) > 1]
+    for case in replayed:
         if case not in failed:
-            print(f"passed only at its second play: {case}: {judge(case, table[case][0])[0]}")
-    if doubtful:
+            print(f"passed only after further plays: {case}: {[cell(it[BUILD]) for it in table[case]]}")
+    if replayed:
         print(f"the logs are in {arguments.logs or keep_logs(folder)}")
     print(*steps_back(table), *faults, f"yardstick: {len(table) - len(failed)} passed, {len(faults)} failed", sep="\n")
     return int(bool(faults))
@@ -225,6 +197,7 @@ def main() -> int:
         "--release", type=Path, action="append", default=[], help="an earlier program, for a column with its file name"
     )
     parser.add_argument("--only", default="", metavar="REGEX", help="play only the rows that match, such as 'job.*pika'")
+    parser.add_argument("--older", action="store_true", help="also play the older versions of the libraries")
     parser.add_argument("--all-paths", action="store_true", help="play each case locally and behind veth, with and without TLS")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of all servers and clients in this new folder")
     arguments = parser.parse_args()

@@ -29,8 +29,9 @@ LISTENER = "spring.rabbitmq.listener.simple"
 DETACH = "--on-oversize-for user:guest=detach"
 RATE = f"--rate peer:{DISTANT_CLIENT_HOST}=20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
-REFUSE = "--on-broker-down refuse --connect-timeout 1s"
+REFUSE = "--on-broker-down refuse"
 LONG_DRAIN = "--drain-timeout 30m"
+WAIT_FOR_JOBS = f"{LONG_DRAIN} --drain-jobs wait"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -287,7 +288,7 @@ def long_job(play: Play) -> None:
 
 @contextlib.contextmanager
 def shutdown_during_a_job(play: Play, *subscriptions: str) -> Iterator[Client]:
-    """sizegate gets SIGTERM during a job. Yields the worker when it has acknowledged the job."""
+    """sizegate gets SIGTERM during a job. Yields the worker when it has tried to acknowledge the job."""
     with play.own_entrance(play.entrance.broker) as sizegate:
         client = play.connect(acknowledged=False)
         client.call("subscribe", play.inbox, 1)
@@ -308,20 +309,35 @@ def shutdown_during_a_job(play: Play, *subscriptions: str) -> Iterator[Client]:
             except subprocess.TimeoutExpired:
                 play.add(HUNG)
         client.process.kill()
-    # The next worker would get a job that has returned to its queue.
-    play.add(DUPLICATED, "job" in play.arrived(["job"], play.inbox))
 
 
-def job_during_a_shutdown(play: Play) -> None:
+def has_job_returned(play: Play) -> bool:
+    """Whether the next worker would get the job."""
+    return "job" in play.arrived(["job"], play.inbox)
+
+
+def answer_during_a_shutdown(play: Play) -> None:
     """After its acknowledgement, the worker needs a reply of the broker before it can send its result."""
     with shutdown_during_a_job(play) as client:
         # In AMQP 0-9-1, this is a declaration. In AMQP 1.0, `send` also has to open its link.
         client.call("sync")
         play.send(client, "result")
+
+
+def job_during_a_shutdown(play: Play) -> None:
+    answer_during_a_shutdown(play)
+    play.add(DUPLICATED, has_job_returned(play))
     play.expect(["result"])
 
 
-def events_during_a_shutdown(play: Play) -> None:
+def job_returns_in_a_shutdown(play: Play) -> None:
+    """By default, sizegate waits for no job. A job without a result must be in its queue again."""
+    answer_during_a_shutdown(play)
+    if not has_job_returned(play):
+        play.expect(["result"])
+
+
+def listen_during_a_shutdown(play: Play) -> None:
     """The worker also has a subscription with auto-ack. Each event has to reach the worker or stay in its queue."""
     address, events = f"{play.inbox}-events", [f"event-{number}" for number in range(20)]
     play.observer.create(address)
@@ -329,6 +345,16 @@ def events_during_a_shutdown(play: Play) -> None:
         play.observer.send(address, events, 100)
         missing = set(events) - set(play.receive(client, len(events)))
     play.add(LOST, len(missing - play.arrived(missing, address)))
+
+
+def events_during_a_shutdown(play: Play) -> None:
+    listen_during_a_shutdown(play)
+    play.add(DUPLICATED, has_job_returned(play))
+
+
+def events_stay_in_a_shutdown(play: Play) -> None:
+    """By default, the worker's connection ends before these events."""
+    listen_during_a_shutdown(play)
 
 
 def short_job_during_a_shutdown(play: Play) -> None:
@@ -469,7 +495,7 @@ def broker_returns(play: Play) -> None:
     port = next(ports)
     with play.own_entrance(port):
         client = play.connect(acknowledged=True)
-        client.call("receive", 1, 3)
+        client.call("receive", 1, 6)
         with forwarded(port, play.entrance.broker):
             play.send(client, "first")
             play.expect(["first"])
@@ -682,8 +708,10 @@ SCENARIOS = [
     Scenario(
         abandoned_handshakes, ["devices"], sends_large=False, paths=(REMOTE,), flags=f"--max-connections {MAX_CONNECTIONS}"
     ),
-    Scenario(job_during_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
-    Scenario(events_during_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
+    Scenario(job_during_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=WAIT_FOR_JOBS),
+    Scenario(events_during_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=WAIT_FOR_JOBS),
+    Scenario(job_returns_in_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
+    Scenario(events_stay_in_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,)),
     Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,), flags=REFUSE),
 ]

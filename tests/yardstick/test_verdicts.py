@@ -1,0 +1,56 @@
+"""The yardstick's verdicts, on made-up plays."""
+
+import itertools
+import unittest
+from collections.abc import Callable
+
+import scenarios
+from accepted import BUILD, DIRECT
+from libraries import CURRENT
+from play import CUT, HUNG, LOST, Case, Faults, Play
+from verdicts import failures, needs_another_play
+
+
+def outcome(
+    own: list[Faults], direct: list[Faults], scenario: Callable[[Play], None] = scenarios.idle, *, is_oversized: bool = False
+) -> tuple[int, list[str]]:
+    """The number of plays and the failures. All plays after the listed ones are clean."""
+    case = Case(scenario, CURRENT[0], "mosquitto", is_oversized, is_remote=False, uses_tls=False, flags="", memory=None)
+    ways = {way: itertools.chain(faults, itertools.repeat({})) for way, faults in ((DIRECT, direct), (BUILD, own))}
+    plays = []
+    while not plays or needs_another_play(case, plays):
+        plays.append({way: next(faults) for way, faults in ways.items()})
+    return len(plays), failures(case, plays)
+
+
+class Verdicts(unittest.TestCase):
+    def test_a_clean_case_is_played_once(self):
+        self.assertEqual(outcome([], []), (1, []))
+
+    def test_a_cut_fails_only_if_it_shows_again(self):
+        self.assertEqual(outcome([{CUT: 1}], []), (2, []))
+        self.assertEqual(outcome([{CUT: 1}] * 2, []), (2, ["cut (not direct)"]))
+
+    def test_one_hang_fails(self):
+        self.assertEqual(outcome([{HUNG: 1}], []), (2, [HUNG]))
+
+    def test_clean_plays_excuse_no_loss(self):
+        self.assertEqual(outcome([{LOST: 1}], []), (5, ["lost (in no direct play)"]))
+        self.assertEqual(outcome([{CUT: 1}, {LOST: 1}], []), (5, ["lost (in no direct play)"]))
+
+    def test_a_direct_loss_excuses_a_rare_loss_but_no_usual_one(self):
+        self.assertEqual(outcome([{LOST: 1}], [{}, {}, {LOST: 1}]), (5, []))
+        self.assertIn("lost (not direct)", outcome([{LOST: 1}] * 5, [{}, {}, {LOST: 1}])[1])
+
+    def test_the_constant_loss_at_the_limit_of_a_broker_excuses_no_further_one(self):
+        self.assertEqual(outcome([{LOST: 2}], [{LOST: 1}] * 5, is_oversized=True), (5, ["lost (in no direct play)"]))
+
+    def test_an_accepted_loss_is_bounded_in_each_play_and_in_total(self):
+        scenario = scenarios.one_connection_for_each_message
+        self.assertEqual(outcome([{LOST: 5}] * 2, [], scenario), (5, []))
+        self.assertEqual(outcome([{LOST: 5}, {LOST: 5}, {LOST: 1}], [], scenario), (5, ["11 lost in 5 plays"]))
+        self.assertEqual(outcome([{LOST: 6}], [], scenario), (5, ["lost (in no direct play)"]))
+
+
+if __name__ == "__main__":
+    unittest.main()
