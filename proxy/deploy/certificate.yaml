@@ -1,4 +1,5 @@
-# Creates the secret for mosquitto-tls.yaml with cert-manager.
+# Creates the secret for mosquitto-tls.yaml with cert-manager. Apply it in the same namespace, and write
+# that namespace instead of `default` below. cert-manager overwrites an existing secret mosquitto-tls.
 #
 # ca.crt in the secret is the CA of the issuer, so client certificates must come from the same
 # issuer. Use a private CA: a public CA issues certificates to anyone.

@@ -1,5 +1,8 @@
 # mosquitto with sizegate as an ordinary second container, for any Kubernetes version.
 #
+# This file creates a new broker. Apply it in a namespace of its own, because it would replace an
+# existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
+#
 # Unlike in mosquitto-sidecar.yaml, Kubernetes stops both containers at the same time. The preStop
 # hook of the broker waits until sizegate has closed all connections gradually. Until then, the
 # broker can still acknowledge messages.
@@ -121,8 +124,6 @@ spec:
               memory: 1Gi
           securityContext:
             runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

@@ -1,5 +1,8 @@
 # mosquitto behind sizegate, without changes to the broker or its clients.
 #
+# This file creates a new broker. Apply it in a namespace of its own, because it would replace an
+# existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
+#
 # mosquitto still listens on port 1883, and clients still connect to that port. An iptables rule in
 # the pod redirects their connections to sizegate, which gets the original destination from the
 # kernel and connects to it.

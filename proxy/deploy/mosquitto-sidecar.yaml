@@ -1,5 +1,8 @@
 # mosquitto with sizegate as a native sidecar, for Kubernetes 1.29 and later.
 #
+# This file creates a new broker. Apply it in a namespace of its own, because it would replace an
+# existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
+#
 # sizegate listens on the port that clients use. mosquitto listens only inside the pod, and sees all
 # clients as 127.0.0.1.
 #
@@ -12,7 +15,9 @@ metadata:
   name: mosquitto
 data:
   mosquitto.conf: |
+    # One listener for each listener of sizegate, so that each can have its own login settings.
     listener 1884 127.0.0.1
+    listener 1885 127.0.0.1
     allow_anonymous true
     # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
     max_packet_size 17000000
@@ -87,9 +92,10 @@ spec:
           args:
             # [::] serves IPv4 and IPv6. On a kernel without IPv6, use 0.0.0.0.
             - --listen=[::]:1883
-            # For browsers: mqtt.connect('ws://mosquitto:8083'). The broker needs no listener for them.
-            - --listen=ws://[::]:8083
             - --upstream=127.0.0.1:1884
+            # For browsers: mqtt.connect('ws://mosquitto:8083'). The broker gets plain MQTT.
+            - --listen=ws://[::]:8083
+            - --upstream=127.0.0.1:1885
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --admin=[::]:9090
@@ -135,8 +141,6 @@ spec:
               memory: 1Gi
           securityContext:
             runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

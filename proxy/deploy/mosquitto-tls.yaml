@@ -1,5 +1,8 @@
 # mosquitto with sizegate as a native sidecar that serves TLS.
 #
+# This file creates a new broker. Apply it in a namespace of its own, because it would replace an
+# existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
+#
 # TLS ends at sizegate, because sizegate has to read the messages. Clients present certificates, and
 # rules can use their subjects: --limit=user:CN=camera-*=2Mi. mosquitto-sidecar.yaml describes how a
 # native sidecar starts and stops.
@@ -7,7 +10,7 @@
 # The secret mosquitto-tls contains tls.crt, tls.key and ca.crt, the CA of the client certificates.
 # certificate.yaml creates it with cert-manager. To create it manually:
 #
-#     kubectl create secret generic mosquitto-tls \
+#     kubectl -n NAMESPACE create secret generic mosquitto-tls \
 #         --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #
 # When the secret changes, Kubernetes updates the files within a minute or two, and sizegate reloads
@@ -131,8 +134,6 @@ spec:
               memory: 1Gi
           securityContext:
             runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

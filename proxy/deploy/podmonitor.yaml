@@ -1,4 +1,4 @@
-# Makes prometheus-operator scrape sizegate in this namespace. Set the selector to your broker's labels.
+# Makes prometheus-operator scrape each pod in this namespace that has a port named sizegate.
 #
 # The port is selected by its name, which also works for native sidecars. Remove the annotations
 # prometheus.io/* from the pods, or each pod is scraped twice.
@@ -7,11 +7,8 @@ kind: PodMonitor
 metadata:
   name: sizegate
 spec:
-  selector:
-    matchExpressions:
-      - key: app.kubernetes.io/name
-        operator: In
-        values: [mosquitto, rabbitmq]
+  # Each chart and operator labels its pods differently, so only the port selects them.
+  selector: {}
   podMetricsEndpoints:
     - port: sizegate
       path: /metrics

@@ -1,5 +1,8 @@
 # RabbitMQ with sizegate as a native sidecar, for Kubernetes 1.29 and later.
 #
+# This file creates a new broker. Apply it in a namespace of its own, because it would replace an
+# existing broker named rabbitmq. The steps are in docs/integrations/kubernetes.md.
+#
 # One sizegate listens on all ports that clients use, and forwards each to a port of the broker:
 # 5672 for AMQP 0-9-1 and AMQP 1.0, which it detects, and 1883 for MQTT. mosquitto-sidecar.yaml
 # describes how a native sidecar starts and stops.
@@ -8,9 +11,9 @@
 # it the real addresses, but it still treats all clients as local. So sizegate itself refuses remote
 # logins as guest (--local-user).
 #
-# The pod needs a secret with the broker's first user. Create it before you apply this file:
+# The pod needs a secret with the broker's first user. It starts once you have created that secret:
 #
-#     kubectl create secret generic rabbitmq-default-user \
+#     kubectl -n NAMESPACE create secret generic rabbitmq-default-user \
 #         --from-literal=username=admin --from-literal=password="$(openssl rand -hex 16)"
 apiVersion: v1
 kind: ConfigMap
@@ -147,8 +150,6 @@ spec:
               memory: 1Gi
           securityContext:
             runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:

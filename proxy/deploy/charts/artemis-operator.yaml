@@ -1,9 +1,12 @@
-# A broker of the ArkMQ operator for Artemis with sizegate; see docs/integrations/artemis.md.
+# sizegate for ArkMQ's operator for Artemis. Add these settings to your own manifest, and keep your own lines and list entries.
+# Never pass this file to kubectl if your broker exists: `apply` and `patch` replace its settings, and `delete` deletes it.
+# The steps are in docs/integrations/kubernetes.md. They end with `sizegate verify`.
+# The kind Broker of broker.arkmq.org/v1beta2 takes the same settings.
 apiVersion: broker.amq.io/v1beta1
 kind: ActiveMQArtemis
 metadata: {name: artemis}
 spec:
-  # The operator's Services lead to this port, which sizegate takes.
+  # The operator's Services lead to this port, which sizegate takes. If you have this acceptor already, keep yours.
   acceptors: [{name: amqp, port: 5672, protocols: amqp}]
   # These override the acceptor in the broker, but not in the Services.
   brokerProperties:
@@ -26,7 +29,9 @@ spec:
                     - --on-broker-down=refuse
                     - --admin=[::]:9090
                     - --limits-file=/limits/limits
-                  volumeMounts: [{name: sizegate, mountPath: /limits}]
+                  ports: [{name: sizegate, containerPort: 9090}]
+                  volumeMounts:
+                    - {name: sizegate, mountPath: /limits}
                   terminationMessagePolicy: FallbackToLogsOnError
                   startupProbe:
                     httpGet: {path: /readyz, port: 9090}
@@ -37,9 +42,9 @@ spec:
                     limits: {memory: 1Gi}
                   securityContext:
                     runAsNonRoot: true
-                    runAsUser: 65532
                     allowPrivilegeEscalation: false
                     readOnlyRootFilesystem: true
                     capabilities: {drop: [ALL]}
                     seccompProfile: {type: RuntimeDefault}
-              volumes: [{name: sizegate, configMap: {name: sizegate}}]
+              volumes:
+                - {name: sizegate, configMap: {name: sizegate}}

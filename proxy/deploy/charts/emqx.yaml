@@ -1,4 +1,7 @@
-# Values for the EMQX chart; see docs/integrations/emqx.md.
+# sizegate for EMQX's chart. Add these settings to your own values, and keep your own lines and list entries.
+# Do not pass this file beside your values: Helm would replace your texts and lists, such as extraVolumes.
+# The steps are in docs/integrations/kubernetes.md. They end with `sizegate verify`.
+# This file covers port 1883. additions/emqx-ports.yaml covers or closes 8883, 8083 and 8084.
 emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__BIND: 127.0.0.1:1883
   # Keep this setting and --send-proxy-protocol below. Without them, all clients come from 127.0.0.1,
@@ -18,7 +21,9 @@ initContainers:
     env:
       - name: POD_IP
         valueFrom: {fieldRef: {fieldPath: status.podIP}}
-    volumeMounts: [{name: sizegate, mountPath: /limits}]
+    ports: [{name: sizegate, containerPort: 9090}]
+    volumeMounts:
+      - {name: sizegate, mountPath: /limits}
     terminationMessagePolicy: FallbackToLogsOnError
     startupProbe:
       httpGet: {path: /readyz, port: 9090}
@@ -29,9 +34,9 @@ initContainers:
       limits: {memory: 1Gi}
     securityContext:
       runAsNonRoot: true
-      runAsUser: 65532
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true
       capabilities: {drop: [ALL]}
       seccompProfile: {type: RuntimeDefault}
-extraVolumes: [{name: sizegate, configMap: {name: sizegate}}]
+extraVolumes:
+  - {name: sizegate, configMap: {name: sizegate}}

@@ -1,10 +1,16 @@
-# Values for Bitnami's RabbitMQ chart; see docs/integrations/rabbitmq.md.
+# sizegate for Bitnami's RabbitMQ chart. Add these settings to your own values, and keep your own lines and list entries.
+# Do not pass this file beside your values: Helm would replace your texts and lists, such as extraVolumes.
+# The steps are in docs/integrations/kubernetes.md. They end with `sizegate verify`.
+# This file covers plain AMQP. With auth.tls.enabled, you also need additions/bitnami-tls.yaml.
+# For MQTT, take the broker's lines and the flags of additions/operator-mqtt.yaml.
 extraConfiguration: |
   listeners.tcp.default = 127.0.0.1:5673
   proxy_protocol = true
-networkPolicy:
-  extraIngress:
-    - ports: [{port: 9090}]
+# The chart's network policy keeps port 9090 closed, which does not affect probes. To admit Prometheus, name its namespace:
+# networkPolicy:
+#   extraIngress:
+#     - ports: [{port: 9090}]
+#       from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 initContainers:
   - name: sizegate
     image: registry.example/sizegate:0.1.6
@@ -13,11 +19,16 @@ initContainers:
       - --listen=[::]:5672
       - --upstream=127.0.0.1:5673
       - --on-broker-down=refuse
+      # Remove this flag if your clients log in as guest, because it locks them out.
       - --local-user=guest
       - --admin=[::]:9090
       - --limits-file=/limits/limits
+      # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.
       - --send-proxy-protocol=v2
-    volumeMounts: [{name: sizegate, mountPath: /limits}]
+      - --mqtt-vhost=username
+    ports: [{name: sizegate, containerPort: 9090}]
+    volumeMounts:
+      - {name: sizegate, mountPath: /limits}
     terminationMessagePolicy: FallbackToLogsOnError
     startupProbe:
       httpGet: {path: /readyz, port: 9090}
@@ -28,9 +39,9 @@ initContainers:
       limits: {memory: 1Gi}
     securityContext:
       runAsNonRoot: true
-      runAsUser: 65532
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true
       capabilities: {drop: [ALL]}
       seccompProfile: {type: RuntimeDefault}
-extraVolumes: [{name: sizegate, configMap: {name: sizegate}}]
+extraVolumes:
+  - {name: sizegate, configMap: {name: sizegate}}

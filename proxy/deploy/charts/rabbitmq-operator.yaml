@@ -1,4 +1,7 @@
-# A cluster of the RabbitMQ operator with sizegate; see docs/integrations/rabbitmq.md.
+# sizegate for RabbitMQ's operator. Add these settings to your own manifest, and keep your own lines and list entries.
+# Never pass this file to kubectl if your cluster exists: `apply` and `patch` replace its settings, and `delete` deletes it.
+# The steps are in docs/integrations/kubernetes.md. They end with `sizegate verify`.
+# This file covers plain AMQP. With TLS or MQTT, you also need the files in additions/.
 apiVersion: rabbitmq.com/v1beta1
 kind: RabbitmqCluster
 metadata: {name: rabbitmq}
@@ -12,23 +15,27 @@ spec:
       spec:
         template:
           spec:
-            containers:
-              - name: rabbitmq
-                readinessProbe:
-                  exec: {command: [bash, -c, ": </dev/tcp/127.0.0.1/5673"]}
+            # The operator requires this key. If you have entries, rabbitmq must stay the first.
+            containers: []
             initContainers:
               - name: sizegate
                 image: registry.example/sizegate:0.1.6
                 restartPolicy: Always
                 args:
                   - --listen=[::]:5672
-                  - --upstream=127.0.0.1:5673
+                  - --upstream=amqp://127.0.0.1:5673
+                  # The operator's readiness probe connects to sizegate's port, and relies on this flag.
                   - --on-broker-down=refuse
+                  # Remove this flag if your clients log in as guest, because it locks them out.
                   - --local-user=guest
                   - --admin=[::]:9090
                   - --limits-file=/limits/limits
+                  # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.
                   - --send-proxy-protocol=v2
-                volumeMounts: [{name: sizegate, mountPath: /limits}]
+                  - --mqtt-vhost=username
+                ports: [{name: sizegate, containerPort: 9090}]
+                volumeMounts:
+                  - {name: sizegate, mountPath: /limits}
                 terminationMessagePolicy: FallbackToLogsOnError
                 startupProbe:
                   httpGet: {path: /readyz, port: 9090}
@@ -39,9 +46,9 @@ spec:
                   limits: {memory: 1Gi}
                 securityContext:
                   runAsNonRoot: true
-                  runAsUser: 65532
                   allowPrivilegeEscalation: false
                   readOnlyRootFilesystem: true
                   capabilities: {drop: [ALL]}
                   seccompProfile: {type: RuntimeDefault}
-            volumes: [{name: sizegate, configMap: {name: sizegate}}]
+            volumes:
+              - {name: sizegate, configMap: {name: sizegate}}

@@ -14,7 +14,7 @@ spec:
           restartPolicy: Always
           args:
             # The port that clients use, and the broker's new port. For RabbitMQ, write 5672 and 5673,
-            # and add --local-user=guest.
+            # and add --local-user=guest. Repeat both flags for each further listener of the broker.
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
             # While the broker is away, clients fail over to another pod as they would directly.
@@ -51,6 +51,7 @@ spec:
               memory: 1Gi
           securityContext:
             runAsNonRoot: true
+            # Your pod's own user may be root. On OpenShift, which assigns users, remove these two lines.
             runAsUser: 65532
             runAsGroup: 65532
             allowPrivilegeEscalation: false
