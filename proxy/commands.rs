@@ -29,10 +29,13 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
         Command::Top(args) => live::top::show(&args)?,
         Command::Suggest(args) => suggest(&args)?,
         Command::Verify(args) => return Err(tools::verify(&args)?),
+        Command::Plan(args) => return Err(live::plan(&args)?),
         Command::Snapshot(args) => {
-            return Err(EarlyExit::done(live::ask_for_snapshot(
-                args.listen.as_deref(),
-            )?));
+            let (json, warning) = live::ask_for_snapshot("snapshot", args.listen.as_deref())?;
+            if let Some(warning) = warning {
+                _ = writeln!(stderr(), "{warning}");
+            }
+            return Err(EarlyExit::done(json));
         }
     }
     Ok(None)
@@ -66,8 +69,13 @@ fn suggest(args: &SuggestArgs) -> Result<(), EarlyExit> {
     Err(EarlyExit::done(printable(file.trim_end())))
 }
 
+/// A limits file without the characters that move the cursor or reverse a line. Other invisible ones can be part of a name.
 fn printable(text: &str) -> String {
-    text.replace(|c: char| c.is_control() && !"\n\t".contains(c), "\u{FFFD}")
+    let reverses = |c| matches!(c, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
+    text.replace(
+        |c: char| c.is_control() && !"\n\t".contains(c) || reverses(c),
+        "\u{FFFD}",
+    )
 }
 
 fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {

@@ -132,7 +132,7 @@ fn printable_start(text: &str, longest: usize) -> Cow<'_, str> {
 
 /// Whether a character ends a line, moves the cursor, or changes the direction of text. The formatter
 /// already escapes those below U+0080.
-fn is_deceptive(character: char) -> bool {
+pub(crate) fn is_deceptive(character: char) -> bool {
     matches!(character,
         '\u{80}'..='\u{9F}'
         | '\u{61C}'

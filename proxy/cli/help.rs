@@ -67,6 +67,7 @@ sizegate --listen 127.0.0.1:1883 --upstream 127.0.0.1:1884 \\
 const COMMANDS: &str = "\
 sizegate top       Who sends what?
 sizegate suggest   Which limits fit the traffic?
+sizegate plan      Whom would a new limits file refuse?
 sizegate explain   Which rule applies to a message?
 sizegate verify    Is the broker protected?
 sizegate snapshot  What has this node seen? The file is for --from.

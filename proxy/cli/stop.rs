@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use tracing::Level;
 
 use super::{counted, without_url_password};
+use crate::names::is_deceptive;
 use crate::telemetry::STDERR;
 
 /// The exit code after a failure, or if connections were cut during the drain.
@@ -102,7 +103,7 @@ impl EarlyExit {
 /// Escapes control characters, so that the text stays on one line.
 fn visible(text: &str) -> String {
     let escaped = |c: char| match c {
-        c if c.is_control() => c.escape_default().collect(),
+        c if c.is_control() || is_deceptive(c) => c.escape_default().collect(),
         c => c.to_string(),
     };
     text.chars().map(escaped).collect()

@@ -14,6 +14,7 @@ pub(crate) enum Command {
     Top(TopArgs),
     Suggest(SuggestArgs),
     Snapshot(SnapshotArgs),
+    Plan(PlanArgs),
     Verify(VerifyArgs),
 }
 
@@ -66,6 +67,32 @@ pub(crate) struct SnapshotArgs {
     pub(crate) listen: Option<String>,
 }
 
+/// Show whom a new limits file would refuse, by the traffic that sizegate has seen. It changes nothing.
+#[derive(Debug, FromArgs, ArgsInfo)]
+#[argh(subcommand, name = "plan", help_triggers("-h", "--help", "help"))]
+#[argh(
+    error_code(1, "No sizegate answers, or it has seen no message."),
+    error_code(2, "The file would refuse a message that passes today."),
+    error_code(78, "The file or a snapshot is faulty.")
+)]
+pub(crate) struct PlanArgs {
+    /// try the limits on these files of sizegate snapshot; needs no running sizegate. Takes several files
+    #[argh(option, arg_name = "FILE")]
+    pub(crate) from: Vec<PathBuf>,
+
+    /// print all rows as JSON
+    #[argh(switch)]
+    pub(crate) json: bool,
+
+    /// the new limits file, or - for standard input
+    #[argh(positional, arg_name = "FILE")]
+    pub(crate) file: PathBuf,
+
+    /// the address of the first listener, if several sizegates are running
+    #[argh(positional, arg_name = "ADDR:PORT")]
+    pub(crate) listen: Option<String>,
+}
+
 /// Check that a running sizegate protects its broker. It only reads.
 #[derive(Debug, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "verify", help_triggers("-h", "--help", "help"))]
@@ -99,11 +126,14 @@ fn port(word: &str) -> Result<u16, String> {
 pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
     let mut words = Vec::new();
     let mut lists_snapshots = false;
+    // argh takes `-` for a flag, unless it follows `--`. So it and the arguments after it move to the end.
+    let mut last = Vec::new();
     for &word in typed {
+        let is_value = words.last().is_some_and(|flag| WITH_VALUE.contains(flag));
         if word.starts_with('-') && word != "-" {
             let joined = word
                 .split_once('=')
-                .filter(|(flag, _)| ["--merge", "--allow-port", FROM].contains(flag));
+                .filter(|(flag, _)| WITH_VALUE.contains(flag));
             lists_snapshots = joined.map_or(word, |(flag, _)| flag) == FROM;
             match joined {
                 Some((flag, value)) => words.extend([flag, value]),
@@ -111,11 +141,16 @@ pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
             }
         } else if lists_snapshots && words.last() != Some(&FROM) {
             words.extend([FROM, word]);
+        } else if !is_value && (word == "-" || !last.is_empty()) {
+            last.push(word);
         } else {
             words.push(word);
         }
     }
-    words
+    if !last.is_empty() && !words.contains(&"--") {
+        words.push("--");
+    }
+    [words, last].concat()
 }
 
 /// Fails if a command names both a running sizegate and snapshots.
@@ -132,6 +167,7 @@ pub(crate) fn refuse_address_beside_snapshots(
 }
 
 const FROM: &str = "--from";
+const WITH_VALUE: [&str; 3] = ["--merge", "--allow-port", FROM];
 
 /// A subcommand, as a shell completes it.
 #[derive(Debug)]

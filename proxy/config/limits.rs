@@ -117,6 +117,19 @@ pub(super) fn policy(line: &CommandLine, rules: &Rules, file: Option<Arc<str>>) 
 /// See [`Provenance::send_limits`].
 fn send_limits(line: &CommandLine) -> String {
     let typed = line.typed.iter().filter(|it| it.line.is_none());
-    let typed = typed.filter(|it| ["--max-message-size", "--limit", "--group"].contains(&it.flag));
-    typed_flags(&Vec::from_iter(typed.cloned())).join("\n")
+    let typed = typed.filter(|it| SEND_LIMITS.contains(&it.flag));
+    let typed = Vec::from_iter(typed.cloned());
+    let lines = typed.iter().zip(typed_flags(&typed)).map(|(typed, line)| {
+        match (typed.flag, &typed.value) {
+            // That line has the size in bytes, and a suggestion is to keep its unit.
+            ("--max-message-size", Some(size)) => {
+                format!("{} {}", typed.flag, size.replace(char::is_whitespace, ""))
+            }
+            _ => line,
+        }
+    });
+    Vec::from_iter(lines).join("\n")
 }
+
+/// The flags that limit sending.
+pub(crate) const SEND_LIMITS: [&str; 3] = ["--max-message-size", "--limit", "--group"];

@@ -200,7 +200,7 @@ pub(crate) fn settings_of(flags: &[String], text: Option<Arc<str>>) -> Result<Se
 }
 
 /// The settings of gates and the warnings for a command line, unless there are problems.
-fn make(
+pub(crate) fn make(
     merged: &CommandLine,
     text: Option<Arc<str>>,
     mut problems: Vec<Problem>,
@@ -231,14 +231,14 @@ pub(crate) fn contents(path: &Path) -> Result<Arc<str>, String> {
 
 /// Reads the file, but no more than its maximum size.
 pub(crate) fn read_text(path: &Path) -> Result<Arc<str>, String> {
-    let read = || -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        File::open(path)?
-            .take(MOST_BYTES + 1)
-            .read_to_end(&mut bytes)?;
-        Ok(bytes)
-    };
-    let bytes = read().map_err(|error| format!("cannot be read: {error}"))?;
+    read_text_from(File::open(path))
+}
+
+/// Reads a limits file from any source.
+pub(crate) fn read_text_from(source: io::Result<impl Read>) -> Result<Arc<str>, String> {
+    let mut bytes = Vec::new();
+    let read = source.and_then(|source| source.take(MOST_BYTES + 1).read_to_end(&mut bytes));
+    read.map_err(|error| format!("cannot be read: {error}"))?;
     if bytes.len() as u64 > MOST_BYTES {
         return Err("larger than 8 MiB".to_owned());
     }

@@ -148,6 +148,10 @@ impl FileReloader {
 
 impl LiveLimits {
     fn reload(&mut self, trigger: ReloadTrigger, metrics: &Metrics) -> LimitsReload {
+        let old = self
+            .settings
+            .replacement()
+            .unwrap_or_else(|| Arc::clone(&self.settings));
         let reload = match trigger {
             ReloadTrigger::Timer => self.file.reload_when_stable(&self.settings, Instant::now()),
             ReloadTrigger::Signal => self.file.reload(&self.settings),
@@ -155,8 +159,7 @@ impl LiveLimits {
         if let (LimitsReload::Reloaded { .. }, Some(settings)) =
             (&reload, self.settings.replacement())
         {
-            metrics.follow_labels(&settings.policy);
-            metrics.brokers().limits().follow(&settings.policy);
+            metrics.follow_reload(&old.policy, &settings.policy);
         }
         reload
     }

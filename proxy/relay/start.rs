@@ -303,7 +303,7 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
     });
     match treatment {
         OnUnknown::Close => record.list_rejected(&format!("unknown protocol: {text}")),
-        OnUnknown::Forward => record.list("unknown protocol forwarded", &text),
+        OnUnknown::Forward => record.list(Incident::UNKNOWN_FORWARDED, &text),
     }
 }
 

@@ -42,6 +42,7 @@ impl Incident<'_> {
     pub(crate) const MALFORMED: &'static str = "malformed data received";
     pub(crate) const MISMATCH: &'static str = "broker handshake failed";
     pub(crate) const UNCHECKED_WEBSOCKET: &'static str = "WebSocket not checked";
+    pub(crate) const UNKNOWN_FORWARDED: &'static str = "unknown protocol forwarded";
     pub(crate) const CONTROL_OVERSIZE: &'static str = "control packet too large";
 
     /// Counts, logs and lists the incident.

@@ -162,6 +162,8 @@ impl Metrics {
     pub(crate) fn with_settings(self, settings: &Arc<Settings>) -> Self {
         self.follow_labels(&settings.replacement().as_ref().unwrap_or(settings).policy);
         let rules = self.rules.following(Arc::clone(settings));
+        // Otherwise a reload before the first scrape would find no sizes to carry over.
+        rules.update(self.traffic.uptime());
         Self { rules, ..self }
     }
 
@@ -174,6 +176,15 @@ impl Metrics {
         labels::follow_quotas(&self.throttled, policy);
         // Otherwise the next refusal would make the new series, on a thread that serves clients.
         self.update_rules();
+    }
+
+    /// Lets all figures follow a reload. This takes time, so no thread that serves clients may call it.
+    pub(crate) fn follow_reload(&self, old: &Arc<Policy>, new: &Arc<Policy>) {
+        let reassignment = self.traffic.reassign(old, new);
+        reassignment.restate(old, new);
+        self.rules.reassign(&reassignment, self.traffic.uptime());
+        self.follow_labels(new);
+        self.brokers.limits().follow(new);
     }
 
     /// Counts a message over its limit for its rule.

@@ -18,6 +18,7 @@ use super::metrics::OTHER;
 use crate::lock::lock;
 use crate::names::bounded;
 use crate::traffic::RULE_PERIOD;
+use crate::traffic::replay::{AssignedNote, Reassignment};
 
 /// The series of the rules in force.
 #[derive(Debug)]
@@ -88,6 +89,30 @@ impl RuleMetrics {
                 .largest
                 .with_label_values(key)
                 .set(clamped(largest));
+        }
+    }
+
+    /// Moves the sizes to the rules that they belong to after a reload. Each keeps its age.
+    pub(super) fn reassign(&self, reassignment: &Reassignment, uptime: Duration) {
+        let mut table = self.current_table();
+        for (direction, rule) in &reassignment.vacated {
+            let key = table.key_of(rule, *direction);
+            table.sizes.entry(key).and_modify(|sizes| sizes.fill(0));
+        }
+        for AssignedNote { note, rule, size } in &reassignment.assigned {
+            let period =
+                uptime.saturating_sub(note.at.elapsed()).as_secs() / u64::from(RULE_PERIOD);
+            let (key, age) = (
+                table.key_of(rule, note.direction),
+                table.period.saturating_sub(period),
+            );
+            if let Some(largest) = table
+                .sizes
+                .get_mut(&key)
+                .and_then(|sizes| sizes.get_mut(age as usize))
+            {
+                *largest = (*size).max(*largest);
+            }
         }
     }
 

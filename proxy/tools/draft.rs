@@ -219,6 +219,9 @@ pub(crate) fn limit_text(size: u64) -> String {
 
 /// Marks a comment that the next suggestion replaces.
 pub(crate) const REMARK: &str = "# suggest:";
+/// The remark of a sizegate whose limits are all on its command line.
+pub(crate) const REPLACES_FLAGS: &str =
+    "# suggest: Remove --max-message-size, --limit and --group from the command line.";
 /// The remark of a sizegate without traffic.
 pub(crate) const IDLE: &str = "# suggest: No messages seen yet, so nothing is changed.";
 /// The beginning of the comment that names the largest message, and its form in version 0.1.0.

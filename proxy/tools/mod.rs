@@ -3,7 +3,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `live` | `sizegate top` and the live page |
+//! | `live` | `sizegate top`, the live page, snapshots and `sizegate plan` |
 //! | `suggest` | fits the limits file to the traffic |
 //! | `merge` | `sizegate suggest --merge`, which unites several limits files |
 //! | `explain` | `sizegate explain`, which shows the rules for one client and address |

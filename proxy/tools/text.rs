@@ -2,6 +2,10 @@
 
 use std::iter::repeat;
 
+use serde::Serialize;
+
+use crate::names::is_deceptive;
+
 /// A table with a title.
 #[derive(Debug)]
 pub(super) struct TitledTable {
@@ -196,7 +200,9 @@ impl TitledTable {
             }
             line += &match cell.chars().count() {
                 _ if at < self.numbers => format!("{cell:>width$}"),
-                len if len > width => format!("{cell:.*}…", width - 1),
+                len if len > width => {
+                    cut(cell, width, self.rows.iter().filter_map(|row| row.get(at)))
+                }
                 _ => format!("{cell:<width$}"),
             };
             line += GAP;
@@ -204,6 +210,36 @@ impl TitledTable {
         lines.push(line.trim_end().to_owned());
         lines
     }
+}
+
+/// Shortens a cell to a width. It loses its end, unless only that tells it from another cell of its column: then
+/// `sensor room-1` becomes `sen…om-1`.
+fn cut<'a>(cell: &str, width: usize, column: impl Iterator<Item = &'a String>) -> String {
+    let shared = |other: &String| {
+        cell.chars()
+            .zip(other.chars())
+            .take_while(|(a, b)| a == b)
+            .count()
+    };
+    let differs_at = column
+        .filter(|other| *other != cell)
+        .map(shared)
+        .max()
+        .unwrap_or(0);
+    if differs_at < width - 1 {
+        return format!("{cell:.*}…", width - 1);
+    }
+    let tail = width / 2;
+    let rest_of_word = cell
+        .chars()
+        .skip(differs_at + 1)
+        .take_while(|c| c.is_alphanumeric());
+    let end = cell
+        .chars()
+        .count()
+        .min(differs_at + 1 + rest_of_word.take(tail / 2).count());
+    let ending = String::from_iter(cell.chars().take(end).skip(end - tail));
+    format!("{cell:.*}…{ending}", width - 1 - tail)
 }
 
 /// These columns in one line. The widest ones shrink to fit, except for the first `numbers`.
@@ -241,7 +277,21 @@ struct Column {
 
 /// A text without characters that a terminal could obey.
 pub(super) fn printable(text: &str) -> String {
-    text.replace(char::is_control, "\u{FFFD}")
+    text.replace(|c: char| c.is_control() || is_deceptive(c), "\u{FFFD}")
+}
+
+/// JSON with an escape for each character that a terminal could obey.
+pub(super) fn json_text(value: &impl Serialize) -> String {
+    let mut json = serde_json::to_string(value).expect("all keys are strings");
+    while let Some(character) = json.chars().find(|c| is_deceptive(*c)) {
+        json = json.replace(character, &format!("\\u{:04x}", u32::from(character)));
+    }
+    json
+}
+
+/// Whether a size has reached 80 % of a limit, as in the alert `SizegateLimitApproached`.
+pub(super) fn is_near(size: u64, limit: u64) -> bool {
+    limit > 0 && u128::from(size) * 5 >= u128::from(limit) * 4
 }
 
 pub(super) fn age(seconds: u64) -> String {
@@ -283,3 +333,20 @@ const MIN_COLUMN: usize = 8;
 const GAP: &str = "  ";
 /// Before the further lines of a folded row.
 const INDENT: &str = "    ";
+
+#[cfg(test)]
+#[test]
+fn a_shortened_name_keeps_what_tells_it_from_the_others() {
+    let column = [
+        "sensor room-1 10.0.0.1",
+        "sensor room-9 10.0.0.1",
+        "sensor room-12",
+        "gateway in the hall",
+    ]
+    .map(String::from);
+    let shown = column.each_ref().map(|cell| cut(cell, 10, column.iter()));
+    assert_eq!(
+        shown,
+        ["sens…-1 10", "sens…oom-9", "sens…om-12", "gateway i…"]
+    );
+}

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
+use std::time::Duration;
 
 use gate::{Direction, Meter, VerdictKind};
 
@@ -19,6 +20,8 @@ use super::{COPY_FACTOR, Note};
 #[derive(Clone, Debug)]
 pub(crate) struct SizeClass {
     pub(crate) largest: Arc<Note>,
+    /// The largest of its latest messages, if that is another one. The metrics cover only an hour, so a reload needs it.
+    pub(crate) recent: Option<Arc<Note>>,
     /// The beginning of all addresses, if there are several.
     pub(crate) prefix: Option<String>,
     pub(crate) has_several_shapes: bool,
@@ -55,6 +58,7 @@ impl SizeClass {
     fn of(note: &Arc<Note>, sender: u64) -> Self {
         Self {
             largest: Arc::clone(note),
+            recent: None,
             prefix: None,
             has_several_shapes: false,
             has_several_users: false,
@@ -86,9 +90,13 @@ impl SizeClass {
                 self.senders.truncate(MAX_SENDERS);
             }
         }
+        let recent = self.recent.as_ref().unwrap_or(&self.largest);
         let has_grown = other.largest.size > self.largest.size;
         if order(&other.largest) <= order(&self.largest) {
             self.largest = Arc::clone(&other.largest);
+            self.recent = None;
+        } else if other.largest.size >= recent.size || other.largest.at >= recent.at + RECENT {
+            self.recent = Some(Arc::clone(&other.largest));
         }
         has_grown
     }
@@ -277,6 +285,8 @@ pub(crate) const MIN_SUGGESTED: u64 = 128 << 10;
 /// The most classes of one band with a whole address, and with each lesser detail.
 pub(super) const MAX_EXACT: usize = 192;
 pub(super) const MAX_SHARED: usize = 32;
+/// A steady sender then always has a note within the hour of the metrics.
+const RECENT: Duration = Duration::from_secs(30 * 60);
 /// Enough to tell a fleet from a few faulty devices.
 const MAX_SENDERS: usize = 8;
 /// No broker takes larger messages, so all of them share a class.

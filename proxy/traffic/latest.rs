@@ -94,11 +94,20 @@ fn crowding<'a>(
     })
 }
 
+/// The messages over their limit from one user to one address.
+#[derive(Debug)]
+pub(super) struct Refusals {
+    /// It has the size of the largest, which is what a higher limit would have to permit.
+    pub(super) message: NotedMessage,
+    pub(super) verdict: VerdictKind,
+    latest_size: u64,
+}
+
 /// The latest refusals, and the largest messages.
 #[derive(Debug, Default)]
 pub(super) struct NotedMessages {
     /// The refused messages, the latest last.
-    pub(super) refused: Vec<(NotedMessage, VerdictKind)>,
+    pub(super) refused: Vec<Refusals>,
     /// The largest messages, in no order.
     pub(super) largest: Vec<NotedMessage>,
 }
@@ -106,25 +115,35 @@ pub(super) struct NotedMessages {
 impl NotedMessages {
     /// Adds a refused message.
     pub(super) fn refuse(&mut self, mut refused: NotedMessage, verdict: VerdictKind) {
+        let latest_size = refused.size;
         let earlier = self
             .refused
             .iter()
-            .position(|it| it.1 == verdict && it.0.is_like(&refused));
+            .position(|it| it.verdict == verdict && it.message.is_like(&refused));
         if let Some(at) = earlier {
-            let (earlier, _) = self.refused.remove(at);
+            let Refusals {
+                message: earlier,
+                latest_size: size_before,
+                ..
+            } = self.refused.remove(at);
             if earlier.client != refused.client {
                 refused.client.client = None;
             }
             refused.messages += earlier.messages;
-            if earlier.size == refused.size {
+            refused.size = refused.size.max(earlier.size);
+            if size_before == latest_size {
                 refused.same_size += earlier.same_size;
             }
         } else if self.refused.len() >= MOST_MESSAGES {
-            let mut list = self.refused.iter().map(|(it, _)| it);
+            let mut list = self.refused.iter().map(|it| &it.message);
             let oldest = crowding(&list).and_then(|user| list.position(|it| it.has_user_of(user)));
             self.refused.remove(oldest.unwrap_or(0));
         }
-        self.refused.push((refused, verdict));
+        self.refused.push(Refusals {
+            message: refused,
+            verdict,
+            latest_size,
+        });
     }
 
     /// Adds a message to the largest ones if it is one of them. Returns the size that further ones must
@@ -156,7 +175,7 @@ impl NotedMessages {
     /// exceed.
     pub(super) fn forget(&mut self, now: Instant) -> u64 {
         let age = |it: &NotedMessage| now.saturating_duration_since(it.at);
-        self.refused.retain(|(it, _)| age(it) < HOUR);
+        self.refused.retain(|it| age(&it.message) < HOUR);
         self.largest.retain(|it| age(it) < 24 * HOUR);
         self.smallest_large()
     }

@@ -25,6 +25,7 @@ mod note;
 mod pace;
 mod problems;
 mod repeats;
+pub(crate) mod replay;
 mod sampler;
 pub(crate) mod shape;
 #[cfg(test)]
@@ -38,6 +39,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
+use gate::policy::Policy;
 use gate::{Direction, Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
@@ -60,6 +62,7 @@ use history::Period;
 use latest::NotedMessages;
 use note::SampledMessage;
 use problems::ProblemList;
+use replay::Reassignment;
 use sampler::{Sampler, SharedSampling};
 use totals::Totals;
 use users::{ListedUsers, UserCounters};
@@ -138,6 +141,7 @@ impl Traffic {
         if connection.reloads != self.reloads() {
             connection.reloads = self.reloads();
             sampler.begin_anew(&self.sampling);
+            sampler.show_rules_again();
         }
         sampler.begin_turn(self.second.load(Relaxed) as u32, &self.sampling);
         Direction::ALL.map(|direction| sampler.threshold(direction, &self.sampling))
@@ -275,6 +279,16 @@ impl Traffic {
         lock(&self.classes).seen()
     }
 
+    /// Assigns the noted messages to the rules of a new policy.
+    pub(crate) fn reassign(&self, old: &Arc<Policy>, new: &Arc<Policy>) -> Reassignment {
+        let (classes, clients, users) = (
+            self.size_classes(),
+            self.clients_with_largest(),
+            self.users(),
+        );
+        Reassignment::new(replay::notes(&classes, &clients, &users), old, new)
+    }
+
     /// The largest copy of a failed job that each AMQP consumer may send.
     pub(crate) fn job_copies(&self) -> Vec<SizeClass> {
         lock(&self.copies).seen()
@@ -282,7 +296,13 @@ impl Traffic {
 
     /// The oversized messages of the last hour with their verdicts, the newest first.
     pub(crate) fn latest_oversized(&self) -> Vec<(NotedMessage, VerdictKind)> {
-        lock(&self.noted).refused.iter().rev().cloned().collect()
+        let noted = lock(&self.noted);
+        noted
+            .refused
+            .iter()
+            .rev()
+            .map(|it| (it.message.clone(), it.verdict))
+            .collect()
     }
 
     /// The largest messages of the last day, the largest first.

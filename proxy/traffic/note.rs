@@ -131,6 +131,14 @@ impl Note {
         self.client.client.as_deref().filter(|_| self.has_own_id)
     }
 
+    /// The size that a limit counts. A broker may have added properties to an allowed message, which do not count.
+    pub(crate) fn counted_size(&self) -> u64 {
+        match (self.verdict, self.limit) {
+            (VerdictKind::Allowed, 1..) => self.size.min(self.limit),
+            _ => self.size,
+        }
+    }
+
     /// The limit that the gate applied.
     pub(crate) fn applied(&self) -> Limit {
         Limit::new(ByteSize(self.limit), Arc::clone(&self.rule))

@@ -9,7 +9,7 @@
 //! | the largest size of each client is exact | each that is the largest of its connection so far |
 //! | the list of the largest messages | [`MAX_FOR_LIST`] a second that are large enough for it |
 //! | the addresses of small messages | [`MAX_SMALL`] sent ones a second, while the [`SampleBudget`] lasts |
-//! | whether each rule has applied, and how close it is to its limit | up to [`MAX_SMALL`] a second that may show that. They are counted, but not kept |
+//! | whether each rule has applied, and how close it is to its limit | up to [`MAX_SMALL`] a second that may show that, and all that may be near the limit of an address rule. They are counted, but not kept |
 //!
 //! Of these, [`RepeatFilter`] drops the messages that add nothing to an earlier one.
 //!
@@ -19,9 +19,10 @@
 //!     sampled   yes   no    yes   no    yes      no    yes
 //! ```
 
+use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use gate::internal::{JudgedMessage, known_up_to};
+use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
 use gate::{Direction, Meter};
 
 use super::repeats::{RepeatFilter, Scope};
@@ -48,6 +49,8 @@ struct Progress {
     needed: u8,
     /// The size up to which the usage of the rules needs no further message in this [`RULE_PERIOD`].
     known_to_rules: u32,
+    /// The size from which a message may be near the limit of an address rule; none without such rules.
+    near_limit: Option<NonZeroU32>,
 }
 
 /// What the samplers of all connections share.
@@ -84,7 +87,7 @@ impl Sampler {
     }
 
     /// The metrics forget old sizes, so they have to see a steady sender again from time to time.
-    fn show_rules_again(&mut self) {
+    pub(super) fn show_rules_again(&mut self) {
         self.sent.known_to_rules = 0;
         self.received.known_to_rules = 0;
     }
@@ -97,7 +100,10 @@ impl Sampler {
         if progress.shown < MAX_SMALL {
             return unneeded.min(progress.known_to_rules.into()) + 1;
         }
-        unneeded.saturating_add(1)
+        let needed = unneeded.saturating_add(1);
+        progress
+            .near_limit
+            .map_or(needed, |near| needed.min(near.get().into()))
     }
 
     /// Looks at an allowed message that the gate shows. Returns whether it becomes a sample.
@@ -109,6 +115,8 @@ impl Sampler {
         let largest = size.max(progress.known_to_rules.into()).max(1);
         let known = known_up_to(message.limits, direction, largest);
         progress.known_to_rules = u32::try_from(known).unwrap_or(u32::MAX);
+        let near = near_address_limit(message.limits, direction);
+        progress.near_limit = near.and_then(|size| NonZeroU32::new(size.try_into().ok()?));
         progress.shown = progress.shown.saturating_add(1);
         if !is_needed {
             return false;

@@ -169,7 +169,7 @@ fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
     assert!(!text.to_lowercase().contains("refused"), "{text}");
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for row in [
-        "yes 1Ki --limit client:c=1Ki 1 in dry run (2.1Ki)",
+        "yes 1Ki --limit client:c=1Ki 1 in dry run (2.1Ki in total)",
         "never 1Ki --limit user:x=1Ki 0",
         "2.1Ki 1Ki 1 t (no user)",
         "2.1Ki 1Ki 1 1 1 2.1Ki 0 c",
@@ -182,7 +182,7 @@ fn a_dry_run_is_not_called_refused_even_after_it_has_ended() {
 #[cfg(target_os = "linux")]
 fn the_largest_size_outlasts_a_reload() {
     for (limit, rule_row) in [
-        ("64Ki", " 100 yes 64Ki --max-message-size "),
+        ("64Ki", " 100Ki yes 64Ki --max-message-size 0, but too low "),
         ("2Mi", " 100Ki yes 2Mi --max-message-size "),
     ] {
         let file = tempfile::NamedTempFile::new().unwrap();

@@ -36,6 +36,8 @@ mod local_user;
 mod log;
 #[cfg(target_os = "linux")]
 mod memory;
+#[cfg(target_os = "linux")]
+mod plan;
 mod presettled;
 mod proxy_protocol;
 mod quotas;

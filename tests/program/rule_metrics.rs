@@ -172,6 +172,33 @@ fn the_digest_follows_the_limits_and_not_their_spelling() {
 }
 
 #[test]
+fn the_digest_is_that_of_earlier_releases_unless_a_tie_is_decided_otherwise() {
+    let others = "--max-message-size 1Mi\n--limit client:b,vhost:v=2Ki\n--rate user:a=5msg/s\n--on-oversize-for user:a=close";
+    let (by_user, by_vhost) = (
+        "--limit client:c,user:u=1Ki",
+        "--limit client:c,vhost:v=8Mi",
+    );
+    let mut site = Site::start(&[others, by_user, by_vhost].join("\n"));
+    // Stored snapshots of 0.1.6 have this value.
+    let released = "digest=\"0c0ebd800c88\"";
+    assert_eq!(site.series(released).len(), 1);
+    site.reload(&[others, by_vhost, by_user].join("\n"));
+    assert_eq!(site.series(released).len(), 0);
+}
+
+#[test]
+fn a_small_message_near_its_limit_is_seen_behind_a_burst_and_moves_with_a_reload() {
+    let mut site = Site::start("--max-message-size 1Mi\n--limit address:alarm/#=1Ki");
+    let (mut client, mut broker) = site.conversation.client(Version::V5, "c");
+    let mut burst = sized_publish(Version::V5, 0, "data", 2_000).repeat(200);
+    burst.extend(sized_publish(Version::V5, 0, "alarm/1", 962));
+    pass(&mut client, &mut broker, &burst, "a burst");
+    site.reload("--max-message-size 1Mi\n--limit address:alarm/#=1Ki\n--limit address:data=1Ki");
+    let largest = ["default", "address:alarm/#", "address:data"].map(|rule| site.figures(rule)[1]);
+    assert_eq!(largest, [0.0, 962.0, 2_000.0].map(Some));
+}
+
+#[test]
 fn the_counters_of_groups_and_quotas_start_at_zero_and_leave_with_them() {
     let tenants = (0..8).map(|it| format!("--group v{it}/g=alice\n--limit group:v{it}/g=100\n"));
     let mut site = Site::start(&format!(

@@ -9,23 +9,23 @@ use serde_json::Value;
 use crate::support::mqtt::{self, Connect, Version::V5, sized_publish};
 use crate::support::{Conversation, expect_quiet, program};
 
-fn run(folder: &Path, words: &[&str]) -> Output {
+pub fn run(folder: &Path, words: &[&str]) -> Output {
     program().current_dir(folder).args(words).output().unwrap()
 }
 
-fn printed(folder: &Path, words: &[&str]) -> String {
+pub fn printed(folder: &Path, words: &[&str]) -> String {
     let output = run(folder, words);
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn save_snapshot(node: &Conversation, file: &Path) {
+pub fn save_snapshot(node: &Conversation, file: &Path) {
     let listen = node.sidecar.listen().to_string();
     fs::write(file, printed(Path::new("."), &["snapshot", &listen])).unwrap();
 }
 
 /// Sends one message, which the broker reads unless it is refused.
-fn send(node: &Conversation, id: &str, size: usize) {
+pub fn send(node: &Conversation, id: &str, size: usize) {
     let (mut client, mut broker) = node.client(V5, id);
     std::thread::spawn(move || broker.read_to_the_end());
     let before = node.sidecar.metrics().value("sizegate_messages_total", &[]);
@@ -185,4 +185,44 @@ fn no_suggestion_matches_a_rule_against_an_id_that_the_broker_has_assigned() {
             "{suggestion}"
         );
     }
+}
+
+#[test]
+fn a_snapshot_warns_of_an_edit_that_is_not_reloaded_and_so_does_its_suggestion() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, limits) = (folder.path(), folder.path().join("limits"));
+    fs::write(&limits, "").unwrap();
+    let node = Conversation::start(&[
+        "--limits-file",
+        limits.to_str().unwrap(),
+        "--reload-interval=0s",
+    ]);
+    let snapshot = || run(folder, &["snapshot", &node.sidecar.listen().to_string()]);
+    assert_eq!(snapshot().stderr, b"");
+    fs::write(&limits, "--dry-run").unwrap();
+    let output = snapshot();
+    assert!(output.stderr.starts_with(b"WARNING"), "{output:?}");
+    // A terminal mixes the two streams.
+    fs::write(folder.join("node"), [output.stderr, output.stdout].concat()).unwrap();
+    assert!(printed(folder, &["suggest", "--from", "node"]).contains("would overwrite that edit"));
+}
+
+#[test]
+fn top_shows_the_largest_refusal_of_a_sender_and_counts_those_that_it_omits() {
+    let node = Conversation::start(&["--max-message-size=1Ki"]);
+    (0..49).for_each(|number| send(&node, &format!("c{number}"), 2_000));
+    send(&node, "last", 50 << 10);
+    send(&node, "last", 2 << 10);
+    let text = printed(
+        Path::new("."),
+        &["top", "--once", &node.sidecar.listen().to_string()],
+    );
+    let mut table = text
+        .lines()
+        .skip_while(|line| !line.starts_with("OVER THE LIMIT"));
+    assert!(
+        table.next().unwrap().contains("18 more not listed"),
+        "{text}"
+    );
+    assert!(table.nth(1).unwrap().contains("2  50Ki"), "{text}");
 }

@@ -9,9 +9,11 @@ use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
 pub use super::decide::quota::Share;
 pub use super::decide::usage::{
-    JudgedMessage, SetBy, count_message, known_up_to, may_reveal_rule, take_largest,
+    JudgedMessage, SetBy, count_message, known_up_to, may_reveal_rule, near_address_limit,
+    restate_usage, take_largest,
 };
 use super::matcher::clients::Reading;
+pub use super::matcher::precedence::tie_key;
 pub use super::matcher::rule_set::RuleId;
 pub use super::options::{ClientRules, PolicyOptions, Provenance};
 pub use super::rules::limit_spec::{clients_spec, selectors};

@@ -21,17 +21,20 @@ pub(super) struct Instance {
     listen: String,
 }
 
-/// Asks a running sizegate for a snapshot.
-pub(crate) fn ask_for_snapshot(listen: Option<&str>) -> Result<String, EarlyExit> {
-    let instance = Instance::find("snapshot", listen)?;
+/// Asks a running sizegate for a snapshot. Also returns a warning for standard error.
+pub(crate) fn ask_for_snapshot(
+    command: &str,
+    listen: Option<&str>,
+) -> Result<(String, Option<&'static str>), EarlyExit> {
+    let instance = Instance::find(command, listen)?;
     let json = instance.json(Question::Snapshot)?;
-    snapshot::check(&json).map_err(|why| {
+    let warning = snapshot::check(&json).map_err(|why| {
         let listen = &instance.listen;
         EarlyExit::failed(format!(
             "no snapshot from sizegate on {listen}, which may be older than 0.1.6: {why}"
         ))
     })?;
-    Ok(json)
+    Ok((json, warning))
 }
 
 /// Asks a running sizegate for its part of `sizegate verify`, as JSON.

@@ -19,8 +19,10 @@ use super::report::{
 use crate::cli::counted;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
+use crate::traffic::replay::Judge;
 use crate::traffic::{
-    Busiest, ClientRow, MOST_CLIENTS, Note, Peak, Peaks, ProblemReport, REMOTE_GUEST, SizeClass,
+    Busiest, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemReport,
+    REMOTE_GUEST, SizeClass,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -43,6 +45,7 @@ pub(super) fn full_report(
     });
     let now = Reporter {
         policy,
+        judge: Judge::new(policy),
         observed: &observed,
     };
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
@@ -66,10 +69,14 @@ pub(super) fn full_report(
             uptime_seconds: observed.uptime.as_secs(),
             covered_seconds: Latest::of(observed.covered, |covered| covered.as_secs()),
             broker_reachable: observed.is_broker_reachable,
-            dry_run: policy.mode() == Mode::DryRun,
+            dry_run: observed.is_dry_run,
             connections: observed.connections,
             refused: oversized.iter().map(|it| it.message.clone()).collect(),
-            largest: observed.largest.iter().map(message).collect(),
+            largest: observed
+                .largest
+                .iter()
+                .map(|it| now.large_message(it))
+                .collect(),
             sent: sent.0,
             received: received.0,
             clients,
@@ -86,6 +93,7 @@ pub(super) fn full_report(
         suggestion: suggested.file,
         suggestion_summary: suggested.summary,
         suggestion_warnings: suggested.warnings,
+        unlisted_oversized: unlisted_oversized(&observed),
         oversized,
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
@@ -96,6 +104,7 @@ pub(super) fn full_report(
 
 struct Reporter<'a> {
     policy: &'a Arc<Policy>,
+    judge: Judge,
     /// Its clients are sorted, the one with the most bytes first.
     observed: &'a Observed,
 }
@@ -129,11 +138,29 @@ impl Reporter<'_> {
         suggest(&watched, self.policy)
     }
 
-    /// The limit that the gate applied. After a reload it is the new limit, if that gives the same verdict.
+    /// The limit in force: the one that the gate applied, unless there has been a reload since.
     fn limit(&self, note: &Note) -> Limit {
-        let new = (note.reloads != self.observed.reloads).then(|| note.limit_under(self.policy));
-        let new = new.filter(|it| it.allows(note.size) || note.verdict != VerdictKind::Allowed);
-        new.unwrap_or_else(|| note.applied())
+        match note.reloads == self.observed.reloads {
+            true => note.applied(),
+            false => self.judge.limit(note),
+        }
+    }
+
+    /// One of the largest messages, with the limit in force if a table still has its note.
+    fn large_message(&self, large: &NotedMessage) -> MessageReport {
+        let mut report = message(large);
+        let mut notes = self
+            .observed
+            .notes()
+            .filter(|it| it.size == large.size && it.direction == large.direction);
+        if let Some(note) =
+            notes.find(|it| it.client == large.client && it.address == large.address)
+        {
+            let limit = self.limit(note);
+            report.limit = limit.size.0;
+            report.rule = limit.rule.to_string();
+        }
+        report
     }
 
     /// The limit of the largest message of a user or client. Once it has sent under newer limits, those are shown.
@@ -142,7 +169,7 @@ impl Reporter<'_> {
         if (&largest.client, &largest.address) == (&recent.client, &recent.address) {
             self.limit(recent)
         } else {
-            largest.limit_under(self.policy)
+            self.judge.limit(largest)
         }
     }
 
@@ -335,6 +362,21 @@ impl Reporter<'_> {
         };
         (report, if is_exact { 0 } else { known_from })
     }
+}
+
+/// The messages over their limit in the last hour that a full list has dropped.
+fn unlisted_oversized(observed: &Observed) -> u64 {
+    if observed.oversized.len() < MOST_MESSAGES {
+        return 0;
+    }
+    let all: u64 = observed.all.iter().map(|[hour, _]| hour.refused).sum();
+    all.saturating_sub(
+        observed
+            .oversized
+            .iter()
+            .map(|it| it.message.messages)
+            .sum(),
+    )
 }
 
 /// The problem of remote guests, which the report also has under a key of its own.

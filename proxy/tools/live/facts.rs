@@ -1,10 +1,9 @@
 //! Reads the counters and the tables of a running sizegate, and answers the questions of `top` and of the page.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gate::VerdictKind;
-use gate::policy::{Direction, Policy, Quota, QuotaKind, RuleUsage, Volume};
+use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 
@@ -15,7 +14,7 @@ use super::snapshot;
 use crate::names::without_signatures;
 use crate::telemetry::Metrics;
 use crate::tools::draft::size_text;
-use crate::traffic::{ProblemReport, SizeClass};
+use crate::traffic::ProblemReport;
 
 /// Where the facts come from.
 #[derive(Clone, Debug)]
@@ -73,8 +72,7 @@ impl LiveFacts {
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
         let traffic = self.metrics.traffic();
         let (classes, reloads) = (traffic.size_classes(), traffic.reloads());
-        let (rules, unlisted_rules) =
-            self.rules(policy, &largest_before_reload(&classes, policy, reloads));
+        let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
         let oversized = oversized.map(|(message, verdict)| Oversized {
             message,
@@ -89,6 +87,7 @@ impl LiveFacts {
             uptime: traffic.uptime(),
             covered: traffic.covered(),
             is_broker_reachable: self.metrics.is_upstream_up(),
+            is_dry_run: policy.mode() == Mode::DryRun,
             connections: self.metrics.active_connections(),
             reloads,
             since_reload: traffic.since_reload(),
@@ -127,29 +126,19 @@ impl LiveFacts {
     }
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
-    ///
-    /// A resized rule begins with new counters, so `earlier` adds the sizes from before the last reload.
-    fn rules(&self, policy: &Policy, earlier: &HashMap<Arc<str>, u64>) -> (Vec<RuleReport>, usize) {
+    fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
         let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
-        let size_rule = |it: RuleUsage<'_>| {
-            let is_sent = it.direction == Direction::ToBroker;
-            let earlier = earlier.get(&it.limit.rule).filter(|_| is_sent);
-            let passed = policy.largest_passed(it.direction, &it.limit.rule);
-            RuleReport {
-                rule: it.limit.rule.to_string(),
-                kind: "size".to_owned(),
-                direction: it.direction.as_str().to_owned(),
-                limit: it.limit.size.0,
-                amount: None,
-                has_applied: it.has_applied,
-                largest: match earlier {
-                    Some(&size) if it.has_applied => passed.max(size),
-                    _ => passed,
-                },
-                refused: volume(it.refused),
-                would_refuse: volume(it.would_refuse),
-                throttled: BTreeMap::new(),
-            }
+        let size_rule = |it: RuleUsage<'_>| RuleReport {
+            rule: it.limit.rule.to_string(),
+            kind: "size".to_owned(),
+            direction: it.direction.as_str().to_owned(),
+            limit: it.limit.size.0,
+            amount: None,
+            has_applied: it.has_applied,
+            largest: policy.largest_passed(it.direction, &it.limit.rule),
+            refused: volume(it.refused),
+            would_refuse: volume(it.would_refuse),
+            throttled: BTreeMap::new(),
         };
         let quota_rule = |quota: &Quota, has_applied, throttled| RuleReport {
             rule: quota.rule.to_string(),
@@ -182,26 +171,6 @@ impl LiveFacts {
         let unlisted = (policy.usage().count() + quotas().count()).saturating_sub(rules.len());
         (rules, unlisted)
     }
-}
-
-/// For each limit in force, the largest message that it permits of those sent before the last reload.
-fn largest_before_reload(
-    classes: &[SizeClass],
-    policy: &Arc<Policy>,
-    reloads: u32,
-) -> HashMap<Arc<str>, u64> {
-    let mut sizes = HashMap::new();
-    for note in classes.iter().map(|class| &class.largest) {
-        if note.reloads == reloads || note.verdict == VerdictKind::Denied {
-            continue;
-        }
-        let limit = note.limit_under(policy);
-        if limit.allows(note.size) {
-            let largest = sizes.entry(limit.rule).or_default();
-            *largest = note.size.max(*largest);
-        }
-    }
-    sizes
 }
 
 /// The amount of a quota as it would be typed, such as `20msg/s`.

@@ -44,7 +44,7 @@ const LEGEND: [(&str, &str); 19] = [
     ),
     (
         "APPLIED",
-        "whether a rule has matched; never may mean a misspelt name",
+        "whether a rule has matched; if not, look for a misspelt name",
     ),
     (
         "HOUR, DAY",
@@ -56,7 +56,7 @@ const LEGEND: [(&str, &str); 19] = [
     ),
     (
         "0, but near",
-        "no refusal yet, but a message has reached 80 % of the limit",
+        "no refusal yet, but a message reached 80 % (too low: over 100 %)",
     ),
     ("at most", "includes messages that a rule may allow"),
     (

@@ -2,7 +2,7 @@
 //! largest, and what another limit would do.
 //!
 //! `facts` copies the tables into `observed`, which a `snapshot` can store, and `collect` makes a [`report`] of that. The facts are shown by `sizegate top` in a terminal ([`top`]), which asks for
-//! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file.
+//! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file. `plan` tries such a file on the observations.
 
 mod ask;
 mod collect;
@@ -13,6 +13,7 @@ mod legend;
 mod no_socket;
 mod observed;
 pub mod page;
+mod plan;
 pub mod report;
 mod snapshot;
 #[cfg(all(target_os = "linux", not(portable)))]
@@ -30,3 +31,4 @@ pub mod top;
 mod view;
 
 pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};
+pub(crate) use plan::plan;

@@ -1,12 +1,13 @@
 //! What one sizegate has observed, or several together: a copy of the tables, from which reports are made.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use gate::VerdictKind;
 
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
-use crate::traffic::{ClientRow, ProblemReport, SizeClass, UserSums};
+use crate::traffic::{ClientRow, Note, ProblemReport, SizeClass, UserSums, replay};
 
 /// The observations. A pair is for the last hour and the last day, and a pair of these is for the two directions.
 #[derive(Debug, Default)]
@@ -20,6 +21,8 @@ pub(super) struct Observed {
     pub(super) uptime: Duration,
     pub(super) covered: [Duration; 2],
     pub(super) is_broker_reachable: bool,
+    /// Whether any node only observes its limits.
+    pub(super) is_dry_run: bool,
     pub(super) connections: u64,
     /// A note with this number of reloads was judged by the limits in force.
     pub(super) reloads: u32,
@@ -40,6 +43,13 @@ pub(super) struct Observed {
     /// Those that were exceeded come first.
     pub(super) rules: Vec<RuleReport>,
     pub(super) unlisted_rules: usize,
+}
+
+impl Observed {
+    /// See [`replay::notes`].
+    pub(super) fn notes(&self) -> impl Iterator<Item = &Arc<Note>> {
+        replay::notes(&self.classes, &self.clients, &self.users)
+    }
 }
 
 /// Recent messages over their limit, from one user to one address.

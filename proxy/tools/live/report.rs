@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 pub use super::facts::LiveFacts;
+use crate::tools::text::json_text;
 use crate::traffic::ProblemReport;
 
 /// What an operator wants to know.
@@ -78,7 +79,7 @@ pub struct MessageReport {
     pub direction: String,
     /// The address of the message.
     pub address: String,
-    /// The size of the latest message, in bytes.
+    /// The size of the largest message, in bytes.
     pub size: u64,
     /// Its limit; 0 is no limit.
     pub limit: u64,
@@ -185,6 +186,9 @@ pub(super) struct FullReport {
     pub(super) advertises_limits: bool,
     /// The messages over their limit in the last hour, the newest first.
     pub(super) oversized: Vec<OversizedReport>,
+    /// At least this many further ones are missing there, because the list is full.
+    #[serde(default)]
+    pub(super) unlisted_oversized: u64,
     pub(super) by_user: Vec<GroupReport>,
     pub(super) by_address: Vec<AddressReport>,
     pub(super) by_client: Vec<GroupReport>,
@@ -210,7 +214,7 @@ pub(super) struct FullReport {
 
 impl FullReport {
     pub(super) fn json(&self) -> String {
-        serde_json::to_string(self).expect("all keys are strings")
+        json_text(self)
     }
 }
 

@@ -5,10 +5,11 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest, RuleReport};
+use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest};
 use crate::cli::counted;
 use crate::tools::draft::size_text as limit;
-use crate::tools::text::{Style, TitledTable, age, bytes, count};
+use crate::tools::text::{Style, TitledTable, age, bytes, count, is_near};
+use crate::traffic::replay::has_selector;
 
 /// A time that sums cover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -179,7 +180,10 @@ pub(super) fn oversized(full: &FullReport) -> TitledTable {
         }
     });
     let headings = "AGO,COUNT,SIZE,LIMIT|CLIENT,ADDRESS,RULE,RESULT";
-    let title = format!("OVER THE LIMIT, {}", covered(full, Span::Hour));
+    let mut title = format!("OVER THE LIMIT, {}", covered(full, Span::Hour));
+    if full.unlisted_oversized > 0 {
+        title += &format!(", {} more not listed", count(full.unlisted_oversized));
+    }
     let nodes = full.oversized.iter().filter_map(|it| it.node.clone());
     TitledTable::new(title, headings, rows)
         .with_row_styles(styles)
@@ -287,15 +291,25 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
     let styles = rules
         .iter()
         .map(|it| match it.refused.messages + it.would_refuse.messages {
-            0 if is_near_limit(it) || !it.throttled.is_empty() => Style::Warning,
+            0 if is_near(it.largest, it.limit) || !it.throttled.is_empty() => Style::Warning,
             over_limit => style_for(over_limit),
         });
     let rows = rules.iter().map(|it| {
-        let applied = if it.has_applied { "yes" } else { "never" };
+        let applied = match it.has_applied {
+            true => "yes",
+            // The addresses of small messages are only sampled.
+            false if has_selector(&it.rule, "address") => "not seen",
+            false => "never",
+        };
         let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
         let volumes = volumes.filter(|(it, _)| it.messages > 0);
-        let volumes = volumes
-            .map(|(it, what)| format!("{} {what} ({})", count(it.messages), bytes(it.bytes)));
+        let volumes = volumes.map(|(it, what)| {
+            format!(
+                "{} {what} ({} in total)",
+                count(it.messages),
+                bytes(it.bytes)
+            )
+        });
         let events = it
             .throttled
             .iter()
@@ -311,7 +325,9 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
             limit,
             it.rule.clone(),
             over.unwrap_or(
-                if is_near_limit(it) {
+                if (1..it.largest).contains(&it.limit) {
+                    "0, but too low"
+                } else if is_near(it.largest, it.limit) {
                     "0, but near"
                 } else {
                     "0"
@@ -328,11 +344,6 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
         title += &format!(", {} not listed", counted(full.unlisted_rules, "more rule"));
     }
     TitledTable::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows).with_row_styles(styles)
-}
-
-/// Whether a message has reached 80 % of the limit, as in the alert `SizegateLimitApproached`.
-fn is_near_limit(rule: &RuleReport) -> bool {
-    rule.limit > 0 && u128::from(rule.largest) * 5 >= u128::from(rule.limit) * 4
 }
 
 pub(super) fn largest(full: &FullReport) -> TitledTable {

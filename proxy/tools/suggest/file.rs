@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gate::VerdictKind;
 use gate::internal::{KeeperRule, provenance};
-use gate::policy::{Direction, Policy};
+use gate::policy::{Direction, Mode, Policy};
 
 use super::outliers::is_large;
 use super::plan::{Plan, Target};
@@ -14,9 +14,9 @@ use super::summary::summary;
 use crate::config::differs_on_disk;
 use crate::telemetry::{ClientSums, Incident};
 use crate::tools::draft::{
-    Draft, IDLE, Line, REMARK, SendLimit, SendRules, limit_text, selectors_text,
+    Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
-use crate::traffic::{COPY_FACTOR, ProblemReport, SizeClass};
+use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass};
 
 /// What sizegate has seen.
 pub(in crate::tools) struct Watched<'a> {
@@ -76,6 +76,7 @@ pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> 
     let plan = Plan::new(&classes, policy, &configured);
     let mut writer = Writer {
         plan: &plan,
+        policy,
         file,
         command_line,
         end: Vec::new(),
@@ -90,9 +91,7 @@ pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> 
     writer.write(proposals);
     let Writer { file, mut end, .. } = writer;
     if text.is_none() && !typed.is_empty() {
-        end.push(format!(
-            "{REMARK} Remove --max-message-size, --limit and --group from the command line."
-        ));
+        end.push(REPLACES_FLAGS.to_owned());
     }
     end.extend(problem_remarks(watched.problems));
     end.extend(warnings.iter().cloned());
@@ -107,6 +106,7 @@ pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> 
 
 struct Writer<'a> {
     plan: &'a Plan<'a>,
+    policy: &'a Arc<Policy>,
     file: Draft,
     /// The limits that no file can change.
     command_line: Draft,
@@ -197,6 +197,11 @@ impl Writer<'_> {
             .unwrap_or_default()
     }
 
+    fn is_refused_today(&self, message: &Note) -> bool {
+        self.policy.mode() == Mode::Enforce
+            && !message.limit_under(self.policy).allows(message.size)
+    }
+
     fn propose(&mut self, proposal: &Proposal<'_>, added: &mut [(Target, Line)]) {
         let Proposal {
             change,
@@ -208,6 +213,9 @@ impl Writer<'_> {
             _ if is_job_copy => "would give a consumer room to copy a failed job",
             VerdictKind::Denied => "were refused",
             VerdictKind::WouldDeny => "were over their limit",
+            VerdictKind::Allowed if self.is_refused_today(message) => {
+                "have passed, but are over their limit now"
+            }
             VerdictKind::Allowed => "are far above similar messages",
         };
         let remark = format!("{REMARK} {} bytes {why}.", message.size);

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
 use super::live::ask_for_checks;
-use super::text::printable;
+use super::text::{json_text, printable};
 use crate::cli::EarlyExit;
 use crate::cli::subcommands::VerifyArgs;
 
@@ -75,7 +75,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
     checks.sort_by_key(|it| it.check);
     let findings = checks.iter().filter(|it| it.status == Status::Fail).count();
     let text = match args.json {
-        true => serde_json::json!({ "findings": findings, "checks": checks }).to_string(),
+        true => json_text(&serde_json::json!({ "findings": findings, "checks": checks })),
         false => Vec::from_iter(checks.iter().flat_map(Check::lines)).join("\n"),
     };
     Ok(match findings {

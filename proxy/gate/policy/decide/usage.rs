@@ -81,11 +81,37 @@ pub fn count_message(message: &JudgedMessage<'_>) {
 pub fn known_up_to(limits: &Limits, direction: Direction, size: u64) -> u64 {
     if limits.may_reveal_rule(direction) {
         0
-    } else if limits.heeds_addresses(direction) {
+    } else if let Some(near) = near_address_limit(limits, direction) {
         // A smaller message may fall under another rule, and come close to the limit of that one.
-        size.min(limits.floor(direction) / 4 * 3)
+        size.min(near)
     } else {
         size
+    }
+}
+
+/// The size from which a message may be near one of a client's limits, if these depend on the address.
+pub fn near_address_limit(limits: &Limits, direction: Direction) -> Option<u64> {
+    limits
+        .heeds_addresses(direction)
+        .then(|| limits.floor(direction) / 4 * 3)
+}
+
+/// Replaces the largest size of the rule with this text. With none, no known message belongs to the rule.
+pub fn restate_usage(policy: &Policy, direction: Direction, rule: &str, largest: Option<u64>) {
+    let usage = &policy.sizes.get(direction).usage;
+    let rule = usage.rule_id(rule);
+    let counts = usage.counts(rule);
+    // The policy is in force already, so it may have judged messages of its own.
+    let own = counts.untaken.load(Relaxed);
+    counts.largest.store(largest.unwrap_or(0).max(own), Relaxed);
+    let has_excess = counts
+        .excess
+        .get()
+        .is_some_and(|it| it.refused.read().messages + it.would_refuse.read().messages > 0);
+    if largest.is_some() || own > 0 || has_excess {
+        usage.mark_applied(rule);
+    } else if counts.has_applied.swap(false, Relaxed) {
+        usage.unapplied.fetch_add(1, Relaxed);
     }
 }
 

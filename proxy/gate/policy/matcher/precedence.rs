@@ -76,6 +76,12 @@ impl Precedence {
     }
 }
 
+/// A value that is equal for rules between which only the configured order may decide.
+pub fn tie_key(selectors: &[Selector]) -> impl Ord + use<> {
+    let rank = selectors.first().map(Selector::rank);
+    (rank, Vec::from_iter(selectors.iter().map(Fit::of_selector)))
+}
+
 impl Fit {
     /// The value for a selector. For a network, this is the prefix length.
     pub(crate) fn of_selector(selector: &Selector) -> Self {

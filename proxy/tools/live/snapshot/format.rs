@@ -72,6 +72,9 @@ pub(super) struct Limits {
     pub(super) file: Option<String>,
     /// Whether the signature of a token was removed from them.
     pub(super) lacks_signatures: bool,
+    /// Whether the file on the disk has an edit that is not reloaded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) edited_on_disk: bool,
 }
 
 /// A value for each direction.

@@ -48,6 +48,7 @@ impl Loader<'_> {
             uptime: Duration::from_millis(source.watched_ms),
             covered: source.covered.map(seconds),
             is_broker_reachable: source.broker_reachable,
+            is_dry_run: snapshot.limits.dry_run,
             connections: source.connections.into(),
             reloads: CURRENT,
             since_reload: source.reload_age.map(|age| self.age + seconds(age)),
@@ -120,6 +121,7 @@ impl Loader<'_> {
         senders.resize(senders.len().max(1), 0);
         SizeClass {
             largest: self.note(class.largest),
+            recent: None,
             prefix: class.prefix.as_deref().map(text),
             has_several_shapes: class.several_shapes,
             has_several_users: class.several_users,

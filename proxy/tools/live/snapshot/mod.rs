@@ -13,7 +13,7 @@ mod format;
 mod load;
 mod store;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod union;
 
 use std::fs::File;
@@ -24,6 +24,7 @@ use serde_json::error::Category;
 
 use self::format::{FORMAT, Header, Snapshot, VERSION};
 pub(super) use self::store::write;
+pub(super) use self::union::{NodeLimits, Process};
 use super::collect::{Suggestion, full_report};
 use super::report::FullReport;
 use crate::cli::EarlyExit;
@@ -38,6 +39,25 @@ struct SnapshotFile {
 
 /// The report on some files of snapshots; at least one.
 pub(super) fn report(paths: &[PathBuf], suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
+    let (observed, settings) =
+        union::unite(read_all(paths)?).map_err(|fault| unusable(&[fault]))?;
+    Ok(full_report(observed, &settings, suggestion))
+}
+
+/// The observations of each process in some files.
+pub(super) fn processes(paths: &[PathBuf]) -> Result<Vec<Process>, EarlyExit> {
+    Ok(union::apart(read_all(paths)?))
+}
+
+/// The observations in the answer of a running sizegate.
+pub(super) fn processes_of_answer(json: &str) -> Result<Vec<Process>, EarlyExit> {
+    let name = "the running sizegate".to_owned();
+    let snapshot = parse(json.as_bytes())
+        .map_err(|fault| EarlyExit::failed(format!("the snapshot of {name} {fault}")))?;
+    Ok(union::apart(vec![SnapshotFile { name, snapshot }]))
+}
+
+fn read_all(paths: &[PathBuf]) -> Result<Vec<SnapshotFile>, EarlyExit> {
     let (mut files, mut faults) = (Vec::new(), Vec::new());
     for path in paths {
         let name = path.display().to_string();
@@ -46,20 +66,24 @@ pub(super) fn report(paths: &[PathBuf], suggestion: Suggestion) -> Result<FullRe
             Err(fault) => faults.push(format!("--from {name}: {fault}")),
         }
     }
-    let united = match faults.is_empty() {
-        true => union::unite(files).map_err(|fault| vec![fault]),
-        false => Err(faults),
-    };
-    // An error may quote the file.
-    let (observed, settings) =
-        united.map_err(|faults| EarlyExit::configuration(faults.iter().map(|it| printable(it))))?;
-    Ok(full_report(observed, &settings, suggestion))
+    match faults.is_empty() {
+        true => Ok(files),
+        false => Err(unusable(&faults)),
+    }
 }
 
-/// Fails unless a text is JSON with the header of a snapshot.
-pub(super) fn check(text: &str) -> Result<(), String> {
+/// An error may quote the file.
+fn unusable(faults: &[String]) -> EarlyExit {
+    EarlyExit::configuration(faults.iter().map(|it| printable(it)))
+}
+
+/// Fails unless a text is JSON with the header of a snapshot. Returns a warning if it lacks an edit of the limits file.
+pub(super) fn check(text: &str) -> Result<Option<&'static str>, String> {
     match serde_json::from_str::<Header>(text) {
-        Ok(Header { format, .. }) if format == FORMAT => Ok(()),
+        Ok(Header { format, .. }) if format == FORMAT => {
+            let is_edited = parse(text.as_bytes()).is_ok_and(|it| it.limits.edited_on_disk);
+            Ok(is_edited.then_some(NOT_RELOADED))
+        }
         _ => Err("its answer is something else".to_owned()),
     }
 }
@@ -94,6 +118,8 @@ fn parse(bytes: &[u8]) -> Result<Snapshot, String> {
     let text =
         certs::text::decode(bytes).map_err(|_| format!("is cut off, or is no text; {advice}"))?;
     let text = text.trim_start_matches('\u{FEFF}').trim();
+    // A terminal, such as that of `docker exec -t`, mixes standard error into the output.
+    let text = text.trim_start_matches(NOT_RELOADED).trim_start();
     if text.is_empty() {
         return Err(format!("is empty; {advice}"));
     }
@@ -123,5 +149,7 @@ fn parse(bytes: &[u8]) -> Result<Snapshot, String> {
     }
 }
 
+const NOT_RELOADED: &str = "WARNING: the limits file differs from the limits in force, so this snapshot lacks that edit. \
+    Reload it, and take the snapshot again.";
 /// Full tables with the longest names and the largest limits file fit, also in UTF-16.
 const MAX_BYTES: u64 = 128 << 20;

@@ -10,6 +10,7 @@ use gate::policy::{AddressSyntax, Mode, Policy};
 use gate::{Direction, VerdictKind};
 
 use super::format::{self, Spans, Ways};
+use crate::config::differs_on_disk;
 use crate::names::without_signatures;
 use crate::telemetry::{ClientKey, NotedMessage, Sums};
 use crate::tools::live::observed::Observed;
@@ -91,6 +92,11 @@ fn limits(policy: &Policy) -> format::Limits {
         digest: provenance.digest.clone(),
         dry_run: policy.mode() == Mode::DryRun,
         lacks_signatures: flags != provenance.flags || file.as_deref() != text,
+        edited_on_disk: provenance
+            .path
+            .as_deref()
+            .zip(text)
+            .is_some_and(|(path, text)| differs_on_disk(path, text)),
         flags,
         file,
     }

@@ -13,25 +13,39 @@ use crate::tools::live::view::{View, everything};
 use crate::traffic::tests::{fields_of, judged};
 
 /// One start of one sizegate.
-struct Node(LiveFacts);
+pub(in crate::tools::live) struct Node(pub(in crate::tools::live) LiveFacts);
 
 impl Node {
-    fn new(limits: &str) -> Self {
+    pub(in crate::tools::live) fn new(limits: &str) -> Self {
+        let settings = Arc::new(settings_of(&[], Some(limits.into())).unwrap());
         Self(LiveFacts {
-            metrics: Arc::new(Metrics::new(PROTOCOLS, &[], &[]).unwrap()),
-            settings: Arc::new(settings_of(&[], Some(limits.into())).unwrap()),
+            metrics: Arc::new(
+                Metrics::new(PROTOCOLS, &[], &[])
+                    .unwrap()
+                    .with_settings(&settings),
+            ),
+            settings,
             listen: vec!["127.0.0.1:1883".to_owned()],
         })
     }
 
+    pub(in crate::tools::live) fn reload(&self, limits: &str) {
+        let old = self.0.settings_in_force();
+        old.replace(settings_of(&[], Some(limits.into())).unwrap());
+        self.0
+            .metrics
+            .follow_reload(&old.policy, &self.0.settings_in_force().policy);
+        self.0.metrics.limits_reloaded();
+    }
+
     /// Sends a message on a connection of its own.
-    fn send(&self, user: &str, id: &str, address: &str, size: u64) {
+    pub(in crate::tools::live) fn send(&self, user: &str, id: &str, address: &str, size: u64) {
         let (traffic, connection) = (self.0.metrics.traffic(), &mut Default::default());
         let mut fields = fields_of(user);
         fields.identity.client = Some(id);
         let limits = self
             .0
-            .settings
+            .settings_in_force()
             .policy
             .identify(&fields.identity, AddressSyntax::Topic);
         let message = judged(&limits, address, size);
@@ -262,7 +276,7 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
             }
             Value::Number(_) => json!(u64::MAX),
             // The limits are the one text that is meant to become flags.
-            Value::String(_) if pointer != "/limits/file" => json!("x\n--dry-run\n\x1b[2J"),
+            Value::String(_) if pointer != "/limits/file" => json!("x\n--dry-run\n\x1b[2J\u{202E}"),
             _ => continue,
         };
         let one = edited(&snapshot, &pointer, replacement);
@@ -271,11 +285,28 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
             let screen = [everything(&report), View::default().draw(&report, 80, 24)]
                 .concat()
                 .concat();
-            assert!(!screen.contains(['\x1b', '\n']), "{pointer}");
+            assert!(!screen.contains(['\x1b', '\n', '\u{202E}']), "{pointer}");
+            assert!(!report.json().contains('\u{202E}'), "{pointer}");
             assert!(
                 !report.suggestion.lines().any(|it| it == "--dry-run"),
                 "{pointer}"
             );
         }
+    }
+}
+
+#[test]
+fn a_dry_run_shows_until_its_own_node_has_a_newer_snapshot() {
+    let dry = edited(
+        &Node::new("--dry-run").0.snapshot(),
+        "/source/taken_ms",
+        json!(1),
+    );
+    let enforcing = Node::new("").0.snapshot();
+    let other = edited(&enforcing, "/source/host", json!("other"));
+    for (newer, is_shown) in [(other, true), (enforcing, false)] {
+        let report = report_on(&[dry.clone(), newer]);
+        let is_listed = report.problems.iter().any(|it| it.kind == "dry run");
+        assert_eq!([report.report.dry_run, is_listed], [is_shown; 2]);
     }
 }

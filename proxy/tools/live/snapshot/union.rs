@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use gate::protocols::Settings;
@@ -18,21 +19,27 @@ use crate::telemetry::Sums;
 use crate::tools::live::observed::Observed;
 use crate::tools::live::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::text::printable;
+use crate::traffic::replay::without_size;
 use crate::traffic::{self, Busiest, ClientRow, ProblemReport, UserSums};
+
+/// What one process has observed.
+pub(in crate::tools::live) struct Process {
+    pub(in crate::tools::live) source: SourceReport,
+    /// The limits that its node has today: those of the node's newest snapshot.
+    pub(in crate::tools::live) limits: NodeLimits,
+    pub(in crate::tools::live) observed: Observed,
+}
+
+/// The limits on a node's command line, and the text of its limits file.
+#[derive(Clone, PartialEq, Eq)]
+pub(in crate::tools::live) struct NodeLimits {
+    pub(in crate::tools::live) flags: Vec<String>,
+    pub(in crate::tools::live) file: Option<Arc<str>>,
+}
 
 /// The observations of all snapshots, and the settings of the newest. Fails if its limits are unusable.
 pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings), String> {
-    // The clock of a host can be set back, but the time that a process has watched only grows.
-    files.sort_by_key(|file| Reverse(file.snapshot.source.watched_ms));
-    let mut processes = HashSet::new();
-    files.retain(|file| processes.insert(file.snapshot.source.process.clone()));
-    files.sort_by_key(|file| {
-        Reverse((
-            file.snapshot.source.taken_ms,
-            file.snapshot.source.process.clone(),
-        ))
-    });
-
+    keep_latest(&mut files);
     let sources = sources(&files);
     let newest = files.first().expect("at least one snapshot");
     let limits = &newest.snapshot.limits;
@@ -46,6 +53,7 @@ pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings)
     let are_same = Vec::from_iter(files.iter().map(|it| are_same(&it.snapshot.limits, limits)));
     let warnings = warnings(limits, &sources, &are_same);
 
+    let has_enforcing_node = files.iter().any(|it| !it.snapshot.limits.dry_run);
     let mut nodes = HashSet::new();
     let loaded =
         files
@@ -62,15 +70,24 @@ pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings)
                 if !nodes.insert(&source.node) {
                     // The clients of an earlier process of a node have gone, or are counted by its successor.
                     (observed.connections, observed.is_broker_reachable) = (0, true);
-                } else if !has_newest_limits {
-                    observed.problems.push(ProblemReport {
-                        age_seconds: source.age_seconds,
-                        node: Some(source.node.clone()),
-                        ..ProblemReport::new(
-                            "limits differ",
-                            "the rules shown are those of the newest snapshot",
-                        )
-                    });
+                    observed.is_dry_run = false;
+                    return observed;
+                }
+                let problem = |kind, text| ProblemReport {
+                    age_seconds: source.age_seconds,
+                    node: Some(source.node.clone()),
+                    ..ProblemReport::new(kind, text)
+                };
+                if !has_newest_limits {
+                    observed.problems.push(problem(
+                        "limits differ",
+                        "the rules shown are those of the newest snapshot",
+                    ));
+                }
+                if observed.is_dry_run && has_enforcing_node {
+                    observed
+                        .problems
+                        .push(problem("dry run", "this node enforces no limit"));
                 }
                 observed
             });
@@ -84,6 +101,52 @@ pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings)
         },
         settings,
     ))
+}
+
+/// The observations of each process, the newest first.
+pub(super) fn apart(mut files: Vec<SnapshotFile>) -> Vec<Process> {
+    keep_latest(&mut files);
+    let sources = sources(&files);
+    let mut nodes = HashMap::new();
+    let processes =
+        files
+            .into_iter()
+            .zip(sources)
+            .map(|(SnapshotFile { snapshot, .. }, source)| {
+                let own = NodeLimits {
+                    flags: snapshot.limits.flags.clone(),
+                    file: snapshot.limits.file.as_deref().map(Arc::from),
+                };
+                let limits = nodes
+                    .entry(source.node.clone())
+                    .or_insert_with(|| own.clone())
+                    .clone();
+                let loader = Loader {
+                    node: &source.node,
+                    age: Duration::from_secs(source.age_seconds),
+                    has_newest_limits: own == limits,
+                };
+                Process {
+                    observed: loader.load(snapshot),
+                    source,
+                    limits,
+                }
+            });
+    processes.collect()
+}
+
+/// Keeps the latest snapshot of each process, the newest first.
+fn keep_latest(files: &mut Vec<SnapshotFile>) {
+    // The clock of a host can be set back, but the time that a process has watched only grows.
+    files.sort_by_key(|file| Reverse(file.snapshot.source.watched_ms));
+    let mut processes = HashSet::new();
+    files.retain(|file| processes.insert(file.snapshot.source.process.clone()));
+    files.sort_by_key(|file| {
+        Reverse((
+            file.snapshot.source.taken_ms,
+            file.snapshot.source.process.clone(),
+        ))
+    });
 }
 
 fn are_same(one: &Limits, other: &Limits) -> bool {
@@ -130,6 +193,9 @@ fn warnings(limits: &Limits, sources: &[SourceReport], are_same: &[bool]) -> Vec
             other.file, newest.file, newest.node
         ));
     }
+    if limits.edited_on_disk {
+        warnings.push("the limits file differs from the limits in force, and this file would overwrite that edit. Reload it, and take the snapshot again.".to_owned());
+    }
     if limits.lacks_signatures {
         warnings.push("a snapshot omits the signature of a token. Restore it in each rule that ends a name with ….".to_owned());
     }
@@ -145,6 +211,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.uptime = all.uptime.max(part.uptime);
         all.covered = pairwise(all.covered, part.covered, Duration::max);
         all.is_broker_reachable &= part.is_broker_reachable;
+        all.is_dry_run |= part.is_dry_run;
         all.connections += part.connections;
         all.since_reload = all.since_reload.into_iter().chain(part.since_reload).min();
         all.all = add_sums(all.all, part.all);
@@ -259,11 +326,7 @@ impl RuleIndex {
     }
 
     fn key(rule: &RuleReport) -> [String; 3] {
-        let selectors = rule
-            .rule
-            .rsplit_once('=')
-            .map_or(&*rule.rule, |(selectors, _)| selectors);
-        [selectors, &rule.kind, &rule.direction].map(str::to_owned)
+        [without_size(&rule.rule), &rule.kind, &rule.direction].map(str::to_owned)
     }
 
     /// Adds the usage of another node's rules to `rules`. A rule that is not among those has gone.
@@ -281,7 +344,7 @@ impl RuleIndex {
                 continue;
             };
             rule.has_applied |= other.has_applied;
-            if rule.limit == 0 || other.largest <= rule.limit {
+            if rule.limit == 0 || other.largest <= rule.limit || other.limit == rule.limit {
                 rule.largest = rule.largest.max(other.largest);
             }
             rule.refused = add(rule.refused, other.refused);

@@ -1,0 +1,88 @@
+//! A node's limits before and after its limits file is replaced. The flags of its command line stay.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::cli::{self, CommandLine, EarlyExit};
+use crate::config::limits::SEND_LIMITS;
+use crate::config::{Problems, Warning, limits_file};
+use crate::names::without_signatures;
+use crate::tools::draft::REPLACES_FLAGS;
+use crate::tools::live::snapshot::{NodeLimits, Process};
+use crate::traffic::replay::Judge;
+
+/// The file to try.
+pub(super) struct NewFile<'a> {
+    pub(super) path: &'a Path,
+    /// Its text, or why it cannot be read.
+    pub(super) text: Result<Arc<str>, String>,
+}
+
+pub(super) struct Change {
+    pub(super) now: CompiledLimits,
+    pub(super) then: CompiledLimits,
+    /// Whether the file is a suggestion that takes the place of the command line's limits.
+    pub(super) replaces_flags: bool,
+}
+
+pub(super) struct CompiledLimits {
+    /// With the flags of the file.
+    pub(super) line: CommandLine,
+    pub(super) judge: Judge,
+    pub(super) warnings: Vec<Warning>,
+}
+
+impl Change {
+    /// Fails with the errors of `--check`.
+    pub(super) fn new(process: &Process, new: &NewFile<'_>) -> Result<Self, EarlyExit> {
+        let NodeLimits { flags, file } = &process.limits;
+        let unusable = |fault: &dyn std::fmt::Display| {
+            EarlyExit::configuration([format!(
+                "{} has limits that this sizegate cannot use: {fault}",
+                process.source.file
+            )])
+        };
+        let (line, faults) = cli::read(flags.iter().map(Into::into));
+        if let Some(fault) = faults.first() {
+            return Err(unusable(fault));
+        }
+        let now = CompiledLimits::new(&line, &Ok(file.clone().unwrap_or_default()))
+            .map_err(|it| unusable(&it))?;
+
+        let replaces_flags = file.is_none()
+            && new
+                .text
+                .as_ref()
+                .is_ok_and(|text| text.contains(REPLACES_FLAGS));
+        let is_replaced = |word: &str| {
+            replaces_flags
+                && word
+                    .split_once('=')
+                    .is_some_and(|(flag, _)| SEND_LIMITS.contains(&flag))
+        };
+        let (mut line, _) = cli::read(flags.iter().filter(|it| !is_replaced(it)).map(Into::into));
+        line.args.limits_file = Some(new.path.to_owned());
+        // The names in the notes have no signatures either.
+        let text = new.text.clone().map(|text| {
+            String::from_iter(text.split_inclusive('\n').map(without_signatures)).into()
+        });
+        let then = CompiledLimits::new(&line, &text)?;
+        Ok(Self {
+            now,
+            then,
+            replaces_flags,
+        })
+    }
+}
+
+impl CompiledLimits {
+    fn new(line: &CommandLine, text: &Result<Arc<str>, String>) -> Result<Self, Problems> {
+        let (line, problems) = limits_file::merge(line, text);
+        let (settings, warnings) = limits_file::make(&line, None, problems)?;
+        Ok(Self {
+            line,
+            judge: Judge::new(&settings.policy),
+            warnings,
+        })
+    }
+}

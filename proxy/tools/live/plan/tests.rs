@@ -1,0 +1,181 @@
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::tools::live::collect::Suggestion;
+use crate::tools::live::snapshot::tests::Node;
+
+fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
+    let processes = snapshot::processes_of_answer(&node.0.snapshot()).unwrap();
+    let file = NewFile {
+        path: Path::new("new"),
+        text: Ok(file.into()),
+    };
+    read(&Forecast::new(&file, &processes).unwrap())
+}
+
+/// The user and the address of the messages that a node has found over their limit, each with its rule and its size.
+fn over_limit(node: &Node) -> BTreeMap<(String, String), (String, u64)> {
+    let refused = node.0.report().refused.into_iter();
+    refused
+        .map(|it| ((it.client.user.unwrap(), it.address), (it.rule, it.size)))
+        .collect()
+}
+
+/// The largest size of each send rule that has applied, as `top` shows it.
+fn figures(node: &Node) -> BTreeMap<String, u64> {
+    let rules = node.0.full_report(Suggestion::Omitted).rules.into_iter();
+    rules
+        .filter(|it| it.has_applied)
+        .map(|it| (it.rule, it.largest))
+        .collect()
+}
+
+fn metric(node: &Node, rule: &str) -> u64 {
+    let label = rule.split([' ', '=']).nth(1).unwrap_or("default");
+    let series = format!("sizegate_rule_largest_bytes{{direction=\"send\",rule=\"{label}\"}} ");
+    let metrics = node.0.metrics.render();
+    metrics
+        .lines()
+        .find_map(|line| line.strip_prefix(&series))
+        .unwrap()
+        .parse()
+        .unwrap()
+}
+
+fn file() -> impl Strategy<Value = String> {
+    let flags = [
+        "--max-message-size",
+        "--limit user:u0",
+        "--limit user:u*",
+        "--limit client:c1",
+        "--limit address:a/#",
+        "--limit address:a/0",
+        "--limit user:u2,address:b/1",
+        "--limit user:absent",
+    ];
+    let sizes = prop::collection::vec(prop::option::of(0..12_u64), flags.len());
+    sizes.prop_map(move |sizes| {
+        let lines = flags.iter().zip(sizes);
+        lines
+            .filter_map(|(flag, size)| Some(format!("{flag}={}00Ki\n", size?)))
+            .collect()
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn a_plan_and_a_reload_agree_with_a_sizegate_that_began_with_the_new_file(
+        traffic in prop::collection::btree_map((0..4_u8, "[ab]/[01]"), 100..1_200_000_u64, 1..12),
+        files in prop::collection::vec((file(), prop::bool::weighted(0.2)), 1..4),
+    ) {
+        let play = |file: &str| {
+            let node = Node::new(file);
+            for ((user, address), size) in &traffic {
+                for size in [50, *size] {
+                    node.send(&format!("u{user}"), &format!("c{user}"), address, size);
+                }
+            }
+            node
+        };
+        let (reloaded, mut fresh, mut refused_today) = (play(""), play(""), BTreeSet::new());
+        for (file, is_dry_run) in files {
+            let file = if is_dry_run { file + "--dry-run" } else { file };
+            let before = std::mem::replace(&mut fresh, play(&file));
+            let refused = BTreeSet::from_iter(over_limit(&fresh).into_keys());
+            for node in [&reloaded, &before] {
+                let planned = with_forecast(node, &file, |it| {
+                    [&it.newly_refused, &it.newly_permitted].map(|rows| {
+                        BTreeSet::from_iter(rows.iter().map(|row| (row.user.unwrap().to_owned(), row.address.to_owned())))
+                    })
+                });
+                prop_assert_eq!(planned, [&refused - &refused_today, &refused_today - &refused]);
+            }
+            refused_today = if is_dry_run { BTreeSet::new() } else { refused };
+
+            // The reloaded sizegate has permitted the messages that the fresh one has refused, so they count for it.
+            let mut expected = figures(&fresh);
+            for (rule, size) in over_limit(&fresh).into_values() {
+                expected.entry(rule).and_modify(|largest| *largest = size.max(*largest));
+            }
+            reloaded.reload(&file);
+            prop_assert_eq!(&figures(&reloaded), &expected);
+            expected.entry("--max-message-size".to_owned()).or_default();
+            for (rule, size) in expected {
+                prop_assert_eq!(metric(&reloaded, &rule), size, "{}", rule);
+            }
+            let [limits, expected] = [&reloaded, &fresh].map(|node| {
+                let users = node.0.full_report(Suggestion::Omitted).by_user.into_iter();
+                Vec::from_iter(users.map(|it| (it.name, it.sent.traffic.limit)))
+            });
+            prop_assert_eq!(limits, expected);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_gives_the_metrics_only_the_sizes_of_the_last_hour() {
+    let node = Node::new("");
+    node.send("cam", "c", "image", 500_000);
+    for (hours, later) in [(2, Some(450_000)), (2, None)] {
+        node.0.metrics.render();
+        tokio::time::advance(Duration::from_secs(hours * 3_600)).await;
+        node.0.metrics.render();
+        later
+            .into_iter()
+            .for_each(|size| node.send("cam", "c", "image", size));
+        node.reload("--limit user:cam=1Mi");
+        assert_eq!(metric(&node, "--limit user:cam=1Mi"), later.unwrap_or(0));
+        node.reload("");
+    }
+}
+
+#[test]
+fn each_gap_in_the_observations_has_its_note() {
+    let node = Node::new("");
+    for number in 0..200 {
+        node.send(
+            "cam",
+            &format!("c{number}"),
+            &format!("cam/{number}"),
+            200_000,
+        );
+    }
+    for (file, expected) in [
+        ("--max-message-size 1Mi", ""),
+        ("", "The file is empty"),
+        ("--dry-run", "as if they were enforced"),
+        ("--rate 5msg/s", "Not judged: rates"),
+        ("--mqtt-size payload", "Not judged: the change of"),
+        ("--max-control-size 1Ki", "Not judged: packets"),
+        ("--max-receive-size 1Mi", "receive limits"),
+        ("--limit address:cam/199=100Ki", "a table was full"),
+        ("--limit address:alarm=1Ki", "only sampled"),
+        (
+            "--limit client:c199,address:cam/#=100Ki",
+            "several clients share",
+        ),
+    ] {
+        let notes = with_forecast(&node, file, |it| String::from_iter(it.notes.clone()));
+        assert!(
+            notes.contains(expected) && notes.is_empty() == expected.is_empty(),
+            "{file}: {notes}"
+        );
+    }
+}
+
+#[test]
+fn a_suggestion_after_a_lowered_default_names_that_cause() {
+    let node = Node::new("--max-message-size 8Mi");
+    (0..20).for_each(|number| node.send("cam", &format!("c{number}"), "image", 2_000_000));
+    node.reload("--max-message-size 1Mi");
+    let suggestion = node.0.full_report(Suggestion::Included).suggestion;
+    assert!(
+        suggestion.contains("2000000 bytes have passed, but are over their limit now"),
+        "{suggestion}"
+    );
+}

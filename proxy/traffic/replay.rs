@@ -1,0 +1,160 @@
+//! Judges observed messages again, by other limits and with the real matcher.
+//!
+//! `sizegate plan` does that before a change, and a reload after it. So both give a message the same rule.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use gate::internal::restate_usage;
+use gate::policy::{AddressSyntax, Limit, Policy};
+use gate::{Direction, VerdictKind};
+
+use super::{ClientRow, Note, SizeClass, UserSums};
+
+/// The notes of all tables: the largest message of each class, client and user. A note may occur several times.
+pub(crate) fn notes<'a>(
+    classes: &'a [SizeClass],
+    clients: &'a [ClientRow],
+    users: &'a [UserSums],
+) -> impl Iterator<Item = &'a Arc<Note>> {
+    let peaks = clients
+        .iter()
+        .map(|it| &it.peaks)
+        .chain(users.iter().map(|it| &it.peaks));
+    let of_classes = classes
+        .iter()
+        .flat_map(|it| [&it.largest].into_iter().chain(&it.recent));
+    of_classes.chain(peaks.flat_map(|it| it.notes()))
+}
+
+/// Finds the limits of notes under one policy.
+pub(crate) struct Judge {
+    policy: Arc<Policy>,
+    /// The receive limits with an address, by [`without_size`].
+    by_queue: HashMap<Box<str>, Limit>,
+}
+
+impl Judge {
+    pub(crate) fn new(policy: &Arc<Policy>) -> Self {
+        let mut by_queue = HashMap::new();
+        for rule in policy.usage().filter(|it| {
+            it.direction == Direction::ToClient && has_selector(&it.limit.rule, "address")
+        }) {
+            by_queue
+                .entry(without_size(&rule.limit.rule).into())
+                .or_insert_with(|| rule.limit.clone());
+        }
+        Self {
+            policy: Arc::clone(policy),
+            by_queue,
+        }
+    }
+
+    pub(crate) fn policy(&self) -> &Policy {
+        &self.policy
+    }
+
+    pub(crate) fn limit(&self, note: &Note) -> Limit {
+        let found = note.limit_under(&self.policy);
+        // A note lacks the queue of an AMQP 0-9-1 delivery. But a rule that has matched that queue still matches it.
+        let outranks_queue = || {
+            ["peer", "address"]
+                .iter()
+                .any(|kind| has_selector(&found.rule, kind))
+        };
+        match self.by_queue.get(without_size(&note.rule)) {
+            Some(limit) if note.syntax == AddressSyntax::Name && !outranks_queue() => limit.clone(),
+            _ => found,
+        }
+    }
+}
+
+/// How the observed sizes move from rule to rule at a reload.
+///
+/// A rule has seen more messages than the tables have noted. So it keeps its figures, also under another size, unless
+/// some of its messages now belong to another rule. Only then are its figures made anew from the notes.
+pub(crate) struct Reassignment {
+    /// The earlier rules that lose their figures, by their direction and their text.
+    pub(crate) vacated: HashSet<(Direction, Arc<str>)>,
+    pub(crate) assigned: Vec<AssignedNote>,
+}
+
+/// A message that adds to the figures of a new rule.
+pub(crate) struct AssignedNote {
+    pub(crate) note: Arc<Note>,
+    pub(crate) rule: Arc<str>,
+    /// What it adds to the rule's largest size. That exceeds the limit if the rule would refuse a message that was
+    /// permitted so far, which is what the operator most needs to learn.
+    pub(crate) size: u64,
+}
+
+impl Reassignment {
+    pub(crate) fn new<'a>(
+        notes: impl Iterator<Item = &'a Arc<Note>>,
+        old: &Arc<Policy>,
+        new: &Arc<Policy>,
+    ) -> Self {
+        let (old, new) = (Judge::new(old), Judge::new(new));
+        let judged = Vec::from_iter(notes.map(|note| (note, old.limit(note), new.limit(note))));
+        let moved = judged
+            .iter()
+            .filter(|(_, old, new)| without_size(&old.rule) != without_size(&new.rule));
+        let vacated =
+            HashSet::from_iter(moved.map(|(note, old, _)| (note.direction, Arc::clone(&old.rule))));
+        let assigned = judged.into_iter().filter_map(|(note, old, new)| {
+            let size = match note.verdict {
+                VerdictKind::Allowed if !vacated.contains(&(note.direction, old.rule)) => {
+                    return None;
+                }
+                VerdictKind::Allowed => note.counted_size(),
+                VerdictKind::WouldDeny if new.allows(note.size) => note.size,
+                VerdictKind::WouldDeny | VerdictKind::Denied => 0,
+            };
+            Some(AssignedNote {
+                note: Arc::clone(note),
+                rule: new.rule,
+                size,
+            })
+        });
+        Self {
+            assigned: assigned.collect(),
+            vacated,
+        }
+    }
+
+    /// Gives the new rules the figures that `top` and the page show.
+    pub(crate) fn restate(&self, old: &Policy, new: &Policy) {
+        let mut largest = HashMap::new();
+        for rule in old.usage().filter(|it| it.has_applied) {
+            let text = &rule.limit.rule;
+            let is_kept = !self.vacated.contains(&(rule.direction, Arc::clone(text)));
+            largest.insert(
+                without_size(text),
+                is_kept.then(|| old.largest_passed(rule.direction, text)),
+            );
+        }
+        for AssignedNote { rule, size, .. } in &self.assigned {
+            let known = largest.entry(without_size(rule)).or_default();
+            *known = Some(known.unwrap_or(0).max(*size));
+        }
+        for rule in new.usage() {
+            // Of two rules with the same selectors, the first one applies.
+            if let Some(size) = largest.remove(without_size(&rule.limit.rule)) {
+                restate_usage(new, rule.direction, &rule.limit.rule, size);
+            }
+        }
+    }
+}
+
+/// What a rule keeps when its size changes: `--limit user:cam` of `--limit user:cam=8Mi`.
+pub(crate) fn without_size(rule: &str) -> &str {
+    rule.rsplit_once('=').map_or(rule, |(start, _)| start)
+}
+
+/// Whether the text of a rule has a selector of this kind.
+pub(crate) fn has_selector(rule: &str, kind: &str) -> bool {
+    let mut kinds = rule
+        .split([' ', ','])
+        .filter_map(|selector| selector.split_once(':'));
+    kinds.any(|(found, _)| found.eq_ignore_ascii_case(kind))
+}

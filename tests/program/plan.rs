@@ -1,0 +1,101 @@
+//! `sizegate plan` as a command. Its verdicts have a property test beside the code.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::snapshot::{printed, run, save_snapshot, send};
+use crate::support::{Conversation, program};
+
+#[test]
+fn the_exit_code_stops_a_file_that_is_faulty_untried_or_too_strict() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, file) = (folder.path(), folder.path().join("new"));
+    let node = Conversation::start(&["--max-message-size=1Mi"]);
+    let listen = node.sidecar.listen().to_string();
+    let expect = |limits: &str, code, expected: &str| {
+        fs::write(&file, limits).unwrap();
+        save_snapshot(&node, &folder.join("node"));
+        for words in [
+            &["new", &listen][..],
+            &["-", &listen],
+            &["-", "--from", "node"],
+        ] {
+            let stdin = fs::File::open(&file).unwrap();
+            let output = program()
+                .current_dir(folder)
+                .arg("plan")
+                .args(words)
+                .stdin(stdin)
+                .output()
+                .unwrap();
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            assert!(
+                output.status.code() == Some(code) && text.contains(expected),
+                "{limits}: {text}"
+            );
+        }
+    };
+    expect("", 1, "No messages were seen");
+    send(&node, "cam", 500_000);
+    let suggestion = printed(folder, &["suggest", &listen]);
+    assert!(
+        suggestion.contains("\n--max-message-size 1Mi"),
+        "{suggestion}"
+    );
+    expect(&suggestion, 0, "would still pass");
+    send(&node, "backup", 2_000_000);
+    expect(
+        "--limit client:cam=100Ki",
+        2,
+        "488.3Ki  1Mi  100Ki  cam   files/a  --limit client:cam=100Ki",
+    );
+    expect(
+        "--limit client:cam=499999\n--dry-run",
+        2,
+        "as if they were enforced",
+    );
+    expect("--limit client:cam=500000", 0, "NEAR THE LIMIT");
+    expect("--limit client:backup=8Mi", 0, "NEWLY PERMITTED");
+    expect(
+        "--limit client:kam=1Ki",
+        0,
+        "NOTHING SEEN\nRULE\n--limit client:kam=1Ki",
+    );
+    expect(
+        "\n--max-message-size 2Mi",
+        78,
+        "line 2: --max-message-size is also on the command line",
+    );
+    assert_eq!(
+        run(folder, &["plan", "-", "--from", "-"]).status.code(),
+        Some(64)
+    );
+}
+
+#[test]
+fn each_node_is_judged_by_its_own_limits_of_today() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let nodes = [
+        ("lenient", "--dry-run"),
+        ("strict", "--max-message-size=1Ki"),
+    ];
+    let _running = nodes.map(|(name, flag)| {
+        let node = Conversation::start(&[flag]);
+        send(&node, name, 5_000);
+        save_snapshot(&node, &folder.join(name));
+        node
+    });
+    fs::write(folder.join("new"), "--limit address:files/#=2Ki").unwrap();
+    let output = run(
+        folder,
+        &["plan", "new", "--json", "--from", "lenient", "strict"],
+    );
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let refused = report["newly_refused"].as_array().unwrap().iter();
+    assert_eq!(
+        Vec::from_iter(refused.map(|row| &row["client"])),
+        ["lenient"]
+    );
+}
