@@ -19,6 +19,7 @@ mod message;
 mod method;
 mod protocol_header;
 pub(crate) mod qos;
+pub(crate) mod queue;
 mod table;
 #[cfg(test)]
 mod tests;

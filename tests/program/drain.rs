@@ -127,6 +127,89 @@ fn a_worker_finishes_its_message_of_several_frames_but_gets_no_further_job() {
 }
 
 #[test]
+fn a_withheld_job_does_not_hold_back_the_window_for_the_worker_s_message() {
+    let conversation = Conversation::start(&["--drain-timeout=10h"]);
+    let (mut client, mut broker) = worker(&conversation, "amqp10");
+    let (mut other, _other_broker) = worker(&conversation, "amqp10");
+    // next-incoming-id, incoming-window, next-outgoing-id and outgoing-window.
+    let flow =
+        |fields: [u8; 4]| amqp10::performative(amqp10::FLOW, &fields.map(|it| vec![0x52, it]));
+    pass(
+        &mut broker,
+        &mut client,
+        &flow([0, 1, 1, 99]),
+        "a window of one frame",
+    );
+    let result = message("amqp10", 0, 60_000);
+    let (first, rest) =
+        result.split_at(u32::from_be_bytes(result[..4].try_into().unwrap()) as usize);
+    pass(&mut client, &mut broker, first, "that frame");
+    begin_shutdown(&conversation);
+    other.expect_eof("the end of a worker that sends nothing");
+    pass(
+        &mut broker,
+        &mut client,
+        &[job("amqp10", 1), flow([1, 99, 2, 99])].concat(),
+        "a job, and a new window",
+    );
+    pass(&mut client, &mut broker, rest, "the rest of the result");
+    client.expect_eof("the end after the result");
+}
+
+#[test]
+fn a_subscriber_whose_queue_ends_with_it_keeps_its_time() {
+    let null = || vec![0x40];
+    let dynamic = amqp10::described(0x28, &[null(), null(), null(), null(), vec![0x41]]);
+    let attach = amqp10::performative(
+        amqp10::ATTACH,
+        &[
+            b"\xA1\x06jobs-1".to_vec(),
+            vec![0x52, 1],
+            vec![0x41],
+            null(),
+            null(),
+            dynamic,
+        ],
+    );
+    let consume = amqp091::method(
+        1,
+        (60, 20),
+        &[
+            &[0, 0],
+            &amqp091::short("own"),
+            &amqp091::short("c"),
+            &[0x08],
+            &[0; 4],
+        ],
+    );
+    for (protocol, requests, answer) in [
+        (
+            "amqp10",
+            [attach, amqp10::flow(JOBS, 100)],
+            amqp10::attach_sender(JOBS),
+        ),
+        (
+            "amqp091",
+            [amqp091::declare("own", false), consume],
+            Vec::new(),
+        ),
+    ] {
+        let conversation = Conversation::start(&["--drain-timeout=10h"]);
+        let _oldest = conversation.greeted(protocol);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        pass(
+            &mut client,
+            &mut broker,
+            &requests.concat(),
+            "a subscription",
+        );
+        pass(&mut broker, &mut client, &answer, "its answer");
+        begin_shutdown(&conversation);
+        (0..3).for_each(|id| pass(&mut broker, &mut client, &job(protocol, id), "an event"));
+    }
+}
+
+#[test]
 fn on_request_a_shutdown_waits_until_a_worker_has_acknowledged_its_jobs() {
     for protocol in ["amqp10", "amqp091"] {
         for limit in ["--max-message-size=0", "--max-message-size=1Mi"] {

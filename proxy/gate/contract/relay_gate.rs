@@ -124,8 +124,13 @@ pub trait Termination: Facts {
     /// drop messages.
     fn drain(&mut self);
 
-    /// Whether the client is known to hold a delivery that the broker would send again if the connection ended now.
+    /// Whether the client is known to hold a delivery that it has not acknowledged.
     fn has_open_jobs(&self) -> bool {
+        false
+    }
+
+    /// Whether it holds such a delivery from a queue that is not known to end with the connection.
+    fn has_lasting_jobs(&self) -> bool {
         false
     }
 

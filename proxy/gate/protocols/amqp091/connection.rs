@@ -11,6 +11,7 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ConfirmWait;
 use super::channels::Channels;
+use super::exclusive::ExclusiveQueues;
 use super::leftovers::RefusedContents;
 use super::streak::Streak;
 use super::texts::{CloseReason, RESOURCE_ERROR};
@@ -34,6 +35,7 @@ pub(super) struct Connection {
     /// this size, because some clients do not count the 8 bytes around them.
     pub(super) frame_max: Option<u32>,
     pub(super) channels: Channels,
+    pub(super) exclusive: ExclusiveQueues,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker on the client's behalf.
     pub(super) answers_broker: bool,
@@ -132,6 +134,7 @@ impl Connection {
             sides: PerSide::default(),
             frame_max: None,
             channels: Channels::default(),
+            exclusive: ExclusiveQueues::default(),
             answers_broker: false,
             watches_jobs: false,
             skips_jobs: false,

@@ -20,6 +20,12 @@ impl Termination for Connection {
         !self.guard.is_unread() && self.channels.iter().any(|(_, state)| state.has_open_jobs())
     }
 
+    fn has_lasting_jobs(&self) -> bool {
+        let mut channels = self.channels.iter();
+        !self.guard.is_unread()
+            && channels.any(|(_, state)| state.has_open_jobs() && state.queues.may_last())
+    }
+
     fn is_client_within_message(&self) -> bool {
         let mut contents = self
             .channels

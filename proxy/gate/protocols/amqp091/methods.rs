@@ -1,7 +1,9 @@
 //! Reads the methods of a channel that matter for its contents.
 
-use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Method};
-use parsers::internal::{BASIC_QOS, basic_qos};
+use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Get, Method};
+use parsers::internal::{
+    BASIC_QOS, QUEUE_DECLARE, QUEUE_DECLARE_OK, basic_qos, declared_queue, exclusive_queue,
+};
 
 use super::Halt;
 use super::channel::{ChannelMode, Confirms, Content};
@@ -114,6 +116,15 @@ impl Connection {
                     state.consumers.set_prefetch(count, scope);
                 }
             }
+            (Side::Client, M::Other(QUEUE_DECLARE), _) => {
+                let name = input.get(..len).and_then(exclusive_queue);
+                self.exclusive.declare(&mut state.queues, name);
+            }
+            (Side::Broker, M::Other(QUEUE_DECLARE_OK), _) => {
+                let name = input.get(..len).and_then(declared_queue);
+                self.exclusive
+                    .declare_ok(&mut state.queues, name.unwrap_or_default());
+            }
             _ => self.consumes(from, channel, method)?,
         }
         Ok(len)
@@ -187,6 +198,18 @@ impl Connection {
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
+        if let Method::BasicConsume(Consume {
+            queue,
+            no_ack: false,
+            ..
+        })
+        | Method::BasicGet(Get {
+            queue,
+            no_ack: false,
+        }) = method
+        {
+            self.exclusive.consume(&mut state.queues, queue);
+        }
         let consumers = &mut state.consumers;
         match (from, method) {
             (Side::Client, Method::BasicConsume(consume)) => {

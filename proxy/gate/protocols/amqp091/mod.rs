@@ -16,6 +16,7 @@ mod closing;
 mod connection;
 mod content;
 mod ending;
+mod exclusive;
 mod frames;
 mod handshake;
 mod incoming;

@@ -27,6 +27,7 @@ use self::outbox::Outbox;
 use self::prefetch::Delivered;
 pub(super) use self::transaction::RefusedDelivery;
 use self::transaction::Transaction;
+use super::exclusive::ChannelQueues;
 use super::incoming::ContentMethod;
 use crate::contract::{PerSide, Side};
 use crate::guard::Jobs;
@@ -47,6 +48,7 @@ pub(super) struct ChannelState {
     pub(super) jobs: Jobs,
     /// Which deliveries are acknowledged.
     pub(super) consumers: Consumers,
+    pub(super) queues: ChannelQueues,
 }
 
 /// What applies to the publishes of a channel.

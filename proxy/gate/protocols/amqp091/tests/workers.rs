@@ -290,3 +290,44 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
         assert!(!gate.gate.has_open_jobs() && gate.refused().is_empty());
     }
 }
+
+#[test]
+fn only_a_delivery_from_an_exclusive_queue_is_no_lasting_job() {
+    let short = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
+    #[rustfmt::skip]
+    let table: [(_, u8, _, &[_], _); 8] = [
+        // The declared name, its bits, the name in the answer, and the queues of the consumers.
+        ("own", 0x04, "own", &["own"], false),
+        ("", 0x0C, "amq.gen-1", &["amq.gen-1"], false),
+        ("", 0x04, "amq.gen-1", &[""], false),
+        ("", 0x04, "jobs", &["jobs"], true),
+        ("", 0x08, "amq.gen-1", &["amq.gen-1"], true),
+        ("jobs", 0x05, "jobs", &["jobs"], true),
+        ("own", 0x04, "own", &["jobs", "own"], true),
+        ("own", 0x04, "own", &["own", "jobs"], true),
+    ];
+    for (name, bits, answer, queues, lasts) in table {
+        let mut gate = opened(Terms::DEFAULT);
+        gate.forwards(
+            Client,
+            method(1, (50, 10), &[&[0, 0], &short(name), &[bits], &[0; 4]]),
+        );
+        gate.forwards(Broker, method(1, (50, 11), &[&short(answer), &[0; 8]]));
+        for queue in queues {
+            gate.forwards(
+                Client,
+                method(
+                    1,
+                    (60, 20),
+                    &[&[0, 0], &short(queue), &short("c"), &[0x08], &[0; 4]],
+                ),
+            );
+        }
+        gate.forwards(Broker, deliver(10, "c", 1));
+        assert_eq!(
+            gate.gate.has_lasting_jobs(),
+            lasts,
+            "{name}, {bits}, {queues:?}"
+        );
+    }
+}

@@ -23,6 +23,14 @@ impl Termination for Connection {
                 .any(|(_, session)| session.has_open_jobs())
     }
 
+    fn has_lasting_jobs(&self) -> bool {
+        !self.guard.is_unread()
+            && self
+                .sessions
+                .iter()
+                .any(|(_, session)| session.has_lasting_jobs())
+    }
+
     fn is_client_within_message(&self) -> bool {
         let mut sessions = self.sessions.iter();
         sessions.any(|(_, session)| session.is_within_message(Side::Client))

@@ -220,8 +220,15 @@ impl Connection {
         let Some(at) = self.session_of(from, header.channel) else {
             return self.shared.unknown(from, header, &self.guard);
         };
-        // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead.
-        if self.withholds_jobs && self.sessions[at].begins_job(incoming) {
+        // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead. But the
+        // flow that lets the client's message continue may be behind it, and that message matters more.
+        if self.withholds_jobs
+            && self.sessions[at].begins_job(incoming)
+            && !self
+                .sessions
+                .iter()
+                .any(|(_, it)| it.is_window_closed(Side::Client))
+        {
             return Err(Halt::Wait);
         }
         if self.sessions[at].exceeds_window(incoming) && !self.waits_for_window(from.other()) {

@@ -5,7 +5,9 @@ mod traffic;
 
 use std::sync::Arc;
 
-use parsers::amqp10::{Attach, Detach, Handle, ReceiverSettleMode, Role, SenderSettleMode};
+use parsers::amqp10::{
+    Attach, Detach, Handle, ReceiverSettleMode, Role, SenderSettleMode, Terminus,
+};
 
 use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
@@ -29,6 +31,8 @@ pub(super) struct Link {
     is_closed: bool,
     /// The address of its messages, if it is known.
     address: Option<Arc<str>>,
+    /// Whether the broker has created its node for it, such as a queue for replies.
+    is_dynamic: bool,
     /// The limit of its messages.
     limit: LinkLimit,
     /// Whether its receiver settles second (AMQP 1.0 §2.8.3).
@@ -67,6 +71,7 @@ impl Link {
             attached: PerSide::default(),
             is_closed: false,
             address: None,
+            is_dynamic: false,
             limit: LinkLimit::Control,
             second: false,
             max_message_size: None,
@@ -93,6 +98,7 @@ impl Link {
             Side::Client => &attach.target,
             Side::Broker => &attach.source,
         };
+        self.is_dynamic |= matches!(terminus, Terminus::Node { dynamic: true, .. });
         // The client names the node. Only if the broker creates the node, the broker names it in its
         // answer.
         if side == Side::Client || self.address.is_none() {
@@ -193,6 +199,10 @@ impl Link {
         self.sender == Side::Broker
             && self.snd_settle_mode.broker != Some(SenderSettleMode::Settled)
             && self.handles.client.is_some()
+    }
+
+    pub(super) fn is_dynamic(&self) -> bool {
+        self.is_dynamic
     }
 
     /// Whether it leads to the transaction coordinator.

@@ -1,0 +1,35 @@
+//! queue.declare and its answer, which [`method`](super::method()) leaves unread.
+
+use super::fields::shortstr;
+use super::{FrameHeader, MethodId};
+
+/// The class and the method of queue.declare.
+pub const QUEUE_DECLARE: MethodId = MethodId {
+    class: 50,
+    method: 10,
+};
+/// The class and the method of queue.declare-ok.
+pub const QUEUE_DECLARE_OK: MethodId = MethodId {
+    class: 50,
+    method: 11,
+};
+
+/// The name in a complete frame with queue.declare, if it makes the queue exclusive. It is empty if the broker chooses it.
+///
+/// ```text
+/// class-id: 2 | method-id: 2 | reserved: 2 | queue: shortstr | passive, durable, exclusive, auto-delete, no-wait: bits
+/// ```
+pub fn exclusive_queue(frame: &[u8]) -> Option<&[u8]> {
+    let (rest, name) = shortstr(frame.get(FrameHeader::LEN + 6..)?).ok()?;
+    // A passive declare only asks whether the queue exists, and the broker ignores its other bits.
+    (rest.first()? & (PASSIVE | EXCLUSIVE) == EXCLUSIVE).then_some(name)
+}
+
+/// The name in a complete frame with queue.declare-ok.
+pub fn declared_queue(frame: &[u8]) -> Option<&[u8]> {
+    let (_, name) = shortstr(frame.get(FrameHeader::LEN + 4..)?).ok()?;
+    Some(name)
+}
+
+const PASSIVE: u8 = 0x01;
+const EXCLUSIVE: u8 = 0x04;

@@ -1,0 +1,75 @@
+//! The exclusive queues of a connection, which the broker deletes with it.
+//!
+//! Their deliveries cannot return to the broker, so an early end in a shutdown would only cost their subscriber further
+//! messages. A queue that is not known to be exclusive counts as lasting.
+
+use std::hash::{DefaultHasher, Hasher};
+
+/// Hashes of the names; at most [`MAX_QUEUES`], the latest last.
+#[derive(Debug, Default)]
+pub(super) struct ExclusiveQueues(Vec<u64>);
+
+/// The queues from which one channel consumes.
+#[derive(Debug, Default)]
+pub(super) struct ChannelQueues {
+    /// Whether its latest queue.declare was exclusive. An empty name stands for that queue.
+    is_latest_exclusive: bool,
+    /// Whether the broker still has to choose the name of that queue.
+    awaits_name: bool,
+    /// Whether all its consumers with acknowledgements have had an exclusive queue; none before the first.
+    are_exclusive: Option<bool>,
+}
+
+impl ExclusiveQueues {
+    /// Records a queue.declare, with the queue's name if that is exclusive.
+    #[cold]
+    pub(super) fn declare(&mut self, channel: &mut ChannelQueues, exclusive: Option<&[u8]>) {
+        channel.is_latest_exclusive = exclusive.is_some();
+        channel.awaits_name = exclusive == Some(b"");
+        if let Some(name @ [_, ..]) = exclusive {
+            self.add(name);
+        }
+    }
+
+    /// Records a queue.declare-ok. Names that the broker chooses begin with `amq.`, which a client's own may not. So the
+    /// answer to an earlier declare is not mistaken for this one.
+    #[cold]
+    pub(super) fn declare_ok(&mut self, channel: &mut ChannelQueues, name: &[u8]) {
+        if name.starts_with(b"amq.") && std::mem::take(&mut channel.awaits_name) {
+            self.add(name);
+        }
+    }
+
+    /// Records a basic.consume or a basic.get with acknowledgements.
+    pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) {
+        if channel.are_exclusive != Some(false) {
+            channel.are_exclusive = Some(match queue {
+                b"" => channel.is_latest_exclusive,
+                name => self.0.contains(&hash(name)),
+            });
+        }
+    }
+
+    fn add(&mut self, name: &[u8]) {
+        if self.0.len() == MAX_QUEUES {
+            self.0.remove(0);
+        }
+        self.0.push(hash(name));
+    }
+}
+
+impl ChannelQueues {
+    /// Whether the channel's open deliveries may outlast the connection.
+    pub(super) fn may_last(&self) -> bool {
+        self.are_exclusive != Some(true)
+    }
+}
+
+fn hash(name: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(name);
+    hasher.finish()
+}
+
+/// A name is needed only from its declare to its consume.
+const MAX_QUEUES: usize = 64;
