@@ -131,24 +131,6 @@ fn the_minimal_sidecar_starts_in_a_restricted_namespace() {
 }
 
 #[test]
-fn kubernetes_and_sizegate_accept_the_sidecar_for_every_chart() {
-    let script = format!("{TESTS}/clients/scripts/snippets.py");
-    let limits = tempfile::NamedTempFile::new().unwrap();
-    for file in fs::read_dir(format!("{FOLDER}/charts")).unwrap() {
-        let text = fs::read_to_string(file.unwrap().path()).unwrap();
-        // The operator for Artemis takes the sidecar as a patch, which is the rest of its file.
-        let patch = text.split_once(" patch:\n").map(|(_, patch)| patch);
-        let snippet = tempfile::NamedTempFile::new().unwrap();
-        fs::write(&snippet, patch.unwrap_or(&text)).unwrap();
-        let read = run(Command::new(python()).arg(&script).arg(snippet.path()));
-        let read = read.replace("/limits/limits", limits.path().to_str().unwrap());
-        let arguments: Vec<String> =
-            serde_json::from_str(&read.replace("$(POD_IP)", "192.0.2.1")).unwrap();
-        run(program().arg("--check").args(arguments));
-    }
-}
-
-#[test]
 fn systemd_accepts_the_unit_and_its_reload_fails_for_a_faulty_file() {
     let folder = tempfile::tempdir().unwrap();
     let unit = fs::read_to_string(format!("{FOLDER}/sizegate.service"))
@@ -261,13 +243,13 @@ fn prometheus_accepts_every_panel_and_all_metrics_exist() {
 }
 
 /// kubectl or docker-compose. Neither needs a cluster or an engine to read its files.
-fn deploy_tool(name: &str) -> Command {
+pub fn deploy_tool(name: &str) -> Command {
     let prefix = installed("SIZEGATE_TEST_DEPLOY", "target/test-deploy");
     Command::new(format!("{prefix}/bin/{name}"))
 }
 
 /// The output of a program that must succeed.
-fn run(command: &mut Command) -> String {
+pub fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()

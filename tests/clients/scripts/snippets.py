@@ -1,22 +1,54 @@
-"""Validates the sidecar of a snippet for a chart or an operator, and prints its arguments: snippets.py FILE"""
+"""Reads the Kubernetes files of proxy/deploy, and combines a snippet with its additions as their comments say."""
 
-import json
-import sys
+from dataclasses import dataclass
+from pathlib import Path
 
 import kubernetes_validate
 import yaml
 
+DEPLOY = Path(__file__).parents[3] / "proxy/deploy"
 
-def sidecars(node):
+
+def find(node, *keys):
+    """The values of these keys at any depth. A list contributes its entries."""
+    if isinstance(node, list):
+        return [value for child in node for value in find(child, *keys)]
+    found = []
     if isinstance(node, dict):
-        yield from node.get("initContainers", [])
-        for child in node.values():
-            yield from sidecars(child)
+        for key, child in node.items():
+            if key in keys:
+                found += child if isinstance(child, list) else [child]
+            else:
+                found += find(child, *keys)
+    return found
 
 
-with open(sys.argv[1]) as text:
-    [sidecar] = sidecars(yaml.safe_load(text))
-spec = {"initContainers": [sidecar], "containers": [{"name": "broker"}]}
-pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "broker"}, "spec": spec}
-kubernetes_validate.validate(pod, "1.29", strict=True)
-print(json.dumps(sidecar["args"]))
+@dataclass
+class Recipe:
+    documents: list
+    sidecar: dict
+    broker: dict
+    volumes: list
+
+    def text(self, *keys):
+        """The lines of these settings in all files, without those that an addition removes."""
+        lines = [line for text in find(self.documents, *keys) for line in text.splitlines()]
+        return "".join(f"{line}\n" for line in lines if line not in find(self.documents, "remove"))
+
+
+def read(files):
+    """The recipe of a snippet or a manifest, followed by its additions."""
+    documents = [document for file in files for document in yaml.safe_load_all((DEPLOY / file).read_text())]
+    containers = {it["name"]: it for it in find(documents, "initContainers", "containers")}
+    sidecar = containers["sizegate"]
+    for addition in find(documents, "sizegate"):
+        for key, entries in addition.items():
+            sidecar[key] += entries
+    sidecar["args"] = [it for it in sidecar["args"] if it not in find(documents, "remove")]
+    broker = containers.get("rabbitmq", {"name": "broker"})
+    volumes = find(documents, "volumes", "extraVolumes")
+
+    spec = {"initContainers": [sidecar], "containers": [broker], "volumes": volumes}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "broker"}, "spec": spec}
+    kubernetes_validate.validate(pod, "1.29", strict=True)
+    return Recipe(documents, sidecar, broker, volumes)
