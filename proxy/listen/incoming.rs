@@ -4,7 +4,7 @@
 //! about the client: its addresses, and the names from TLS.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,6 +74,8 @@ pub(crate) struct Negotiation<'a> {
     pub(crate) tls: ClientTls,
     /// The ceiling that the client has exceeded.
     pub(crate) exceeded: Option<Ceiling>,
+    /// Whether the address to which the client has connected is worth a system call. If not, it stays unspecified.
+    pub(crate) needs_destination: bool,
     /// The proxies whose `X-Forwarded-For` is trusted.
     pub(super) http_proxies: &'a [IpNet],
     /// The budget for long handshakes.
@@ -90,6 +92,7 @@ impl<'a> Negotiation<'a> {
             peer,
             tls: ClientTls::default(),
             exceeded: None,
+            needs_destination: true,
             http_proxies,
             large_buffers,
         }
@@ -101,19 +104,18 @@ impl<'a> Negotiation<'a> {
         listener_settings: &ListenerSettings,
         mut client: TcpStream,
     ) -> Result<IncomingClient, Rejection> {
-        let mut origin =
-            match origin(listener_settings, &mut client, self.peer, &mut self.tls).await {
-                Ok(origin) => origin,
-                Err(
-                    rejection @ (Rejection::NoHeader
-                    | Rejection::NotRedirected(_)
-                    | Rejection::OwnListener(_)),
-                ) => {
-                    let check = Box::pin(timeout(CHECK_WAIT, finish_health_check(client))).await;
-                    return Err(check.ok().flatten().unwrap_or(rejection));
-                }
-                Err(rejection) => return Err(rejection),
-            };
+        let mut origin = match origin(listener_settings, &mut client, self).await {
+            Ok(origin) => origin,
+            Err(
+                rejection @ (Rejection::NoHeader
+                | Rejection::NotRedirected(_)
+                | Rejection::OwnListener(_)),
+            ) => {
+                let check = Box::pin(timeout(CHECK_WAIT, finish_health_check(client))).await;
+                return Err(check.ok().flatten().unwrap_or(rejection));
+            }
+            Err(rejection) => return Err(rejection),
+        };
         self.peer = origin.peer;
         let secured = match &listener_settings.tls {
             Some(server) => Box::pin(accept_tls(server, client, &mut self.tls)).await?,
@@ -157,12 +159,13 @@ async fn finish_health_check(mut client: TcpStream) -> Option<Rejection> {
 async fn origin(
     listener_settings: &ListenerSettings,
     client: &mut TcpStream,
-    peer: SocketAddr,
-    tls: &mut ClientTls,
+    negotiation: &mut Negotiation<'_>,
 ) -> Result<ClientOrigin, Rejection> {
+    let peer = negotiation.peer;
     let destination = match &listener_settings.redirect {
         Some(redirect) => redirect.destination(client)?,
-        None => canonical(client.local_addr()?),
+        None if negotiation.needs_destination => canonical(client.local_addr()?),
+        None => (Ipv4Addr::UNSPECIFIED, 0).into(),
     };
     let mut origin = ClientOrigin {
         peer,
@@ -175,7 +178,7 @@ async fn origin(
     if listener_settings.requires_proxy_header(peer.ip())
         && let (Some(addresses), fields) = proxy_header::read(client).await?
     {
-        tls.fields = fields;
+        negotiation.tls.fields = fields;
         origin.peer = canonical(addresses.source);
         origin.destination = canonical(addresses.destination);
     }

@@ -57,6 +57,8 @@ pub(super) async fn start_client(
 ) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
     let (_, peer) = record.client();
     let mut negotiation = Negotiation::new(peer, http_proxies, &shared.client_counts.large_buffers);
+    negotiation.needs_destination =
+        route.proxy_header.is_some() || route.destination.upstream().is_none();
     let mut ticket = needs.ticket;
     let for_client = ticket.as_mut().filter(|_| route.incoming.tls.is_some());
     let negotiated = shared
