@@ -6,7 +6,22 @@
 //! and the policy holds the limits.
 //!
 //! A `connection` reads frames and passes each to its `session`, which owns windows and delivery-ids. A
-//! `link` owns its limit and its credit, and a `delivery` its size and its verdict.
+//! `link` owns its limit and its credit, and a `delivery` its size and its verdict. Begin with `session/transfer.rs`.
+//!
+//! | step | module | job |
+//! | --- | --- | --- |
+//! | read | `incoming` | holds one transfer with its frame |
+//! | | `head` | finds the size in the first sections of a message |
+//! | | `store` | keeps the sessions and the links |
+//! | refuse | `answer` | chooses the outcome |
+//! | | `refuse` | writes sizegate's own frames |
+//! | | `reports` | reports the message once its size is known |
+//! | | `pending_close` | delays a close until earlier deliveries are settled |
+//! | | `transactions` | keeps a transaction from committing without the message |
+//! | hide the gap | `translate` | maps the delivery-ids of the two sides |
+//! | | `windows`, `credit` | give the sender back what the dropped frames and deliveries have used |
+//! | | `rewrite` | writes these numbers into frames |
+//! | on request | `presettled` | carries out `--presettled unsettled` |
 
 mod answer;
 mod connection;

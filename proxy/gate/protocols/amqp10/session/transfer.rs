@@ -87,18 +87,23 @@ impl Session {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let from = incoming.from;
+        // Forgetting a failed transaction would let it commit, so the connection ends before this frame can add one.
         if cx.shared.transactions.overflows() || self.rollbacks.len() > MAX_FAILED {
             return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
         }
         let Some(key) = self.link_of(incoming) else {
             return self.stray(incoming, cx, recorder);
         };
+        // This frame may be the first after an aborted delivery. That one is ended first, and the answer to its refusal
+        // may detach the link.
         if self.links[key].is_next(incoming.transfer) {
             self.answer(key, cx);
             if !self.links[key].carries(from) {
                 return self.stray(incoming, cx, recorder);
             }
         }
+        // Judging may need more bytes, and the frame is then read again. After this step it is counted, so each later one
+        // must end in a decision.
         let refusal = match self.links[key].is_control() {
             true => self.judge_request(key, incoming, cx, recorder)?,
             false => self.judge_message(key, incoming, cx, recorder)?,
@@ -107,9 +112,11 @@ impl Session {
             Some(halt) => Err(halt),
             None => self.forward(key, incoming, cx, recorder),
         };
+        // A flow states the counts, so it is written only after they include this frame.
         if cx.shared.unsettles {
             self.send_credit_if_due(key, cx);
         }
+        // The receiver never sees dropped frames, so it would not renew the window that they have used up.
         if self.deliveries.of(from).window.behind() != 0 {
             self.keep_window_open(from, cx);
         }
@@ -242,22 +249,27 @@ impl Session {
         let (id, is_aborted, known_id) =
             (delivery.id(), delivery.is_aborted(), delivery.received_id());
         let rewrite = delivery.next_rewrite();
+        // A delivery gets its id at its first forwarded frame, so that a refused one leaves no gap for the receiver.
         let Some(received_id) = known_id.or_else(|| deliveries.number(id, key, rewrite.is_some()))
         else {
             return Err(cx.too_many(Translator::MOST_STRETCHES));
         };
         delivery.forward_as(received_id);
+        // The client names a job by the id that it has received.
         if is_job {
             self.jobs.add(self.jobs.number_of(received_id), key);
         }
         deliveries.window.forward();
+        // Without a translator both sides have the same ids, and the frame passes unchanged.
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {
                 link.end_forwarded(incoming, cx, recorder);
             }
             return Ok(len);
         };
+        // The last frame takes the delivery from its link, so all that is needed of it is read before that.
         let acceptance = delivery.acceptance().filter(|_| incoming.is_last());
+        // No disposition will name such a delivery.
         if is_aborted || incoming.is_last() && delivery.is_settled() {
             translator.forget(id);
         }
@@ -286,6 +298,7 @@ impl Session {
         let Some((mut first, second)) = front else {
             return Ok(len);
         };
+        // A changed frame may have outgrown the maximum. Its second half needs room of its own in the window.
         let session = cx.link_id(key).session;
         first.then = second.map(|it| FollowUp::SecondHalf(session, Box::new(it)));
         Err(Halt::decided(first))
