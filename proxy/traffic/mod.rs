@@ -17,6 +17,7 @@
 
 mod classes;
 mod clients;
+mod figures;
 mod histogram;
 mod history;
 mod intake;
@@ -46,6 +47,7 @@ use tokio::time::Instant;
 pub(crate) use classes::{MIN_SUGGESTED, SizeClass, unite, with_room, with_room_below_floor};
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
+pub(crate) use figures::{ByDirection, BySpan, Figures, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
@@ -224,7 +226,7 @@ impl Traffic {
     }
 
     /// The messages over the default limit in the last hour and the last day, by direction.
-    pub(crate) fn over_default(&self) -> [[Sums; 2]; 2] {
+    pub(crate) fn over_default(&self) -> Figures<Sums> {
         lock(&self.totals).over_default()
     }
 
@@ -256,7 +258,7 @@ impl Traffic {
     /// The messages of all clients in the last hour and the last day, by direction, from those since the
     /// start.
     pub fn latest(&self, now: [Sums; 2]) -> [[Sums; 2]; 2] {
-        lock(&self.totals).all(now)
+        lock(&self.totals).all(now).into()
     }
 
     /// The clients that send and receive the most, in no order.

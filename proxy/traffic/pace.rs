@@ -4,10 +4,11 @@
 
 use std::time::Duration;
 
+use super::Figures;
 use super::history::{History, Period};
 
-/// The most messages in one second: by direction, for the last hour and the last day.
-pub(crate) type Busiest = [[u64; 2]; 2];
+/// The most messages in one second.
+pub(crate) type Busiest = Figures<u64>;
 
 /// By direction. Each method gets the messages since the counters began.
 #[derive(Debug, Default)]
@@ -47,9 +48,11 @@ impl Pace {
     /// The current second counts too.
     pub(super) fn busiest(&self, [sent, received]: [u64; 2]) -> Busiest {
         let [to_broker, to_client] = &self.0;
-        [(to_broker, sent), (to_client, received)].map(|(pace, messages)| {
-            let current = messages.saturating_sub(pace.earlier);
-            pace.busiest.highest().map(|most| most.max(current))
-        })
+        [(to_broker, sent), (to_client, received)]
+            .map(|(pace, messages)| {
+                let current = messages.saturating_sub(pace.earlier);
+                pace.busiest.highest().map(|most| most.max(current))
+            })
+            .into()
     }
 }

@@ -103,7 +103,7 @@ fn the_busiest_second_lasts_as_long_as_its_messages_count() {
         let (clients, users) = (scene.traffic.clients_with_largest(), scene.traffic.users());
         assert_eq!(
             [clients[0].busiest, users[0].busiest],
-            [[expected, [0, 0]]; 2],
+            [[expected, [0, 0]].into(); 2],
             "{end}"
         );
     }
@@ -125,7 +125,10 @@ fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second(
     }
     let users = traffic.users();
     let late = users.iter().find(|it| it.name == "late").unwrap();
-    assert_eq!((late.counts[0][0][0], late.busiest[0]), (4, [0, 0]));
+    assert_eq!(
+        (late.counts.sent.hour.messages, late.busiest.sent),
+        (4, BySpan::default())
+    );
 }
 
 #[test]
@@ -504,7 +507,8 @@ fn a_user_with_many_client_ids_is_one_row_and_displaces_no_other() {
     }
     watch(&traffic, &[message("after", "a", 10_000)]);
     let users = traffic.users().into_iter();
-    let mut users = Vec::from_iter(users.map(|it| (it.peaks.sizes()[0], it.counts[0][0][0])));
+    let mut users =
+        Vec::from_iter(users.map(|it| (it.peaks.sizes()[0], it.counts.sent.hour.messages)));
     users.sort_unstable();
     assert_eq!(users, [(10_000, 1), (20_000, 1), (50_000, 600)]);
     let largest = Vec::from_iter(traffic.largest().iter().map(|it| it.size));
@@ -525,7 +529,7 @@ fn messages_before_a_login_count_only_when_it_is_accepted() {
     let seen = traffic.size_classes();
     assert_eq!((seen.len(), seen[0].largest.size), (16, 13_800));
     assert_eq!(seen[0].largest.user(), Some("u"));
-    assert_eq!(traffic.users()[0].counts[0][0][0], 30);
+    assert_eq!(traffic.users()[0].counts.sent.hour.messages, 30);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use gate::{Direction, Histogram};
 use tokio::time::Instant;
 
+use super::Figures;
 use super::history::{History, Period, Sums};
 
 #[derive(Debug, Default)]
@@ -56,17 +57,19 @@ impl Totals {
     }
 
     /// All messages by direction, for the last hour and the last day, from those since the start.
-    pub(super) fn all(&self, [sent, received]: [Sums; 2]) -> [[Sums; 2]; 2] {
+    pub(super) fn all(&self, [sent, received]: [Sums; 2]) -> Figures<Sums> {
         let [to_broker, to_client] = &self.directions;
-        [
-            to_broker.all_before.latest(sent),
-            to_client.all_before.latest(received),
-        ]
+        Figures {
+            sent: to_broker.all_before.latest(sent).into(),
+            received: to_client.all_before.latest(received).into(),
+        }
     }
 
     /// The messages over the default limit by direction, for the last hour and the last day.
-    pub(super) fn over_default(&self) -> [[Sums; 2]; 2] {
+    pub(super) fn over_default(&self) -> Figures<Sums> {
         let directions = self.directions.each_ref();
-        directions.map(|totals| totals.over_default_before.latest(totals.over_default))
+        directions
+            .map(|totals| totals.over_default_before.latest(totals.over_default))
+            .into()
     }
 }

@@ -10,10 +10,9 @@ use gate::{Direction, Meter};
 use super::histogram::plausible;
 use super::history::{History, Period};
 use super::pace::{Busiest, Pace};
-use super::{Note, Peaks};
+use super::{ByDirection, Figures, Note, Peaks, Tally};
 
-/// Messages, their bytes, and the messages over their limit, by direction.
-type Counts<T = u64> = [[T; 3]; 2];
+type Counts<T = u64> = ByDirection<Tally<T>>;
 
 /// Where a connection counts the messages of its user.
 #[derive(Debug)]
@@ -41,8 +40,14 @@ impl UserCounters {
             Self::Shared(counters) => &**counters,
         };
         let seen = meter.messages.iter().zip(&meter.sizes);
-        for ([messages, bytes, over_limit], (&[allowed, denied, would_deny], sizes)) in
-            counters.iter().zip(seen)
+        for (
+            Tally {
+                messages,
+                bytes,
+                over_limit,
+            },
+            (&[allowed, denied, would_deny], sizes),
+        ) in [&counters.sent, &counters.received].into_iter().zip(seen)
         {
             let over = denied.wrapping_add(would_deny);
             if allowed | over != 0 {
@@ -77,34 +82,44 @@ struct ListedUser {
 pub(crate) struct UserSums {
     pub(crate) name: String,
     pub(crate) peaks: Peaks,
-    /// For the last hour and the last day.
-    pub(crate) counts: [Counts; 2],
+    pub(crate) counts: Figures<Tally>,
     pub(crate) busiest: Busiest,
 }
 
 impl ListedUser {
     fn counts(&self) -> Counts {
-        self.counters
-            .each_ref()
-            .map(|it| it.each_ref().map(|it| it.load(Relaxed)))
+        Counts::new(|direction| read(self.counters.of(direction)))
     }
 
-    fn latest(&self) -> [Counts; 2] {
-        self.history.earliest().map(|earlier| {
-            let mut counts = self.counts();
-            for (count, earlier) in counts.iter_mut().flatten().zip(earlier.iter().flatten()) {
-                *count = count.wrapping_sub(*earlier);
-            }
-            counts
+    fn latest(&self) -> Figures<Tally> {
+        let (now, earliest) = (self.counts(), self.history.earliest());
+        Figures::new(|direction| {
+            earliest
+                .map(|earlier| since(*earlier.of(direction), *now.of(direction)))
+                .into()
         })
+    }
+}
+
+fn read(counters: &Tally<AtomicU64>) -> Tally {
+    Tally {
+        messages: counters.messages.load(Relaxed),
+        bytes: counters.bytes.load(Relaxed),
+        over_limit: counters.over_limit.load(Relaxed),
+    }
+}
+
+fn since(earlier: Tally, now: Tally) -> Tally {
+    Tally {
+        messages: now.messages.wrapping_sub(earlier.messages),
+        bytes: now.bytes.wrapping_sub(earlier.bytes),
+        over_limit: now.over_limit.wrapping_sub(earlier.over_limit),
     }
 }
 
 /// The numbers of messages, by direction.
 fn messages(counters: &Counts<AtomicU64>) -> [u64; 2] {
-    counters
-        .each_ref()
-        .map(|[messages, ..]| messages.load(Relaxed))
+    Direction::ALL.map(|direction| counters.of(direction).messages.load(Relaxed))
 }
 
 impl ListedUsers {
@@ -128,8 +143,11 @@ impl ListedUsers {
             user.pace.skip(messages(own));
         }
         if let UserCounters::Own(Some(own)) | UserCounters::Unlisted(own) = earlier {
-            for (sum, own) in user.counters.iter().flatten().zip(own.iter().flatten()) {
-                sum.fetch_add(own.load(Relaxed), Relaxed);
+            for direction in Direction::ALL {
+                let (sum, own) = (user.counters.of(direction), read(own.of(direction)));
+                sum.messages.fetch_add(own.messages, Relaxed);
+                sum.bytes.fetch_add(own.bytes, Relaxed);
+                sum.over_limit.fetch_add(own.over_limit, Relaxed);
             }
         }
     }
@@ -161,7 +179,7 @@ impl ListedUsers {
         self.list.retain(|_, user| {
             user.history.begin(period, user.counts());
             user.pace.begin(period);
-            Arc::strong_count(&user.counters) > 1 || user.latest() != [[[0; 3]; 2]; 2]
+            Arc::strong_count(&user.counters) > 1 || user.latest() != Figures::default()
         });
     }
 

@@ -21,8 +21,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    Busiest, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemReport,
-    REMOTE_GUEST, SizeClass,
+    Busiest, ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
+    ProblemReport, REMOTE_GUEST, SizeClass, Tally,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -49,7 +49,7 @@ pub(super) fn full_report(
         observed: &observed,
     };
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
-    let [sent, received] = Direction::ALL.map(|it| now.direction(it, pick(it, observed.all)));
+    let [sent, received] = Direction::ALL.map(|it| now.direction(it, *observed.all.of(it)));
     let (clients, by_client) = observed
         .clients
         .iter()
@@ -195,7 +195,7 @@ impl Reporter<'_> {
         name: &str,
         from: String,
         peaks: &Peaks,
-        counts: [Latest<Count>; 2],
+        counts: ByDirection<Latest<Count>>,
         busiest: Busiest,
     ) -> Option<GroupReport> {
         let way = |direction| {
@@ -207,8 +207,8 @@ impl Reporter<'_> {
             Some(GroupDirection {
                 largest: peak.map_or(0, |it| it.largest.size),
                 largest_was_over: peak.is_some_and(|it| it.largest.verdict != VerdictKind::Allowed),
-                peak_messages_per_second: Some(Latest::of(pick(direction, busiest), |most| most)),
-                traffic: with_limit(&limit, pick(direction, counts)),
+                peak_messages_per_second: Some(Latest::of(*busiest.of(direction), |most| most)),
+                traffic: with_limit(&limit, *counts.of(direction)),
             })
         };
         Some(GroupReport {
@@ -229,9 +229,9 @@ impl Reporter<'_> {
         }: &ClientRow,
     ) -> Option<(ClientReport, GroupReport)> {
         let client = name(sums.client.clone(), sums.peer);
-        let counts = sums.sums.map(|it| Latest::of(it, count));
+        let counts = ByDirection::new(|it| Latest::of(sums.latest(it), count));
         let group = self.group(&client.name, sums.peer.to_string(), peaks, counts, *busiest)?;
-        let way = |it| Some(with_limit(&self.general(peaks, it)?.0, pick(it, counts)));
+        let way = |it| Some(with_limit(&self.general(peaks, it)?.0, *counts.of(it)));
         let report = ClientReport {
             client,
             sent: way(Direction::ToBroker)?,
@@ -255,13 +255,12 @@ impl Reporter<'_> {
                 [one] => one.to_string(),
                 all => counted(all.len(), "client"),
             };
-            let count = |[messages, bytes, refused]: [u64; 3]| Count {
-                messages,
-                bytes,
-                refused,
+            let count = |it: Tally| Count {
+                messages: it.messages,
+                bytes: it.bytes,
+                refused: it.over_limit,
             };
-            let counts =
-                Direction::ALL.map(|way| Latest::of(sums.counts, |it| count(pick(way, it))));
+            let counts = ByDirection::new(|it| Latest::of(*sums.counts.of(it), count));
             self.group(
                 user.unwrap_or(NO_USER),
                 from,
@@ -307,7 +306,7 @@ impl Reporter<'_> {
     ///
     /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
     /// unless that has rules by address or is not listed.
-    fn direction(&self, direction: Direction, all: [Sums; 2]) -> (DirectionReport, u64) {
+    fn direction(&self, direction: Direction, all: BySpan<Sums>) -> (DirectionReport, u64) {
         let usage = self.policy.usage().filter(|it| it.direction == direction);
         let (rules, default) = usage
             .map(|it| it.limit)
@@ -332,9 +331,9 @@ impl Reporter<'_> {
         let known_from = Some(default.size.0)
             .filter(|&it| it > 0)
             .unwrap_or(u64::MAX);
-        let over_default = pick(direction, self.observed.over_default);
-        let refusals = |limit: u64, span: fn([Sums; 2]) -> Sums| {
-            let of = |client: &ClientSums| span(client.latest(direction));
+        let over_default = *self.observed.over_default.of(direction);
+        let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums| {
+            let of = |client: &ClientSums| span(client.latest(direction).into());
             let rest = exempt.iter().fold(span(all), |rest, it| rest - of(it));
             let known = if is_exact {
                 u64::MAX
@@ -350,8 +349,8 @@ impl Reporter<'_> {
             limit,
             sizes: Latest::of(all, |sums| sums.up_to(limit)),
             refused: Latest {
-                hour: refusals(limit, |[hour, _]| hour),
-                day: refusals(limit, |[_, day]| day),
+                hour: refusals(limit, |it| it.hour),
+                day: refusals(limit, |it| it.day),
             },
         });
         let report = DirectionReport {
@@ -369,7 +368,7 @@ fn unlisted_oversized(observed: &Observed) -> u64 {
     if observed.oversized.len() < MOST_MESSAGES {
         return 0;
     }
-    let all: u64 = observed.all.iter().map(|[hour, _]| hour.refused).sum();
+    let all = observed.all.sent.hour.refused + observed.all.received.hour.refused;
     all.saturating_sub(
         observed
             .oversized
@@ -387,13 +386,6 @@ fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
         peer: problem.peer?,
         age_seconds: problem.age_seconds,
     })
-}
-
-fn pick<T>(direction: Direction, [sent, received]: [T; 2]) -> T {
-    match direction {
-        Direction::ToBroker => sent,
-        Direction::ToClient => received,
-    }
 }
 
 fn name(key: ClientKey, peer: IpAddr) -> ClientName {

@@ -91,7 +91,7 @@ impl LiveFacts {
             connections: self.metrics.active_connections(),
             reloads,
             since_reload: traffic.since_reload(),
-            all: traffic.latest(self.metrics.sums()),
+            all: traffic.latest(self.metrics.sums()).into(),
             over_default: traffic.over_default(),
             clients: traffic.clients_with_largest(),
             users: traffic.users(),

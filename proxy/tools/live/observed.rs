@@ -7,9 +7,9 @@ use gate::VerdictKind;
 
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
-use crate::traffic::{ClientRow, Note, ProblemReport, SizeClass, UserSums, replay};
+use crate::traffic::{ClientRow, Figures, Note, ProblemReport, SizeClass, UserSums, replay};
 
-/// The observations. A pair is for the last hour and the last day, and a pair of these is for the two directions.
+/// The observations. A pair is for the last hour and the last day.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     /// The snapshots that they come from; none for a running sizegate.
@@ -27,9 +27,9 @@ pub(super) struct Observed {
     /// A note with this number of reloads was judged by the limits in force.
     pub(super) reloads: u32,
     pub(super) since_reload: Option<Duration>,
-    pub(super) all: [[Sums; 2]; 2],
+    pub(super) all: Figures<Sums>,
     /// The messages over the default since the last reload.
-    pub(super) over_default: [[Sums; 2]; 2],
+    pub(super) over_default: Figures<Sums>,
     pub(super) clients: Vec<ClientRow>,
     pub(super) users: Vec<UserSums>,
     /// The largest first.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::facts::LiveFacts;
 use crate::tools::text::json_text;
-use crate::traffic::ProblemReport;
+use crate::traffic::{BySpan, ProblemReport};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,9 +48,12 @@ pub struct Latest<T> {
 }
 
 impl<T> Latest<T> {
-    pub(super) fn of<S>(sums: [S; 2], value: impl Fn(S) -> T) -> Self {
-        let [hour, day] = sums.map(value);
-        Self { hour, day }
+    pub(super) fn of<S>(spans: impl Into<BySpan<S>>, value: impl Fn(S) -> T) -> Self {
+        let BySpan { hour, day } = spans.into();
+        Self {
+            hour: value(hour),
+            day: value(day),
+        }
     }
 }
 

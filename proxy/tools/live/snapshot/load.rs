@@ -17,7 +17,9 @@ use crate::names::bounded;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::live::observed::{Observed, Oversized};
 use crate::tools::live::report::{RuleReport, VolumeReport};
-use crate::traffic::{Busiest, ClientRow, Note, Peaks, ProblemReport, SizeClass, UserSums};
+use crate::traffic::{
+    Busiest, BySpan, ClientRow, Figures, Note, Peaks, ProblemReport, SizeClass, Tally, UserSums,
+};
 
 /// What the other snapshots and the clock add to one snapshot.
 pub(super) struct Loader<'a> {
@@ -84,7 +86,7 @@ impl Loader<'_> {
             sums: ClientSums {
                 client: key,
                 peer,
-                sums: sums(client.sums),
+                sums: sums(client.sums).into(),
             },
             peaks: self.peaks(client.peaks),
             busiest: busiest(client.busiest),
@@ -92,11 +94,25 @@ impl Loader<'_> {
     }
 
     fn user(&self, user: format::User) -> UserSums {
-        let counts = |it: format::Count| [count(it.messages), it.bytes, count(it.over_limit)];
+        let tally = |it: format::Count| Tally {
+            messages: count(it.messages),
+            bytes: it.bytes,
+            over_limit: count(it.over_limit),
+        };
+        let Spans { hour, day } = user.counts;
         UserSums {
             name: text(&user.name),
             peaks: self.peaks(user.peaks),
-            counts: user.counts.map(|ways| ways.map(counts)),
+            counts: Figures {
+                sent: BySpan {
+                    hour: tally(hour.sent),
+                    day: tally(day.sent),
+                },
+                received: BySpan {
+                    hour: tally(hour.received),
+                    day: tally(day.received),
+                },
+            },
             busiest: busiest(user.busiest),
         }
     }
@@ -186,17 +202,17 @@ impl Loader<'_> {
     }
 }
 
-fn sums(sums: Ways<Spans<format::Sums>>) -> [[Sums; 2]; 2] {
+fn sums(sums: Ways<Spans<format::Sums>>) -> Figures<Sums> {
     let loaded = |sums: format::Sums| Sums {
         counts: std::array::from_fn(|bucket| sums.counts.get(bucket).map_or(0, |&it| count(it))),
         bytes: sums.bytes,
         refused: count(sums.over_limit),
     };
-    sums.map(|spans| spans.map(loaded))
+    sums.map(|spans| spans.map(loaded)).into()
 }
 
 fn busiest(busiest: Ways<Spans<u64>>) -> Busiest {
-    busiest.map(|spans| spans.map(identity))
+    busiest.map(|spans| spans.map(identity)).into()
 }
 
 fn names(names: &format::Names) -> (ClientKey, IpAddr) {

@@ -15,7 +15,7 @@ use crate::names::without_signatures;
 use crate::telemetry::{ClientKey, NotedMessage, Sums};
 use crate::tools::live::observed::Observed;
 use crate::tools::live::report::{RuleReport, VolumeReport};
-use crate::traffic::{Busiest, Note, Peaks, ProblemReport, SizeClass};
+use crate::traffic::{Busiest, Figures, Note, Peaks, ProblemReport, SizeClass, Tally};
 
 /// The snapshot of the process with this id.
 pub(in crate::tools::live) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
@@ -24,18 +24,13 @@ pub(in crate::tools::live) fn write(observed: &Observed, policy: &Policy, proces
     let peaks = |peaks: &Peaks| peaks.notes().map(|it| note(it, reloads)).collect();
     let clients = observed.clients.iter().map(|row| format::Client {
         names: names(&row.sums.client, row.sums.peer),
-        sums: sums(row.sums.sums),
+        sums: sums(row.sums.sums.into()),
         busiest: busiest(row.busiest),
         peaks: peaks(&row.peaks),
     });
-    let count = |[messages, bytes, over_limit]: [u64; 3]| format::Count {
-        messages,
-        bytes,
-        over_limit,
-    };
     let users = observed.users.iter().map(|user| format::User {
         name: user.name.clone(),
-        counts: Spans::of(user.counts, |ways| Ways::of(ways, count)),
+        counts: counts(user.counts),
         busiest: busiest(user.busiest),
         peaks: peaks(&user.peaks),
     });
@@ -102,7 +97,20 @@ fn limits(policy: &Policy) -> format::Limits {
     }
 }
 
-fn sums(sums: [[Sums; 2]; 2]) -> Ways<Spans<format::Sums>> {
+/// The format has these by span first, unlike all other figures.
+fn counts(Figures { sent, received }: Figures<Tally>) -> Spans<Ways<format::Count>> {
+    let stored = |it: Tally| format::Count {
+        messages: it.messages,
+        bytes: it.bytes,
+        over_limit: it.over_limit,
+    };
+    Spans {
+        hour: Ways::of([sent.hour, received.hour], stored),
+        day: Ways::of([sent.day, received.day], stored),
+    }
+}
+
+fn sums(sums: Figures<Sums>) -> Ways<Spans<format::Sums>> {
     let stored = |sums: Sums| {
         let len = sums
             .counts
@@ -115,11 +123,11 @@ fn sums(sums: [[Sums; 2]; 2]) -> Ways<Spans<format::Sums>> {
             over_limit: sums.refused,
         }
     };
-    Ways::of(sums, |spans| Spans::of(spans, stored))
+    Ways::of(sums.into(), |spans| Spans::of(spans, stored))
 }
 
 fn busiest(busiest: Busiest) -> Ways<Spans<u64>> {
-    Ways::of(busiest, |spans| Spans::of(spans, identity))
+    Ways::of(busiest.into(), |spans| Spans::of(spans, identity))
 }
 
 fn class(class: &SizeClass, reloads: u32) -> format::Class {

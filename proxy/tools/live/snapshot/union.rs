@@ -20,7 +20,7 @@ use crate::tools::live::observed::Observed;
 use crate::tools::live::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::text::printable;
 use crate::traffic::replay::without_size;
-use crate::traffic::{self, Busiest, ClientRow, ProblemReport, UserSums};
+use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
 
 /// What one process has observed.
 pub(in crate::tools::live) struct Process {
@@ -209,7 +209,9 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     let rules = RuleIndex::of(&all.rules);
     for part in parts {
         all.uptime = all.uptime.max(part.uptime);
-        all.covered = pairwise(all.covered, part.covered, Duration::max);
+        for (covered, other) in all.covered.iter_mut().zip(part.covered) {
+            *covered = other.max(*covered);
+        }
         all.is_broker_reachable &= part.is_broker_reachable;
         all.is_dry_run |= part.is_dry_run;
         all.connections += part.connections;
@@ -263,27 +265,22 @@ fn joined<R, K: Hash + Eq>(
 }
 
 fn add_client(row: &mut ClientRow, other: &ClientRow) {
-    row.sums.sums = add_sums(row.sums.sums, other.sums.sums);
+    row.sums.sums = add_sums(row.sums.sums.into(), other.sums.sums.into()).into();
     row.busiest = busier(row.busiest, other.busiest);
     other.peaks.notes().for_each(|note| row.peaks.add(note));
 }
 
 fn add_user(user: &mut UserSums, other: &UserSums) {
-    let add = |[messages, bytes, over_limit]: [u64; 3], [more, further, also_over]: [u64; 3]| {
-        [
-            count(messages + more),
-            bytes.saturating_add(further),
-            count(over_limit + also_over),
-        ]
-    };
-    user.counts = pairwise(user.counts, other.counts, |one, other| {
-        pairwise(one, other, add)
+    user.counts = user.counts.join(other.counts, |one, other| Tally {
+        messages: count(one.messages + other.messages),
+        bytes: one.bytes.saturating_add(other.bytes),
+        over_limit: count(one.over_limit + other.over_limit),
     });
     user.busiest = busier(user.busiest, other.busiest);
     other.peaks.notes().for_each(|note| user.peaks.add(note));
 }
 
-fn add_sums(one: [[Sums; 2]; 2], other: [[Sums; 2]; 2]) -> [[Sums; 2]; 2] {
+fn add_sums(one: Figures<Sums>, other: Figures<Sums>) -> Figures<Sums> {
     let add = |one: Sums, other: Sums| {
         let sums = one + other;
         Sums {
@@ -292,20 +289,12 @@ fn add_sums(one: [[Sums; 2]; 2], other: [[Sums; 2]; 2]) -> [[Sums; 2]; 2] {
             ..sums
         }
     };
-    pairwise(one, other, |one, other| pairwise(one, other, add))
+    one.join(other, add)
 }
 
 /// A rate applies to each node, so it has to allow the busiest second of any one node.
 fn busier(one: Busiest, other: Busiest) -> Busiest {
-    pairwise(one, other, |one, other| pairwise(one, other, u64::max))
-}
-
-fn pairwise<T>(
-    [first, second]: [T; 2],
-    [other_first, other_second]: [T; 2],
-    join: impl Fn(T, T) -> T,
-) -> [T; 2] {
-    [join(first, other_first), join(second, other_second)]
+    one.join(other, u64::max)
 }
 
 /// Finds the rules of the newest snapshot by their selectors, because another node may spell a size otherwise, or
