@@ -1,4 +1,4 @@
-# Tests every change. For a tag, also publishes programs, Debian packages and an image. .ci/run has the checks that need Debian.
+# Tests every change. For a tag, also publishes programs, Debian packages and an image. .ci/run has the full run.
 name: CI
 
 on:
@@ -19,6 +19,16 @@ jobs:
       - run: rustup update stable --no-self-update
       - run: cargo test --locked --workspace
       - run: tests/run demo
+
+  brokers:
+    runs-on: ubuntu-24.04
+    # Debian 12 has the same brokers as a full run.
+    container: rust:1-bookworm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - run: apt-get update && apt-get install --yes --no-install-recommends mosquitto mosquitto-clients rabbitmq-server
+      - run: tests/run brokers
 
   # Nothing ships for macOS, so a release does not wait for this job.
   macos:
@@ -54,7 +64,7 @@ jobs:
 
   build:
     if: github.ref_type == 'tag'
-    needs: [test, lints, semver]
+    needs: [test, brokers, lints, semver]
     strategy:
       matrix:
         include:
