@@ -9,6 +9,8 @@ services:
       - --upstream=mosquitto:1884
       - --limits-file=/limits/limits
       - --reload-interval=10s
+      # The port opens only once the broker answers, because workers often wait for that port before they start.
+      - --on-broker-down=refuse
       # No other instance takes over the clients, so a restart closes all connections at once.
       - --drain-timeout=0s
       - --linger=1s

@@ -37,9 +37,14 @@ scene_the_guide_protects_mosquitto() {
     follow guide/choose-limits 'sizegate verify'
     eventually prints 'WARN message refused' follow guide/troubleshooting "grep 'message refused'"
 
+    sed -i 's/^listener.*/listener 1884/' /etc/mosquitto/conf.d/site.conf
+    systemctl restart mosquitto
+    prints '^FAIL .*(0\.0\.0\.0|\[::\]):1884' follow $page 'sizegate verify'
+
     sed -i 's/^listener.*/listener 1883/' /etc/mosquitto/conf.d/site.conf
     follow $page 'disable --now'
     state_is inactive
+    exits_with 1 follow $page 'sizegate verify'
     mosquitto_pub "${login[@]}" -q 1 -t demo -m directly
 }
 

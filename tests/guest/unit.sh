@@ -135,9 +135,11 @@ scene_the_last_message_before_a_reboot_reaches_rabbitmq() {
     install_package
     cp /usr/share/sizegate/default /etc/default/sizegate
     uncomment_flags :5672
+    echo '--max-message-size 1Mi' >>/etc/sizegate/limits
     follow $page --check
     quote $page listeners.tcp >/etc/rabbitmq/rabbitmq.conf
     as_operator "$(quote $page 'enable --now' | sed s/mosquitto/rabbitmq-server/)"
+    eventually follow $page 'sizegate verify'
     send_at_shutdown rabbitmq-server <<'END'
 import pathlib, pika
 with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", 5672, stack_timeout=60)) as connection:
