@@ -79,6 +79,6 @@ A SIZE is a number of bytes, with Ki, Mi and Gi for powers of 1024, k, M and G
 for powers of 1000: 512B, 1.5MiB, 2MB.
 A DURATION has a unit: 500ms, 10s, 2m, 1h.
 
-Exit codes: 0 done; 1 failed, or connections were cut at the end; 2 a command has
-a finding; 64 the command line is not understood; 78 the configuration can't be
-run.";
+Exit codes: 0 done; 1 failed, or connections were cut at the end; 2 a command
+has a finding; 64 the command line is not understood; 78 the configuration can't
+be run.";

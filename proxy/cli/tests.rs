@@ -60,6 +60,7 @@ fn every_word_that_the_help_offers_is_accepted() {
     let mut offered = 0;
     for (name, value) in offering.filter(|(_, value)| value.contains('|')) {
         for word in value
+            .trim_start_matches(per_listener::PREFIX)
             .split('|')
             .filter(|word| !["ADDR:PORT", "SIZE"].contains(word))
         {

@@ -15,7 +15,7 @@ use crate::support::{Mosquitto, Peer, Running, Sidecar, free_port, wait_for};
 #[test]
 fn no_login_through_nginx_fails_while_one_of_three_brokers_restarts() {
     let mut brokers = NAMES.map(|name| Mosquitto::start(&format!("auto_id_prefix {name}")));
-    let flags = ["--on-broker-down=refuse", "--connect-timeout=1s"];
+    let flags = ["--on-broker-down=refuse"];
     let direct = brokers.each_ref().map(|broker| broker.address);
     let sidecars = direct.map(|broker| Sidecar::start(broker, &flags));
     let balancers = [

@@ -39,7 +39,11 @@ fn a_command_line_is_understood_or_corrected() {
         ("--linger 30M", 64, "30m for minutes or 30month for months"),
         ("--check --limit user:a=1,5Mi", 78, "1.5Mi or 15Mi"),
         ("--linger soon --limit a", 64, "\nsizegate: --limit a: "),
-        ("--upstream amqps://a --upstream b:1", 64, "all brokers"),
+        (
+            "--upstream amqps://a --upstream b:1",
+            64,
+            "expected a scheme",
+        ),
     ] {
         let output = output(line);
         assert!(

@@ -220,3 +220,12 @@ fn a_quota_that_looks_like_a_further_limit_names_the_one_that_it_lifts() {
         assert_eq!(warnings(exceptions), [""; 0], "{exceptions}");
     }
 }
+
+#[test]
+fn a_connect_timeout_that_a_repeated_syn_would_miss_causes_a_warning() {
+    for (timeout, expected) in [("500ms", 1), ("1s", 1), ("1500ms", 1), ("2s", 0)] {
+        let found = warnings(&format!("--connect-timeout={timeout}"));
+        let own = found.iter().filter(|it| it.contains("--connect-timeout"));
+        assert_eq!(own.count(), expected, "{timeout}: {found:?}");
+    }
+}
