@@ -14,15 +14,16 @@ pub const QUEUE_DECLARE_OK: MethodId = MethodId {
     method: 11,
 };
 
-/// The name in a complete frame with queue.declare, if it makes the queue exclusive. It is empty if the broker chooses it.
+/// The name in a complete frame with queue.declare, if it makes the queue exclusive or auto-delete. It is empty if the broker chooses it.
 ///
 /// ```text
 /// class-id: 2 | method-id: 2 | reserved: 2 | queue: shortstr | passive, durable, exclusive, auto-delete, no-wait: bits
 /// ```
-pub fn exclusive_queue(frame: &[u8]) -> Option<&[u8]> {
+pub fn temporary_queue(frame: &[u8]) -> Option<&[u8]> {
     let (rest, name) = shortstr(frame.get(FrameHeader::LEN + 6..)?).ok()?;
+    let bits = rest.first()?;
     // A passive declare only asks whether the queue exists, and the broker ignores its other bits.
-    (rest.first()? & (PASSIVE | EXCLUSIVE) == EXCLUSIVE).then_some(name)
+    (bits & PASSIVE == 0 && bits & (EXCLUSIVE | AUTO_DELETE) != 0).then_some(name)
 }
 
 /// The name in a complete frame with queue.declare-ok.
@@ -33,3 +34,4 @@ pub fn declared_queue(frame: &[u8]) -> Option<&[u8]> {
 
 const PASSIVE: u8 = 0x01;
 const EXCLUSIVE: u8 = 0x04;
+const AUTO_DELETE: u8 = 0x08;

@@ -18,7 +18,7 @@ use crate::cli::DrainJobs;
 ///                           |                        | a job                                 ^
 ///                           +--a job-----------------+--> AwaitsUpload --nothing in flight---+
 ///
-/// --drain-jobs wait:
+/// --drain-jobs wait, and jobs that cannot return because their queue ends with the connection:
 ///     Idle --its timer--> Due --no job--> end
 ///      ^                   | a job
 ///      +--no job left-- AwaitsJobs
@@ -50,6 +50,8 @@ pub(super) struct Situation {
     pub(super) last_end: Instant,
     pub(super) linger: Duration,
     pub(super) has_jobs: bool,
+    /// Whether the queue of one of these may outlast the connection.
+    pub(super) has_lasting_jobs: bool,
     /// Whether the client is within a message, or has sent bytes that wait for the broker.
     pub(super) is_uploading: bool,
 }
@@ -84,8 +86,9 @@ impl Drain {
     ) -> Option<DrainStep> {
         let (state, step) = match *self {
             Self::Idle => return None,
-            Self::WatchesForJobs if !situation.has_jobs => return None,
+            Self::WatchesForJobs if !situation.returns_jobs() => return None,
             Self::AwaitsUpload if situation.is_uploading => return None,
+            Self::AwaitsJobs if situation.returns_jobs() => situation.try_to_end(has_backlog),
             Self::AwaitsJobs if situation.has_jobs => return None,
             Self::AwaitsJobs => (Self::Idle, DrainStep::AwaitResult),
             Self::WatchesForJobs | Self::AwaitsUpload | Self::Due => {
@@ -98,6 +101,11 @@ impl Drain {
 }
 
 impl Situation {
+    /// Whether the client holds a job that should go back to the broker.
+    fn returns_jobs(&self) -> bool {
+        self.jobs == DrainJobs::Return && self.has_lasting_jobs
+    }
+
     fn try_to_end(&self, has_backlog: impl FnOnce() -> bool) -> (Drain, DrainStep) {
         use DrainStep::{WaitUntil, WithholdJobsUntil};
         let Self {
@@ -107,20 +115,19 @@ impl Situation {
             ..
         } = *self;
         if self.has_jobs && now < last_end {
-            match self.jobs {
-                DrainJobs::Wait => return (Drain::AwaitsJobs, WaitUntil(last_end)),
-                DrainJobs::Return if self.is_uploading => {
-                    return (Drain::AwaitsUpload, WithholdJobsUntil(last_end));
-                }
-                DrainJobs::Return => {}
+            if !self.returns_jobs() {
+                return (Drain::AwaitsJobs, WaitUntil(last_end));
+            }
+            if self.is_uploading {
+                return (Drain::AwaitsUpload, WithholdJobsUntil(last_end));
             }
         }
         // The other half of `--linger` is left for the close.
         let next_look = now + BACKLOG_WAIT;
         if has_backlog() && next_look < last_end + linger / 2 {
-            return match self.jobs {
-                DrainJobs::Return if self.has_jobs => (Drain::Idle, WithholdJobsUntil(next_look)),
-                jobs => (Drain::begin(jobs), WaitUntil(next_look)),
+            return match self.returns_jobs() {
+                true => (Drain::Idle, WithholdJobsUntil(next_look)),
+                false => (Drain::begin(self.jobs), WaitUntil(next_look)),
             };
         }
         let cut_at = last_end.max(now) + linger;
@@ -171,6 +178,12 @@ mod tests {
             (Return, Due, 27_000, "backlog", WatchesForJobs, wait(27_300)),
             (Return, Due, 27_300, "backlog", Idle, end(32_300)),
             (Return, Idle, 1, "job", Idle, None),
+            (Return, WatchesForJobs, 0, "temporary", WatchesForJobs, None),
+            (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
+            (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
+            (Return, AwaitsJobs, 2, "job", Idle, end(30_000)),
+            (Return, AwaitsJobs, 2, "", Idle, Some(AwaitResult)),
+            (Return, Due, 25_000, "temporary", Idle, end(30_000)),
             (Wait, Drain::begin(Wait), 0, "job", Idle, None),
             (Wait, Due, 1, "", Idle, end(30_000)),
             (Wait, Due, 1, "backlog", Idle, wait(301)),
@@ -185,7 +198,8 @@ mod tests {
                 now: at(now),
                 last_end: at(25_000),
                 linger: Duration::from_secs(5),
-                has_jobs: facts.contains("job"),
+                has_jobs: facts.contains("job") || facts.contains("temporary"),
+                has_lasting_jobs: facts.contains("job"),
                 is_uploading: facts.contains("upload"),
             };
             let mut drain = before;

@@ -24,7 +24,6 @@ use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, RelayContext};
-use crate::cli::DrainJobs;
 use crate::lifecycle::{Enrolment, Notices, ShutdownStage};
 use crate::memory::Rest;
 use crate::telemetry::{Incident, Milestone};
@@ -564,10 +563,8 @@ impl<S: Socket> Pump<S> {
             now,
             last_end: self.shared.lifecycle.last_end(),
             linger: self.shared.linger,
-            has_jobs: match jobs {
-                DrainJobs::Return => self.gate.has_lasting_jobs(),
-                DrainJobs::Wait => self.gate.has_open_jobs(),
-            },
+            has_jobs: self.gate.has_open_jobs(),
+            has_lasting_jobs: self.gate.has_lasting_jobs(),
             is_uploading: !from_client.is_quiet() || self.gate.is_client_within_message(),
         };
         match self.drain.next(&situation, || from_client.has_backlog()) {

@@ -157,7 +157,7 @@ fn a_withheld_job_does_not_hold_back_the_window_for_the_worker_s_message() {
 }
 
 #[test]
-fn a_subscriber_whose_queue_ends_with_it_keeps_its_time() {
+fn a_consumer_whose_queue_ends_with_it_keeps_its_time_and_finishes_its_jobs() {
     let null = || vec![0x40];
     let dynamic = amqp10::described(0x28, &[null(), null(), null(), null(), vec![0x41]]);
     let attach = amqp10::performative(
@@ -195,17 +195,26 @@ fn a_subscriber_whose_queue_ends_with_it_keeps_its_time() {
         ),
     ] {
         let conversation = Conversation::start(&["--drain-timeout=10h"]);
-        let _oldest = conversation.greeted(protocol);
-        let (mut client, mut broker) = conversation.greeted(protocol);
-        pass(
-            &mut client,
-            &mut broker,
-            &requests.concat(),
-            "a subscription",
-        );
-        pass(&mut broker, &mut client, &answer, "its answer");
+        let mut consumers = [(); 2].map(|()| {
+            let (mut client, mut broker) = conversation.greeted(protocol);
+            pass(
+                &mut client,
+                &mut broker,
+                &requests.concat(),
+                "a subscription",
+            );
+            pass(&mut broker, &mut client, &answer, "its answer");
+            pass(&mut broker, &mut client, &job(protocol, 0), "the first job");
+            (client, broker)
+        });
         begin_shutdown(&conversation);
-        (0..3).for_each(|id| pass(&mut broker, &mut client, &job(protocol, id), "an event"));
+        for (client, broker) in &mut consumers {
+            (1..50).for_each(|id| pass(broker, client, &job(protocol, id), "a job"));
+            (0..50).for_each(|id| pass(client, broker, &done(protocol, id), "an acknowledgement"));
+        }
+        let [(mut oldest, _its_broker), (mut client, mut broker)] = consumers;
+        oldest.expect_eof("the end of the consumer whose time has come");
+        pass(&mut broker, &mut client, &job(protocol, 50), "a later job");
     }
 }
 

@@ -11,9 +11,9 @@ use parsers::amqp091::{Channel, FrameHeader, Malformed, Version, encode};
 use super::Halt;
 use super::channel::ConfirmWait;
 use super::channels::Channels;
-use super::exclusive::ExclusiveQueues;
 use super::leftovers::RefusedContents;
 use super::streak::Streak;
+use super::temporary::TemporaryQueues;
 use super::texts::{CloseReason, RESOURCE_ERROR};
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Recorder, Side, Step};
 use crate::guard::{Breach, Grammar, Guard};
@@ -35,7 +35,7 @@ pub(super) struct Connection {
     /// this size, because some clients do not count the 8 bytes around them.
     pub(super) frame_max: Option<u32>,
     pub(super) channels: Channels,
-    pub(super) exclusive: ExclusiveQueues,
+    pub(super) temporary: TemporaryQueues,
     /// Whether messages to the client can be dropped without closing the connection. Then sizegate
     /// answers the broker on the client's behalf.
     pub(super) answers_broker: bool,
@@ -134,7 +134,7 @@ impl Connection {
             sides: PerSide::default(),
             frame_max: None,
             channels: Channels::default(),
-            exclusive: ExclusiveQueues::default(),
+            temporary: TemporaryQueues::default(),
             answers_broker: false,
             watches_jobs: false,
             skips_jobs: false,

@@ -2,7 +2,7 @@
 
 use parsers::amqp091::{Ack, Channel, Consume, Fault, FrameHeader, Get, Method};
 use parsers::internal::{
-    BASIC_QOS, QUEUE_DECLARE, QUEUE_DECLARE_OK, basic_qos, declared_queue, exclusive_queue,
+    BASIC_QOS, QUEUE_DECLARE, QUEUE_DECLARE_OK, basic_qos, declared_queue, temporary_queue,
 };
 
 use super::Halt;
@@ -117,12 +117,12 @@ impl Connection {
                 }
             }
             (Side::Client, M::Other(QUEUE_DECLARE), _) => {
-                let name = input.get(..len).and_then(exclusive_queue);
-                self.exclusive.declare(&mut state.queues, name);
+                let name = input.get(..len).and_then(temporary_queue);
+                self.temporary.declare(&mut state.queues, name);
             }
             (Side::Broker, M::Other(QUEUE_DECLARE_OK), _) => {
                 let name = input.get(..len).and_then(declared_queue);
-                self.exclusive
+                self.temporary
                     .declare_ok(&mut state.queues, name.unwrap_or_default());
             }
             _ => self.consumes(from, channel, method)?,
@@ -208,7 +208,7 @@ impl Connection {
             no_ack: false,
         }) = method
         {
-            self.exclusive.consume(&mut state.queues, queue);
+            self.temporary.consume(&mut state.queues, queue);
         }
         let consumers = &mut state.consumers;
         match (from, method) {

@@ -16,7 +16,6 @@ mod closing;
 mod connection;
 mod content;
 mod ending;
-mod exclusive;
 mod frames;
 mod handshake;
 mod incoming;
@@ -26,6 +25,7 @@ mod oversize;
 mod paced;
 mod returned;
 mod streak;
+mod temporary;
 #[cfg(test)]
 mod tests;
 mod texts;

@@ -292,16 +292,17 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
 }
 
 #[test]
-fn only_a_delivery_from_an_exclusive_queue_is_no_lasting_job() {
+fn only_a_delivery_from_a_temporary_queue_is_no_lasting_job() {
     let short = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     #[rustfmt::skip]
-    let table: [(_, u8, _, &[_], _); 8] = [
+    let table: [(_, u8, _, &[_], _); 9] = [
         // The declared name, its bits, the name in the answer, and the queues of the consumers.
         ("own", 0x04, "own", &["own"], false),
         ("", 0x0C, "amq.gen-1", &["amq.gen-1"], false),
         ("", 0x04, "amq.gen-1", &[""], false),
         ("", 0x04, "jobs", &["jobs"], true),
-        ("", 0x08, "amq.gen-1", &["amq.gen-1"], true),
+        ("", 0x08, "amq.gen-1", &["amq.gen-1"], false),
+        ("", 0x02, "amq.gen-1", &["amq.gen-1"], true),
         ("jobs", 0x05, "jobs", &["jobs"], true),
         ("own", 0x04, "own", &["jobs", "own"], true),
         ("own", 0x04, "own", &["own", "jobs"], true),

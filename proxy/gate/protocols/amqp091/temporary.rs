@@ -1,32 +1,32 @@
-//! The exclusive queues of a connection, which the broker deletes with it.
+//! The queues that a connection has declared as exclusive or auto-delete, which the broker deletes with their last consumer.
 //!
 //! Their deliveries cannot return to the broker, so an early end in a shutdown would only cost their subscriber further
-//! messages. A queue that is not known to be exclusive counts as lasting.
+//! messages. A queue that is not known to be temporary counts as lasting.
 
 use std::hash::{DefaultHasher, Hasher};
 
 /// Hashes of the names; at most [`MAX_QUEUES`], the latest last.
 #[derive(Debug, Default)]
-pub(super) struct ExclusiveQueues(Vec<u64>);
+pub(super) struct TemporaryQueues(Vec<u64>);
 
 /// The queues from which one channel consumes.
 #[derive(Debug, Default)]
 pub(super) struct ChannelQueues {
-    /// Whether its latest queue.declare was exclusive. An empty name stands for that queue.
-    is_latest_exclusive: bool,
+    /// Whether its latest queue.declare was temporary. An empty name stands for that queue.
+    is_latest_temporary: bool,
     /// Whether the broker still has to choose the name of that queue.
     awaits_name: bool,
-    /// Whether all its consumers with acknowledgements have had an exclusive queue; none before the first.
-    are_exclusive: Option<bool>,
+    /// Whether all its consumers with acknowledgements have had a temporary queue; none before the first.
+    are_temporary: Option<bool>,
 }
 
-impl ExclusiveQueues {
-    /// Records a queue.declare, with the queue's name if that is exclusive.
+impl TemporaryQueues {
+    /// Records a queue.declare, with the queue's name if that is temporary.
     #[cold]
-    pub(super) fn declare(&mut self, channel: &mut ChannelQueues, exclusive: Option<&[u8]>) {
-        channel.is_latest_exclusive = exclusive.is_some();
-        channel.awaits_name = exclusive == Some(b"");
-        if let Some(name @ [_, ..]) = exclusive {
+    pub(super) fn declare(&mut self, channel: &mut ChannelQueues, temporary: Option<&[u8]>) {
+        channel.is_latest_temporary = temporary.is_some();
+        channel.awaits_name = temporary == Some(b"");
+        if let Some(name @ [_, ..]) = temporary {
             self.add(name);
         }
     }
@@ -42,9 +42,9 @@ impl ExclusiveQueues {
 
     /// Records a basic.consume or a basic.get with acknowledgements.
     pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) {
-        if channel.are_exclusive != Some(false) {
-            channel.are_exclusive = Some(match queue {
-                b"" => channel.is_latest_exclusive,
+        if channel.are_temporary != Some(false) {
+            channel.are_temporary = Some(match queue {
+                b"" => channel.is_latest_temporary,
                 name => self.0.contains(&hash(name)),
             });
         }
@@ -61,7 +61,7 @@ impl ExclusiveQueues {
 impl ChannelQueues {
     /// Whether the channel's open deliveries may outlast the connection.
     pub(super) fn may_last(&self) -> bool {
-        self.are_exclusive != Some(true)
+        self.are_temporary != Some(true)
     }
 }
 
