@@ -1,8 +1,10 @@
 //! The C library's resolver, with a name server that loses queries or fails.
 
-use std::net::UdpSocket;
+use std::net::{TcpStream, UdpSocket};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
+
+use tempfile::NamedTempFile;
 
 use crate::support::mqtt::{Connect, Version};
 use crate::support::{Conversation, FakeBroker, Sidecar, field, program};
@@ -18,25 +20,7 @@ enum Server {
 
 #[test]
 fn a_failing_name_service_closes_no_client_while_an_address_is_known() {
-    let server = start_name_server();
-    let config = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(
-        &config,
-        format!("nameserver {ADDRESS}\noptions timeout:30\n"),
-    )
-    .unwrap();
-    let mut command = Command::new("unshare");
-    command.args([
-        "--mount",
-        "sh",
-        "-ec",
-        r#"mount --bind "$0" /etc/resolv.conf; exec "$@""#,
-    ]);
-    command.arg(config.path()).arg(program().get_program());
-    let broker = FakeBroker::start();
-    let upstream = format!("--upstream=broker.test:{}", broker.address.port());
-    let sidecar = Sidecar::start_by(command, &[&upstream]);
-    let conversation = Conversation { sidecar, broker };
+    let (server, conversation, _config) = start("127.153.0.2", Server::Answers, &[]);
     for state in [
         Server::LosesOneQuery,
         Server::Fails,
@@ -65,10 +49,52 @@ fn a_failing_name_service_closes_no_client_while_an_address_is_known() {
     );
 }
 
+#[test]
+fn a_port_stays_closed_until_the_brokers_name_has_resolved() {
+    let (server, conversation, _config) =
+        start("127.153.0.3", Server::Fails, &["--on-broker-down=refuse"]);
+    let sidecar = &conversation.sidecar;
+    assert!(TcpStream::connect(sidecar.listen()).is_err());
+    assert_eq!(
+        field(&sidecar.nth_line("port closed", 1), "reason"),
+        "resolve"
+    );
+    *server.lock().unwrap() = Server::Answers;
+    sidecar.nth_line("port opened", 1);
+    assert!(TcpStream::connect(sidecar.listen()).is_ok());
+}
+
+/// A sizegate whose only name server is at this address.
+fn start(
+    address: &str,
+    state: Server,
+    flags: &[&str],
+) -> (Arc<Mutex<Server>>, Conversation, NamedTempFile) {
+    let server = start_name_server(address, state);
+    let config = NamedTempFile::new().unwrap();
+    std::fs::write(
+        &config,
+        format!("nameserver {address}\noptions timeout:30\n"),
+    )
+    .unwrap();
+    let mut command = Command::new("unshare");
+    command.args([
+        "--mount",
+        "sh",
+        "-ec",
+        r#"mount --bind "$0" /etc/resolv.conf; exec "$@""#,
+    ]);
+    command.arg(config.path()).arg(program().get_program());
+    let broker = FakeBroker::start();
+    let upstream = format!("--upstream=broker.test:{}", broker.address.port());
+    let sidecar = Sidecar::start_by(command, &[&[upstream.as_str()], flags].concat());
+    (server, Conversation { sidecar, broker }, config)
+}
+
 /// Resolves each name to 127.0.0.1 (RFC 1035 §4.1).
-fn start_name_server() -> Arc<Mutex<Server>> {
-    let socket = UdpSocket::bind((ADDRESS, 53)).unwrap();
-    let server = Arc::new(Mutex::new(Server::Answers));
+fn start_name_server(address: &str, state: Server) -> Arc<Mutex<Server>> {
+    let socket = UdpSocket::bind((address, 53)).unwrap();
+    let server = Arc::new(Mutex::new(state));
     let shared = Arc::clone(&server);
     std::thread::spawn(move || {
         let mut query = [0; 512];
@@ -96,5 +122,3 @@ fn start_name_server() -> Arc<Mutex<Server>> {
     });
     server
 }
-
-const ADDRESS: &str = "127.153.0.2";

@@ -139,6 +139,11 @@ impl BrokerName {
         state.has_warned || (state.wait.is_some() && state.recent().is_none())
     }
 
+    /// Whether any look-up has found an address so far.
+    pub(super) fn has_resolved(&self) -> bool {
+        lock(&self.state).usual.is_some()
+    }
+
     async fn next_answer(self: &Arc<Self>, purpose: DialPurpose) -> Answer {
         let mut answers = self.answer.subscribe();
         while timeout_at(self.start_if_due(purpose), answers.changed())

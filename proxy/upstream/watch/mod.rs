@@ -5,6 +5,7 @@
 
 mod presence;
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,10 +56,14 @@ impl BrokerWatch {
         watches
     }
 
-    /// Opens the ports for the first time, unless the broker is known to be away.
+    /// Opens the ports for the first time, unless the broker is known to be away or has no address yet.
     pub(crate) async fn start(self) -> Self {
         match timeout(START_WAIT, self.find_broker()).await {
             Ok(Err(error)) => self.close_ports(&error),
+            // For a container that has not started, Docker asks other name servers, which may fail or stay silent.
+            Err(_) if self.route.name().is_some_and(|name| !name.has_resolved()) => {
+                self.close_ports(&ConnectError::Resolve(ErrorKind::TimedOut.into()));
+            }
             // A broker that has not answered yet may only be busy.
             Ok(Ok(())) | Err(_) => self.open_ports(),
         }
