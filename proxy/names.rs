@@ -147,4 +147,4 @@ pub(crate) const LONGEST: usize = 256;
 /// The maximum length of an unconfirmed name, in bytes.
 const LONGEST_CLAIM: usize = 64;
 /// Marks a text that was shortened.
-const MARK: &str = "\u{2026}";
+pub(crate) const MARK: &str = "\u{2026}";

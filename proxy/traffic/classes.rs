@@ -167,13 +167,16 @@ impl Detail {
     /// A hash of this detail of some messages; `None` if they lack it, or differ in it.
     fn hash(self, class: &SizeClass, hasher: &RandomState) -> Option<u64> {
         let note = &class.largest;
-        let with_rule = |name: &str| hasher.hash_one((name, &note.rule));
+        // The default's text has no size. If it is lowered into a class, earlier messages must not hide those that still pass.
+        let cuts_class = (1..with_room(note.size)).contains(&note.limit);
+        let rule = (&note.rule, cuts_class.then_some(note.limit));
+        let with_rule = |name: &str| hasher.hash_one((name, rule));
         match self {
             Self::Exact if class.is_shared() => None,
             Self::Shape if class.has_several_shapes => None,
             Self::User if class.has_several_users => None,
             Self::Exact => {
-                Some(hasher.hash_one((note.user(), &note.client.vhost, &note.address, &note.rule)))
+                Some(hasher.hash_one((note.user(), &note.client.vhost, &note.address, rule)))
             }
             Self::Shape => Some(&*shape(&note.address))
                 .filter(|it| has_name(it))

@@ -9,7 +9,7 @@ use gate::{Direction, LargeMessage, Limits, VerdictKind};
 
 use super::NotedMessage;
 use crate::names::ConnectionFields;
-use crate::names::LONGEST;
+use crate::names::{LONGEST, MARK};
 
 /// A message with the gate's verdict on it.
 #[derive(Debug)]
@@ -129,6 +129,12 @@ impl Note {
     /// The client id, if rules match it.
     pub(crate) fn client_id(&self) -> Option<&str> {
         self.client.client.as_deref().filter(|_| self.has_own_id)
+    }
+
+    /// Whether rules have seen more than its address: the end of a very long one, or the queue of an AMQP 0-9-1 delivery.
+    pub(crate) fn lacks_address(&self) -> bool {
+        self.address.ends_with(MARK)
+            || self.direction == Direction::ToClient && self.syntax == AddressSyntax::Name
     }
 
     /// The size that a limit counts. A broker may have added properties to an allowed message, which do not count.

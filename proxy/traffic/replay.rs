@@ -2,11 +2,12 @@
 //!
 //! `sizegate plan` does that before a change, and a reload after it. So both give a message the same rule.
 
+use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use gate::internal::restate_usage;
-use gate::policy::{AddressSyntax, Limit, Policy};
+use gate::policy::{Limit, Policy};
 use gate::{Direction, VerdictKind};
 
 use super::{ClientRow, Note, SizeClass, UserSums};
@@ -30,23 +31,15 @@ pub(crate) fn notes<'a>(
 /// Finds the limits of notes under one policy.
 pub(crate) struct Judge {
     policy: Arc<Policy>,
-    /// The receive limits with an address, by [`without_size`].
-    by_queue: HashMap<Box<str>, Limit>,
+    /// The rules by [`without_size`]. Only an incomplete note needs them.
+    rules: OnceCell<HashMap<Box<str>, Limit>>,
 }
 
 impl Judge {
     pub(crate) fn new(policy: &Arc<Policy>) -> Self {
-        let mut by_queue = HashMap::new();
-        for rule in policy.usage().filter(|it| {
-            it.direction == Direction::ToClient && has_selector(&it.limit.rule, "address")
-        }) {
-            by_queue
-                .entry(without_size(&rule.limit.rule).into())
-                .or_insert_with(|| rule.limit.clone());
-        }
         Self {
             policy: Arc::clone(policy),
-            by_queue,
+            rules: OnceCell::new(),
         }
     }
 
@@ -56,16 +49,33 @@ impl Judge {
 
     pub(crate) fn limit(&self, note: &Note) -> Limit {
         let found = note.limit_under(&self.policy);
-        // A note lacks the queue of an AMQP 0-9-1 delivery. But a rule that has matched that queue still matches it.
-        let outranks_queue = || {
-            ["peer", "address"]
-                .iter()
-                .any(|kind| has_selector(&found.rule, kind))
-        };
-        match self.by_queue.get(without_size(&note.rule)) {
-            Some(limit) if note.syntax == AddressSyntax::Name && !outranks_queue() => limit.clone(),
-            _ => found,
+        // A rule that has matched something that the note lacks still matches it.
+        let lacks_address = note.lacks_address() && has_selector(&note.rule, "address");
+        if (lacks_address || !note.is_verified) && rank(&note.rule) > rank(&found.rule) {
+            // The subject of a token is not noted. Its rule can only lower the limit.
+            let is_lower = |rule: &Limit| rule.size.0 > 0 && found.allows(rule.size.0);
+            if let Some(rule) = self
+                .rule_like(&note.rule)
+                .filter(|rule| lacks_address || is_lower(rule))
+            {
+                return rule.clone();
+            }
         }
+        found
+    }
+
+    /// The first rule with the same selectors.
+    fn rule_like(&self, text: &str) -> Option<&Limit> {
+        let rules = self.rules.get_or_init(|| {
+            let mut rules = HashMap::new();
+            for rule in self.policy.usage() {
+                rules
+                    .entry(without_size(&rule.limit.rule).into())
+                    .or_insert_with(|| rule.limit.clone());
+            }
+            rules
+        });
+        rules.get(without_size(text))
     }
 }
 
@@ -149,6 +159,15 @@ impl Reassignment {
 /// What a rule keeps when its size changes: `--limit user:cam` of `--limit user:cam=8Mi`.
 pub(crate) fn without_size(rule: &str) -> &str {
     rule.rsplit_once('=').map_or(rule, |(start, _)| start)
+}
+
+/// The highest [rank](gate::policy::Selector::rank) among the selectors in the text of a rule; 0 for a default.
+fn rank(rule: &str) -> usize {
+    let kinds = ["vhost", "group", "user", "client", "address", "peer"];
+    kinds
+        .iter()
+        .rposition(|kind| has_selector(rule, kind))
+        .map_or(0, |at| at + 1)
 }
 
 /// Whether the text of a rule has a selector of this kind.

@@ -187,6 +187,36 @@ fn the_prometheus_rule_has_the_current_alerts() {
 }
 
 #[test]
+fn a_new_prometheus_counts_earlier_refusals_only_for_a_young_process() {
+    let dashboard = fs::read_to_string(format!("{FOLDER}/dashboard.json")).unwrap();
+    let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap();
+    let panel = panels
+        .iter()
+        .find(|it| it["title"] == "Refused in the last hour")
+        .unwrap();
+    let expression = panel["targets"][0]["expr"]
+        .as_str()
+        .unwrap()
+        .replace("$instance", ".*");
+    let tests = [(-86_400, 0), (0, 50)].map(|(start, shown)| {
+        json!({
+            "interval": "1m",
+            "input_series": [
+                {"series": "sizegate_rule_oversize_total{verdict='denied'}", "values": "50+0x5"},
+                {"series": "process_start_time_seconds", "values": format!("{start}+0x5")},
+            ],
+            "promql_expr_test": [{"expr": expression, "eval_time": "5m", "exp_samples": [{"value": shown}]}],
+        })
+    });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, json!({"tests": tests}).to_string()).unwrap();
+    run(Command::new("promtool")
+        .args(["test", "rules"])
+        .arg(file.path()));
+}
+
+#[test]
 fn prometheus_accepts_every_panel_and_all_metrics_exist() {
     let dashboard = fs::read_to_string(format!("{FOLDER}/dashboard.json")).unwrap();
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();

@@ -16,6 +16,7 @@ use crate::telemetry::{ClientSums, Incident};
 use crate::tools::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
+use crate::traffic::replay::Judge;
 use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass};
 
 /// What sizegate has seen.
@@ -199,7 +200,9 @@ impl Writer<'_> {
 
     fn is_refused_today(&self, message: &Note) -> bool {
         self.policy.mode() == Mode::Enforce
-            && !message.limit_under(self.policy).allows(message.size)
+            && !Judge::new(self.policy)
+                .limit(message)
+                .allows(message.counted_size())
     }
 
     fn propose(&mut self, proposal: &Proposal<'_>, added: &mut [(Target, Line)]) {

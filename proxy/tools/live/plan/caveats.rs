@@ -109,7 +109,7 @@ fn about_tables(then: &CompiledLimits, observed: &[&Observed]) -> Vec<String> {
             bytes(size)
         ));
     }
-    let needs_each_client = names("peer") || names("client") && (names("address") || lacks_clients);
+    let needs_each_client = names("client") && (names("address") || lacks_clients);
     if needs_each_client && classes().any(|it| it.senders.len() > 1) {
         let cause = if lacks_clients {
             "the table of clients was full"
@@ -117,7 +117,27 @@ fn about_tables(then: &CompiledLimits, observed: &[&Observed]) -> Vec<String> {
             "several clients share a user and an address"
         };
         notes.push(format!(
-            "Unsure: {cause}, so a rule for a client or a peer may refuse more."
+            "Unsure: {cause}, so a rule for a client may refuse more."
+        ));
+    }
+    let sent = || classes().map(|it| &it.largest);
+    let unnoted = [
+        (
+            names("peer") && sent().next().is_some(),
+            "a client's further IP addresses",
+        ),
+        (
+            (names("user") || names("group")) && sent().any(|it| !it.is_verified),
+            "the subjects of tokens",
+        ),
+        (
+            names("address") && sent().any(|it| it.lacks_address()),
+            "the ends of very long addresses",
+        ),
+    ];
+    for (_, what) in unnoted.iter().filter(|(applies, _)| *applies) {
+        notes.push(format!(
+            "Unsure: {what} are not recorded, so a rule for one may refuse more."
         ));
     }
     if lowest < Meter::MAX_UNNOTED && names("address") {
@@ -133,3 +153,4 @@ fn about_tables(then: &CompiledLimits, observed: &[&Observed]) -> Vec<String> {
 }
 
 pub(super) const UNRECORDED: &str = "Unsure: some limits of today depend on what is not recorded, such as a token or a very long name.";
+pub(super) const HIDDEN: &str = "Unsure: before an earlier reload, larger messages have passed, which hide the smaller ones of their senders.";

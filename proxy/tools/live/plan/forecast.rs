@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use gate::VerdictKind;
 use gate::policy::Limit;
 use serde::Serialize;
 
@@ -87,6 +88,7 @@ impl<'a> Forecast<'a> {
                         it.peer,
                         &it.rule,
                         it.syntax,
+                        it.verdict,
                     ))
                 });
                 matched.extend(notes.map(|note| forecast.judge(note, observed.reloads, &change)));
@@ -128,6 +130,12 @@ impl<'a> Forecast<'a> {
         ) {
             (true, false) => self.newly_refused.push(row()),
             (false, true) => self.newly_permitted.push(row()),
+            (false, false)
+                if note.verdict != VerdictKind::Denied
+                    && now.as_ref().is_some_and(|it| it.size.0 > then.size.0) =>
+            {
+                self.notes.insert(caveats::HIDDEN.to_owned());
+            }
             (true, true) | (false, false) => {}
         }
         if then.allows(size) && is_near(size, then.size.0) {

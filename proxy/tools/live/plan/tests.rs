@@ -154,6 +154,7 @@ fn each_gap_in_the_observations_has_its_note() {
         ("--max-control-size 1Ki", "Not judged: packets"),
         ("--max-receive-size 1Mi", "receive limits"),
         ("--limit address:cam/199=100Ki", "a table was full"),
+        ("--limit peer:192.0.2.9=100Ki", "further IP addresses"),
         ("--limit address:alarm=1Ki", "only sampled"),
         (
             "--limit client:c199,address:cam/#=100Ki",
@@ -178,4 +179,39 @@ fn a_suggestion_after_a_lowered_default_names_that_cause() {
         suggestion.contains("2000000 bytes have passed, but are over their limit now"),
         "{suggestion}"
     );
+}
+
+#[test]
+fn a_message_from_before_a_lowered_default_hides_no_later_one() {
+    let node = Node::new("--max-message-size 1Mi");
+    node.send("cam", "c", "image", 600_000);
+    node.reload("--max-message-size 500Ki");
+    let refused = || {
+        with_forecast(&node, "--max-message-size 300Ki", |it| {
+            assert!(it.notes.contains(caveats::HIDDEN));
+            Vec::from_iter(it.newly_refused.iter().map(|row| row.largest))
+        })
+    };
+    assert!(refused().is_empty());
+    node.send("cam", "c", "image", 450_000);
+    node.send("cam", "c", "video", 480_000);
+    node.send("cam", "c", "image", 600_000);
+    assert_eq!(refused(), [480_000, 450_000]);
+}
+
+#[test]
+fn a_very_long_address_keeps_the_rule_that_has_matched_its_end() {
+    let file = |size| format!("--max-message-size 100Ki\n--limit address:+/image={size}");
+    let node = Node::new(&file("1Mi"));
+    node.send("cam", "c", &format!("{}/image", "x".repeat(300)), 500_000);
+    for (size, refused) in [("2Mi", 0), ("200Ki", 1)] {
+        with_forecast(&node, &file(size), |it| {
+            assert_eq!(it.newly_refused.len(), refused, "{it:?}");
+            assert!(
+                it.notes
+                    .iter()
+                    .any(|note| note.contains("very long addresses"))
+            );
+        });
+    }
 }
