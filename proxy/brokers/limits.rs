@@ -255,7 +255,8 @@ impl Evidence {
 }
 
 impl Conflict {
-    pub(crate) const REMEDY: &str = "Raise the broker's limit, or lower that of the rule.";
+    pub(crate) const REMEDY: &str =
+        "Raise the broker's limit and reconnect a client, or lower that of the rule.";
 
     pub(crate) fn is_about(&self, broker: &str) -> bool {
         *self.broker == *broker

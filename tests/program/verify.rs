@@ -45,7 +45,7 @@ fn limits_are_in_force_only_without_a_dry_run_and_with_their_file_loaded() {
         ),
         ("--limit user:a=1Mi", "unknown there is no default"),
         (
-            "--max-message-size 1Mi\n--limit user:a=0",
+            "--max-message-size 1Mi\n--limit user:a=2Mi",
             "ok limits are enforced: 1Mi, and 1 rule",
         ),
     ];
@@ -62,6 +62,18 @@ fn limits_are_in_force_only_without_a_dry_run_and_with_their_file_loaded() {
     }
     drop(file);
     expect(sidecar, "limits", "fail the limits file is faulty");
+}
+
+#[test]
+fn each_way_past_the_limits_is_named() {
+    let flags = [
+        "--max-message-size=1Mi",
+        "--limit=user:a=0",
+        "--on-unknown=forward",
+    ];
+    let conversation = Conversation::start(&flags);
+    expect(&conversation.sidecar, "limits", "note --limit user:a=0");
+    expect(&conversation.sidecar, "limits", "unknown with --on-unknown");
 }
 
 #[test]
@@ -104,6 +116,9 @@ fn an_advertised_limit_is_logged_once_and_follows_each_reload() {
     let mut warnings = sidecar.log_lines();
     warnings.retain(|line| field(line, "message") == "broker limit below rule");
     assert_eq!(warnings.len(), 1, "{warnings:?}");
+    for key in ["broker", "broker_limit", "rule", "user", "client", "hint"] {
+        assert!(warnings[0].get(key).is_some(), "{key}: {warnings:?}");
+    }
 }
 
 #[test]

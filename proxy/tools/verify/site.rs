@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use gate::internal::{LimitSign, provenance};
 use gate::policy::{Direction, Mode, Policy};
+use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
@@ -49,13 +50,21 @@ impl Site {
     }
 
     fn report(&self, facts: &LiveFacts) -> SiteReport {
-        let policy = &facts.settings_in_force().policy;
+        let settings = facts.settings_in_force();
+        let policy = &settings.policy;
         let (brokers, problems) = (
             facts.metrics.brokers(),
             facts.metrics.traffic().problems().report(),
         );
         let mut checks = vec![enforcement(policy)];
         checks.extend(file(policy, &problems));
+        checks.extend(exemptions(policy));
+        if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {
+            let text = "with --on-unknown forward, a client of another protocol has no limit";
+            checks.push(Topic::Limits.unknown(text).advise(
+                "Remove that flag, unless the broker serves only AMQP and MQTT on its port.",
+            ));
+        }
         let unchecked = problems
             .iter()
             .find(|it| it.kind == Incident::UNCHECKED_WEBSOCKET);
@@ -164,6 +173,22 @@ fn enforcement(policy: &Policy) -> Check {
             size_text(size)
         )),
     }
+}
+
+/// A note if some rules lift the limit.
+fn exemptions(policy: &Policy) -> Option<Check> {
+    let mut rules = Vec::from_iter(
+        policy
+            .usage()
+            .filter(|it| it.direction == Direction::ToBroker),
+    );
+    rules.pop().expect("the default comes last");
+    rules.retain(|it| it.limit.size.0 == 0);
+    let first = without_signatures(&rules.first()?.limit.rule);
+    Some(Topic::Limits.note(match rules.len() {
+        1 => format!("{first} permits any size"),
+        all => format!("{all} rules permit any size, such as {first}"),
+    }))
 }
 
 /// A finding if the limits file is not in force.
