@@ -21,7 +21,7 @@ spec:
             spec:
               initContainers:
                 - name: sizegate
-                  image: registry.example/sizegate:0.1.6
+                  image: registry.example/sizegate:0.1.7
                   restartPolicy: Always
                   args:
                     - --listen=[::]:5672

@@ -19,20 +19,19 @@ spec:
             containers: []
             initContainers:
               - name: sizegate
-                image: registry.example/sizegate:0.1.6
+                image: registry.example/sizegate:0.1.7
                 restartPolicy: Always
                 args:
                   - --listen=[::]:5672
                   - --upstream=amqp://127.0.0.1:5673
                   # The operator's readiness probe connects to sizegate's port, and relies on this flag.
                   - --on-broker-down=refuse
-                  # Remove this flag if your clients log in as guest, because it locks them out.
+                  # Remove this flag if your clients log in as guest or without a name, because it locks them out.
                   - --local-user=guest
                   - --admin=[::]:9090
                   - --limits-file=/limits/limits
                   # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.
                   - --send-proxy-protocol=v2
-                  - --mqtt-vhost=username
                 ports: [{name: sizegate, containerPort: 9090}]
                 volumeMounts:
                   - {name: sizegate, mountPath: /limits}

@@ -1,4 +1,6 @@
-# Adds client certificates (caSecretName) to operator-tls.yaml. Logins by certificate and by password keep working.
+# Adds client certificates (caSecretName) to operator-tls.yaml.
+# Each TLS client then needs a certificate. If your broker has no fail_if_no_peer_cert = true, it also admits clients
+# without one, so add --tls-client-auth=optional. Move its revocation list to --tls-client-crl.
 # Append each part to the setting or the container of the same name.
 #
 # sizegate verifies each client, and shows the broker a certificate with the same names. Create issuer.crt and
@@ -17,7 +19,6 @@ containers:
       - {name: sizegate-trust, mountPath: /etc/sizegate-trust, readOnly: true}
 sizegate:
   args:
-    # If your broker also admits clients without a certificate, add --tls-client-auth=optional.
     - --tls-client-ca=[::]:5671=/tls/ca.crt
     - --upstream-tls-issuer=/issuer/tls.crt
     - --upstream-tls-issuer-key=/issuer/tls.key
