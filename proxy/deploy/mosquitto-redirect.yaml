@@ -113,7 +113,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.6
+          image: registry.example/sizegate:0.1.7
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

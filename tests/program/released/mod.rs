@@ -43,7 +43,7 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 9] = [
+const RELEASES: [&str; 10] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -53,6 +53,7 @@ const RELEASES: [&str; 9] = [
     "version_0_1_4",
     "version_0_1_5",
     "version_0_1_6",
+    "version_0_1_7",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -213,6 +214,33 @@ fn the_log_and_top_keep_their_json_keys() {
     let report: Value = serde_json::from_slice(&top.stdout).unwrap();
     for pointer in include_str!("commit_cb43c04/top-keys.txt").lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn plan_and_verify_keep_their_json_keys() {
+    let (conversation, limits) = (
+        Conversation::start(&[]),
+        tempfile::NamedTempFile::new().unwrap(),
+    );
+    fs::write(&limits, "--limit address:backup/#=1Ki").unwrap();
+    let (listen, snapshot) = (
+        conversation.sidecar.listen().to_string(),
+        format!("{FOLDER}/snapshots/version-1.json"),
+    );
+    for words in [
+        &["verify", &listen][..],
+        &["plan", limits.path().to_str().unwrap(), "--from", &snapshot],
+    ] {
+        let output = program().args(words).arg("--json").output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let keys =
+            fs::read_to_string(format!("{FOLDER}/version_0_1_7/{}-keys.txt", words[0])).unwrap();
+        for pointer in keys.lines() {
+            assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
+        }
     }
 }
 
