@@ -9,7 +9,7 @@ fn bash_completes_the_subcommands_and_their_own_flags() {
     for (words, offered) in [
         ("t", "top"),
         ("--lin", "--linger"),
-        ("help ''", "top suggest snapshot explain plan verify"),
+        ("help ''", "top suggest snapshot plan verify explain"),
         ("top ''", "--help --once --json --from"),
         ("suggest --m", "--merge"),
         ("explain --limits", "--limits-file"),
