@@ -1,5 +1,6 @@
 """One scenario with one library, played one way, and what went wrong in it."""
 
+import collections
 import contextlib
 import dataclasses
 import itertools
@@ -26,6 +27,8 @@ OVERSIZED = LIMIT + 50_000
 CLOSE = "--on-oversize close"
 QUIET = 5
 """The seconds after which a message that has not arrived counts as lost."""
+MAX_COPIES = 100
+"""A client that sends one message this often is in a loop, so the messages that have not arrived count as lost."""
 OBSERVERS = {"mosquitto": MqttObserver, "Artemis": StompObserver}
 numbers = itertools.count()
 
@@ -66,8 +69,8 @@ class Play:
         self.faults: Faults = {}
         self.has_sent_oversized = False
         self.has_stopped_sizegate = False
-        self.seen: set[tuple[str | None, str]] = set()
-        """The addresses and labels of all messages that the observer has got."""
+        self.seen: collections.Counter[tuple[str | None, str]] = collections.Counter()
+        """How often the observer has got each message, by its address and label."""
         self.delays: list[float] = []
         number = next(numbers)
         self.inbox, self.outbox = f"in-{number}", f"out-{number}"
@@ -171,10 +174,10 @@ class Play:
         awaited, arrived = set(names), set()
         for name in self.observer.arrivals(address or self.outbox, QUIET) if awaited else []:
             self.add(DUPLICATED, (address, name) in self.seen)
-            self.seen.add((address, name))
+            self.seen[address, name] += 1
             arrived.add(name)
             awaited.discard(name)
-            if not awaited:
+            if not awaited or self.seen[address, name] >= MAX_COPIES:
                 break
         self.add(LEAKED, self.case.is_oversized and any(name.startswith("large") for name in arrived))
         return arrived
