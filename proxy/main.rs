@@ -11,8 +11,11 @@ use sizegate::lifecycle::DrainOutcome;
 
 /// rustls enlarges a stream's buffer for a large record, and shrinks it afterwards. glibc shrinks it in place, and what
 /// it frees is just too small for the next stream. So after a burst, each TLS client would keep 23 KiB that it does not
-/// use. The allocator of musl calls `mmap` and `munmap` for about every second connection.
-#[cfg(target_os = "linux")]
+/// use. The allocator of musl moves such a buffer, as this one does.
+///
+/// The static program keeps musl's allocator, although this one is faster. With this one, the kernel often kills
+/// sizegate in the scene `fast` of `tests/fleet`.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,10 +1,10 @@
 //! Returns freed memory to the system.
 //!
-//! Builds for Linux use mimalloc (see `main.rs`), which does that only in the course of later allocations. Compliant
+//! Builds for glibc use mimalloc (see `main.rs`), which does that only in the course of later allocations. Compliant
 //! traffic allocates nothing, so a freed read-ahead would stay in the container's use, and would count as pressure.
 
 /// Runs for as long as its thread serves clients. Each thread needs this task, because each has a heap of its own.
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub(crate) async fn return_freed_memory() {
     /// A busy connection reuses what it frees, so a shorter time would only cause page faults.
     const INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
@@ -15,5 +15,5 @@ pub(crate) async fn return_freed_memory() {
 }
 
 /// The allocators of other builds need no reminder.
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 pub(crate) async fn return_freed_memory() {}
