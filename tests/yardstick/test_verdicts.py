@@ -3,11 +3,12 @@
 import itertools
 import unittest
 from collections.abc import Callable
+from unittest import mock
 
 import scenarios
 from accepted import BUILD, DIRECT
 from libraries import CURRENT
-from play import CUT, HUNG, LOST, Case, Faults, Play
+from play import CUT, DUPLICATED, HUNG, LOST, MAX_COPIES, OBSERVERS, Case, Faults, Play
 from verdicts import failures, needs_another_play
 
 
@@ -21,6 +22,22 @@ def outcome(
     while not plays or needs_another_play(case, plays):
         plays.append({way: next(faults) for way, faults in ways.items()})
     return len(plays), failures(case, plays)
+
+
+def faults_after(arrivals, expected):
+    with mock.patch.dict(OBSERVERS, mosquitto=mock.Mock()):
+        play = Play(mock.Mock(broker="mosquitto", is_oversized=False), site=None, entrance=mock.Mock())
+    play.observer.arrivals.return_value = arrivals
+    play.expect(expected)
+    return play.faults
+
+
+class Arrivals(unittest.TestCase):
+    def test_a_message_behind_some_copies_is_not_lost(self):
+        self.assertEqual(faults_after(["a", "a", "a", "b"], ["a", "b"]), {DUPLICATED: 2})
+
+    def test_a_loop_ends_the_wait_and_the_missing_message_counts_as_lost(self):
+        self.assertEqual(faults_after(["a"] * MAX_COPIES * 2 + ["b"], ["a", "b"]), {DUPLICATED: MAX_COPIES - 1, LOST: 1})
 
 
 class Verdicts(unittest.TestCase):
