@@ -18,6 +18,19 @@ jobs:
       - run: rustup update stable --no-self-update
       - run: tests/run fresh-seeds
 
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+      - run: rustup update stable --no-self-update
+      - run: tests/run fuzz
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: findings
+          path: target/fuzz/findings
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
