@@ -6,6 +6,7 @@
 
 mod drain;
 mod expiry;
+mod job_barrier;
 mod notices;
 mod readiness;
 mod reload;
@@ -21,12 +22,14 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::job_barrier::JobBarrier;
 use self::notices::{NoticeBoard, Sleepers};
 use self::seniority::Seniority;
 use crate::cli::DrainJobs;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
+pub(crate) use job_barrier::BarrierMember;
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;
 pub use reload::{FileReloader, LiveLimits};
@@ -60,6 +63,7 @@ pub struct Lifecycle {
     /// Set when a connection has been cut.
     was_cut: AtomicBool,
     drain_jobs: DrainJobs,
+    job_barrier: JobBarrier,
 }
 
 /// The period over which the ends of connections are spread.
@@ -98,6 +102,17 @@ impl Lifecycle {
 
     pub(crate) fn drain_jobs(&self) -> DrainJobs {
         self.drain_jobs
+    }
+
+    pub(crate) fn job_barrier(&self) -> &JobBarrier {
+        &self.job_barrier
+    }
+
+    /// The time by which the last idle connection is woken for the drain.
+    pub(crate) fn all_woken(&self) -> Instant {
+        self.schedule.get().map_or_else(Instant::now, |schedule| {
+            schedule.begin + notices::PACE * schedule.connections
+        })
     }
 
     /// The current stage.

@@ -121,7 +121,7 @@ impl Sleepers {
 const BATCH: usize = 256;
 const MAX_BATCHES: usize = 1_024;
 /// The time for each idle connection. It needs about half of that for new limits.
-const PACE: Duration = Duration::from_micros(40);
+pub(super) const PACE: Duration = Duration::from_micros(40);
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,7 @@
 //!
 //! Each connection has its time in the drain, by its age. A worker cannot wait for that time: the port is closed, so
 //! it could take jobs whose results it cannot publish, and many workers then discard the job.
+//! Its close to the broker then waits for the other workers; see `lifecycle/job_barrier.rs`.
 //! [`Closing`](super::closing::Closing) carries out the end.
 
 use std::time::Duration;
@@ -14,9 +15,9 @@ use crate::cli::DrainJobs;
 ///
 /// ```text
 /// --drain-jobs return:
-///     Idle --begin--> WatchesForJobs --its timer--> Due --no job--------------------------> end
-///                           |                        | a job                                 ^
-///                           +--a job-----------------+--> AwaitsUpload --nothing in flight---+
+///     Idle --begin--> WatchesForJobs --its timer--> Due --no worker-----------------------> end
+///                           |                        | a worker                              ^
+///                           +--a worker--------------+--> AwaitsUpload --nothing in flight---+
 ///
 /// --drain-jobs wait, and jobs that cannot return because their queue ends with the connection:
 ///     Idle --its timer--> Due --no job--> end
@@ -24,13 +25,13 @@ use crate::cli::DrainJobs;
 ///      +--no job left-- AwaitsJobs
 /// ```
 ///
-/// No wait lasts beyond the drain's last end, except that for the backlog of a delayed client.
+/// No wait lasts beyond the drain's last end, except a worker's upload and the backlog of a delayed client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Drain {
     /// Only the shutdown or a timer changes anything.
     #[default]
     Idle,
-    /// The connection ends at its time, or as soon as it holds a job.
+    /// The connection ends at its time, or as soon as its client is a worker.
     WatchesForJobs,
     /// Its time has come. The client has to learn of its end in the same turn: a busy thread would take long until
     /// the next one, and what the client sends meanwhile would be lost.
@@ -48,10 +49,14 @@ pub(super) struct Situation {
     pub(super) now: Instant,
     /// The end of `--drain-timeout`.
     pub(super) last_end: Instant,
+    /// The time by which all connections know of the shutdown.
+    pub(super) all_woken: Instant,
     pub(super) linger: Duration,
     pub(super) has_jobs: bool,
-    /// Whether the queue of one of these may outlast the connection.
-    pub(super) has_lasting_jobs: bool,
+    /// Whether the client holds or expects jobs whose queue may outlast the connection.
+    pub(super) is_worker: bool,
+    /// Whether the broker never confirms that it has stopped its deliveries.
+    pub(super) stops_in_silence: bool,
     /// Whether the client is within a message, or has sent bytes that wait for the broker.
     pub(super) is_uploading: bool,
 }
@@ -67,6 +72,8 @@ pub(super) enum DrainStep {
     AwaitResult,
     /// End the connection between two frames, and cut it if it is still open at this time.
     End { cut_at: Instant },
+    /// End the connection in that way, but hold its close until all deliveries have stopped, or until `close_by`.
+    EndWorker { close_by: Instant, cut_at: Instant },
 }
 
 impl Drain {
@@ -101,9 +108,9 @@ impl Drain {
 }
 
 impl Situation {
-    /// Whether the client holds a job that should go back to the broker.
+    /// Whether the client is a worker whose jobs should go back to the broker.
     fn returns_jobs(&self) -> bool {
-        self.jobs == DrainJobs::Return && self.has_lasting_jobs
+        self.jobs == DrainJobs::Return && self.is_worker
     }
 
     fn try_to_end(&self, has_backlog: impl FnOnce() -> bool) -> (Drain, DrainStep) {
@@ -114,13 +121,14 @@ impl Situation {
             linger,
             ..
         } = *self;
-        if self.has_jobs && now < last_end {
-            if !self.returns_jobs() {
-                return (Drain::AwaitsJobs, WaitUntil(last_end));
+        if self.returns_jobs() {
+            // AMQP 0-9-1 cannot cancel a consumer within a message, so even a drain of no time waits a little.
+            let upload_end = last_end.max(self.all_woken + self.longest_stop() / 2);
+            if self.is_uploading && now < upload_end {
+                return (Drain::AwaitsUpload, WithholdJobsUntil(upload_end));
             }
-            if self.is_uploading {
-                return (Drain::AwaitsUpload, WithholdJobsUntil(last_end));
-            }
+        } else if self.has_jobs && now < last_end {
+            return (Drain::AwaitsJobs, WaitUntil(last_end));
         }
         // The other half of `--linger` is left for the close.
         let next_look = now + BACKLOG_WAIT;
@@ -131,7 +139,21 @@ impl Situation {
             };
         }
         let cut_at = last_end.max(now) + linger;
-        (Drain::Idle, DrainStep::End { cut_at })
+        if !self.returns_jobs() {
+            return (Drain::Idle, DrainStep::End { cut_at });
+        }
+        let wait = match self.stops_in_silence {
+            true => self.longest_stop().min(SILENT_STOP),
+            false => self.longest_stop(),
+        };
+        let close_by = self.all_woken.max(now) + wait;
+        let cut_at = cut_at.max(close_by + linger / 2);
+        (Drain::Idle, DrainStep::EndWorker { close_by, cut_at })
+    }
+
+    /// The longest wait for the deliveries to stop. The other half of `--linger` is left for the close.
+    fn longest_stop(&self) -> Duration {
+        MAX_STOP.min(self.linger / 2)
     }
 }
 
@@ -143,6 +165,10 @@ pub(super) fn result_wait(round_trip: Duration) -> Duration {
     RESULT_WAIT + RESULT_ROUND_TRIPS * round_trip
 }
 
+/// Until its close, a connection keeps its exclusive queues and its JMS client id, which its client needs on another node.
+const MAX_STOP: Duration = Duration::from_secs(2);
+/// Artemis has stopped its deliveries after this time.
+const SILENT_STOP: Duration = Duration::from_millis(300);
 /// A backlog that has not grown for this long has arrived.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);
 const RESULT_WAIT: Duration = Duration::from_millis(500);
@@ -156,36 +182,48 @@ mod tests {
     use super::DrainStep::*;
     use super::*;
 
-    /// The drain lasts 25 s, and `--linger` 5 s.
+    /// The drain lasts 25 s, and `--linger` 5 s. A quick one has 0 s and 1 s. Waking a crowd takes 4 s.
     #[test]
     fn each_state_takes_the_step_of_the_diagram() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
         let end = |millis| Some(End { cut_at: at(millis) });
+        let stop = |close, cut| {
+            Some(EndWorker {
+                close_by: at(close),
+                cut_at: at(cut),
+            })
+        };
         let wait = |millis| Some(WaitUntil(at(millis)));
         let withhold = |millis| Some(WithholdJobsUntil(at(millis)));
         #[rustfmt::skip]
         let table = [
             (Return, Drain::begin(Return), 0, "upload", WatchesForJobs, None),
-            (Return, WatchesForJobs, 0, "job", Idle, end(30_000)),
+            (Return, WatchesForJobs, 0, "job", Idle, stop(2_000, 30_000)),
+            (Return, WatchesForJobs, 0, "consumer", Idle, stop(2_000, 30_000)),
+            (Return, WatchesForJobs, 0, "consumer silent", Idle, stop(300, 30_000)),
+            (Return, WatchesForJobs, 0, "consumer quick", Idle, stop(500, 1_000)),
+            (Return, WatchesForJobs, 0, "consumer quick crowd", Idle, stop(4_500, 5_000)),
+            (Return, WatchesForJobs, 0, "consumer quick upload", AwaitsUpload, withhold(250)),
+            (Return, Due, 250, "consumer quick upload", Idle, stop(750, 1_250)),
             (Return, WatchesForJobs, 0, "job upload", AwaitsUpload, withhold(25_000)),
             (Return, WatchesForJobs, 0, "job backlog", Idle, withhold(300)),
             (Return, AwaitsUpload, 1, "upload", AwaitsUpload, None),
-            (Return, AwaitsUpload, 1, "", Idle, end(30_000)),
+            (Return, AwaitsUpload, 1, "consumer", Idle, stop(2_001, 30_000)),
             (Return, Due, 1, "upload", Idle, end(30_000)),
-            (Return, Due, 1, "job", Idle, end(30_000)),
-            (Return, Due, 25_000, "job upload", Idle, end(30_000)),
+            (Return, Due, 1, "job", Idle, stop(2_001, 30_000)),
+            (Return, Due, 25_000, "job upload", Idle, stop(27_000, 30_000)),
             (Return, Due, 27_000, "backlog", WatchesForJobs, wait(27_300)),
             (Return, Due, 27_300, "backlog", Idle, end(32_300)),
             (Return, Idle, 1, "job", Idle, None),
             (Return, WatchesForJobs, 0, "temporary", WatchesForJobs, None),
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
             (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
-            (Return, AwaitsJobs, 2, "job", Idle, end(30_000)),
+            (Return, AwaitsJobs, 2, "job", Idle, stop(2_002, 30_000)),
             (Return, AwaitsJobs, 2, "", Idle, Some(AwaitResult)),
             (Return, Due, 25_000, "temporary", Idle, end(30_000)),
             (Wait, Drain::begin(Wait), 0, "job", Idle, None),
-            (Wait, Due, 1, "", Idle, end(30_000)),
+            (Wait, Due, 1, "consumer", Idle, end(30_000)),
             (Wait, Due, 1, "backlog", Idle, wait(301)),
             (Wait, Due, 1, "job upload", AwaitsJobs, wait(25_000)),
             (Wait, AwaitsJobs, 2, "job", AwaitsJobs, None),
@@ -193,13 +231,20 @@ mod tests {
             (Wait, Due, 25_000, "job", Idle, end(30_000)),
         ];
         for (jobs, before, now, facts, after, expected) in table {
+            let (timeout, linger) = if facts.contains("quick") {
+                (0, 1)
+            } else {
+                (25_000, 5)
+            };
             let situation = Situation {
                 jobs,
                 now: at(now),
-                last_end: at(25_000),
-                linger: Duration::from_secs(5),
+                last_end: at(timeout),
+                all_woken: at(if facts.contains("crowd") { 4_000 } else { 0 }),
+                linger: Duration::from_secs(linger),
                 has_jobs: facts.contains("job") || facts.contains("temporary"),
-                has_lasting_jobs: facts.contains("job"),
+                is_worker: facts.contains("job") || facts.contains("consumer"),
+                stops_in_silence: facts.contains("silent"),
                 is_uploading: facts.contains("upload"),
             };
             let mut drain = before;

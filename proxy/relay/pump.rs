@@ -24,7 +24,7 @@ use super::record::ConnectionRecord;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, RelayContext};
-use crate::lifecycle::{Enrolment, Notices, ShutdownStage};
+use crate::lifecycle::{BarrierMember, Enrolment, Notices, ShutdownStage};
 use crate::memory::Rest;
 use crate::telemetry::{Incident, Milestone};
 use crate::transport::{self, Socket, SocketOption};
@@ -44,6 +44,7 @@ pub(super) struct Pump<S: Socket> {
     /// The unsent bytes in the broker's socket at the last look; 0 until the connection ends.
     last_unsent: u32,
     drain: Drain,
+    barrier: BarrierMember,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
     /// The metrics and log lines of this connection.
@@ -91,6 +92,7 @@ impl<S: Socket> Pump<S> {
             rest: Rest::default(),
             last_unsent: 0,
             drain: Drain::Idle,
+            barrier: shared.lifecycle.job_barrier().join(),
             handshake: Some(Box::new(handshake)),
             record,
             shared: Arc::clone(shared),
@@ -322,6 +324,9 @@ impl<S: Socket> Pump<S> {
                 self.handle(ClosingEvent::DrainBegan);
                 if !self.closing.is_over() {
                     self.drain = Drain::begin(self.shared.lifecycle.drain_jobs());
+                    if self.drain == Drain::WatchesForJobs {
+                        self.gate.watch_for_workers();
+                    }
                     let end = self.shared.lifecycle.end_of(&self.enrolment);
                     self.timers.set(Deadline::DrainReached, Some(end));
                 }
@@ -393,7 +398,7 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        if self.drain != Drain::Idle && self.advance_drain() {
+        if self.closing.is_draining() && (self.advance_drain() || self.return_jobs(cx)) {
             return true;
         }
         if self.closing.is_finishing_frames()
@@ -487,7 +492,7 @@ impl<S: Socket> Pump<S> {
         if self.closing.is_finishing_frames() || self.closing.is_lingering() {
             self.follow_unsent(now);
         }
-        if self.closing.is_lingering() {
+        if self.closing.is_lingering() && !self.barrier.is_waiting() {
             self.timers
                 .set_at_latest(Deadline::Linger, now + self.shared.linger);
         }
@@ -555,6 +560,9 @@ impl<S: Socket> Pump<S> {
     /// Carries out the next step of the shutdown; returns whether there was one.
     #[cold]
     fn advance_drain(&mut self) -> bool {
+        if self.drain == Drain::Idle {
+            return false;
+        }
         let now = Instant::now();
         let jobs = self.shared.lifecycle.drain_jobs();
         let from_client = self.directions.of(Side::Client);
@@ -562,9 +570,11 @@ impl<S: Socket> Pump<S> {
             jobs,
             now,
             last_end: self.shared.lifecycle.last_end(),
+            all_woken: self.shared.lifecycle.all_woken(),
             linger: self.shared.linger,
             has_jobs: self.gate.has_open_jobs(),
-            has_lasting_jobs: self.gate.has_lasting_jobs(),
+            is_worker: self.gate.is_worker(),
+            stops_in_silence: self.gate.stops_in_silence(),
             is_uploading: !from_client.is_quiet() || self.gate.is_client_within_message(),
         };
         match self.drain.next(&situation, || from_client.has_backlog()) {
@@ -581,13 +591,32 @@ impl<S: Socket> Pump<S> {
                 self.timers
                     .set_at_latest(Deadline::DrainReached, now + result_wait(round_trip));
             }
-            Some(DrainStep::End { cut_at }) => {
-                self.timers.set(Deadline::DrainReached, None);
-                self.timers.set(Deadline::DrainTimedOut, Some(cut_at));
-                self.handle(ClosingEvent::DrainReached);
+            Some(DrainStep::End { cut_at }) => self.end_for_drain(cut_at),
+            Some(DrainStep::EndWorker { close_by, cut_at }) => {
+                self.gate.withhold_jobs();
+                self.barrier
+                    .wait(self.shared.lifecycle.job_barrier(), close_by);
+                self.end_for_drain(cut_at);
             }
         }
         true
+    }
+
+    fn end_for_drain(&mut self, cut_at: Instant) {
+        self.timers.set(Deadline::DrainReached, None);
+        self.timers.set(Deadline::DrainTimedOut, Some(cut_at));
+        self.handle(ClosingEvent::DrainReached);
+    }
+
+    /// Releases a worker's close once no connection can get its jobs; returns whether it has done so now.
+    #[cold]
+    fn return_jobs(&mut self, cx: &mut Context<'_>) -> bool {
+        self.barrier.arrive_if(|| !self.gate.may_get_jobs());
+        let is_released = self.barrier.take_release(cx);
+        if is_released {
+            self.gate.return_jobs();
+        }
+        is_released
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.

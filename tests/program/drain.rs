@@ -59,7 +59,7 @@ fn a_shutdown_ends_the_client_s_stream_before_the_broker_answers() {
 }
 
 #[test]
-fn a_worker_ends_as_soon_as_it_holds_a_job_while_other_clients_keep_their_time() {
+fn a_worker_ends_first_with_or_without_a_job_while_other_clients_keep_their_time() {
     for protocol in ["amqp10", "amqp091"] {
         for limit in [
             "--max-message-size=0",
@@ -68,6 +68,7 @@ fn a_worker_ends_as_soon_as_it_holds_a_job_while_other_clients_keep_their_time()
         ] {
             let conversation = Conversation::start(&["--drain-timeout=10h", limit]);
             let _oldest = conversation.greeted(protocol);
+            let (mut sender, mut sender_broker) = conversation.greeted(protocol);
             let (mut idle, mut idle_broker) = worker(&conversation, protocol);
             pass(
                 &mut idle,
@@ -78,14 +79,13 @@ fn a_worker_ends_as_soon_as_it_holds_a_job_while_other_clients_keep_their_time()
             let (mut busy, _busy_broker) = worker(&conversation, protocol);
             begin_shutdown(&conversation);
             busy.expect_eof("the end, although it is the youngest");
+            idle.expect_eof("the end, although it holds no job");
             pass(
-                &mut idle,
-                &mut idle_broker,
+                &mut sender,
+                &mut sender_broker,
                 &message(protocol, 0, 10),
                 "a message",
             );
-            pass(&mut idle_broker, &mut idle, &job(protocol, 1), "a job");
-            idle.expect_eof("the end after that job");
         }
     }
 }
@@ -114,11 +114,17 @@ fn a_worker_finishes_its_message_of_several_frames_but_gets_no_further_job() {
             broker.send([&heartbeat[..], &job(protocol, 1)].concat());
             client.expect(heartbeat, "the heartbeat");
             let (middle, last) = rest.split_at(rest.len() - 10);
-            pass(&mut client, &mut broker, middle, "more of the result");
-            pass(
-                &mut client,
-                &mut broker,
-                &[last, &done(protocol, 0)].concat(),
+            client.send(middle);
+            client.send([last, &done(protocol, 0)].concat());
+            // The stop follows the current frame in AMQP 1.0, and the message in AMQP 0-9-1.
+            let stop_at = match protocol {
+                "amqp10" => sent.next_multiple_of(first_frames),
+                _ => result.len(),
+            };
+            broker.expect(&result[sent..stop_at], "more of the result");
+            expect_stop(&mut broker, protocol);
+            broker.expect(
+                [&result[stop_at..], &done(protocol, 0)].concat(),
                 "its end, and the acknowledgement",
             );
             client.expect_eof("the end, without the second job");
@@ -152,6 +158,7 @@ fn a_withheld_job_does_not_hold_back_the_window_for_the_worker_s_message() {
         &[job("amqp10", 1), flow([1, 99, 2, 99])].concat(),
         "a job, and a new window",
     );
+    expect_stop(&mut broker, "amqp10");
     pass(&mut client, &mut broker, rest, "the rest of the result");
     client.expect_eof("the end after the result");
 }
@@ -171,17 +178,6 @@ fn a_consumer_whose_queue_ends_with_it_keeps_its_time_and_finishes_its_jobs() {
             dynamic,
         ],
     );
-    let consume = amqp091::method(
-        1,
-        (60, 20),
-        &[
-            &[0, 0],
-            &amqp091::short("own"),
-            &amqp091::short("c"),
-            &[0x08],
-            &[0; 4],
-        ],
-    );
     for (protocol, requests, answer) in [
         (
             "amqp10",
@@ -190,7 +186,7 @@ fn a_consumer_whose_queue_ends_with_it_keeps_its_time_and_finishes_its_jobs() {
         ),
         (
             "amqp091",
-            [amqp091::declare("own", false), consume],
+            [amqp091::declare("own", false), consume("own")],
             Vec::new(),
         ),
     ] {
@@ -274,9 +270,25 @@ fn worker(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
             &amqp10::attach_sender(JOBS),
             "its sender",
         );
+    } else {
+        pass(&mut client, &mut broker, &consume("jobs"), "a consumer");
     }
     pass(&mut broker, &mut client, &job(protocol, 0), "a job");
     (client, broker)
+}
+
+/// A basic.consume with acknowledgements and no-wait.
+fn consume(queue: &str) -> Vec<u8> {
+    let [queue, tag] = [queue, "c"].map(amqp091::short);
+    amqp091::method(1, (60, 20), &[&[0, 0], &queue, &tag, &[0x08], &[0; 4]])
+}
+
+/// Reads the frame with which sizegate stops a worker's deliveries.
+fn expect_stop(broker: &mut Peer, protocol: &str) {
+    match protocol {
+        "amqp10" => assert_eq!(amqp10::Frame::read(broker).code, Some(amqp10::FLOW)),
+        _ => drop(amqp091::Frame::expect(broker, (60, 30))),
+    }
 }
 
 const JOBS: amqp10::Link = amqp10::Link {

@@ -21,7 +21,7 @@ use super::{
 /// | while it drops bytes | `lost_of`, `drop_unseen` | [`Drops`] |
 /// | at the end of each turn | `next_tick`, and at that time `tick` | [`Timing`] |
 /// | after each turn, for the log and the metrics | `take_notice`, `identity` and others | [`Facts`] |
-/// | at a shutdown, or when the client has gone | `has_open_jobs`, `withhold_jobs` or `skip_further_jobs`, `drain`, `client_left`; further steps follow | [`Termination`] |
+/// | at a shutdown, or when the client has gone | `drain` or `client_left`, and the calls about jobs; further steps follow | [`Termination`] |
 /// | once at the end, in this order | `discard`, `ended`, `finish` | |
 pub trait RelayGate: Steps + Drops + Timing + Termination + Send {}
 
@@ -118,6 +118,9 @@ pub trait Timing {
 }
 
 /// The end of the connection.
+///
+/// A shutdown that returns jobs calls `watch_for_workers` first. For a worker, `withhold_jobs` and `drain` follow, and
+/// `return_jobs` once `may_get_jobs` is false for all connections.
 pub trait Termination: Facts {
     /// Begins sizegate's shutdown: the gate ends the connection between two frames. The client is sent no close,
     /// because many clients do not reconnect after one. An AMQP broker is sent a close, because it would otherwise
@@ -129,8 +132,12 @@ pub trait Termination: Facts {
         false
     }
 
-    /// Whether it holds such a delivery from a queue that is not known to end with the connection.
-    fn has_lasting_jobs(&self) -> bool {
+    /// From now on, a request for jobs of a lasting queue makes the client a worker, but does not reach the broker. It
+    /// would fetch the jobs that other workers have just returned.
+    fn watch_for_workers(&mut self) {}
+
+    /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
+    fn is_worker(&self) -> bool {
         false
     }
 
@@ -140,8 +147,21 @@ pub trait Termination: Facts {
     }
 
     /// [`Termination::drain`] follows when the client's messages have reached the broker. Until then, the client is
-    /// sent no further job. The broker takes all open jobs back at the close.
+    /// sent no further job, and the broker is asked to deliver none. The close waits for [`Termination::return_jobs`].
     fn withhold_jobs(&mut self) {}
+
+    /// Whether the broker may still deliver a job of a lasting queue to this connection.
+    fn may_get_jobs(&self) -> bool {
+        false
+    }
+
+    /// Whether the broker is known to stop its deliveries without an answer.
+    fn stops_in_silence(&self) -> bool {
+        false
+    }
+
+    /// Sends the close that has waited. The broker then takes all open jobs back.
+    fn return_jobs(&mut self) {}
 
     /// The client has no open job, and [`Termination::drain`] follows in a moment. Where the protocol allows it, the
     /// client is sent no further job, because that would run twice. The broker takes such jobs back at the close.

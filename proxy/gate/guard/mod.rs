@@ -15,6 +15,7 @@
 mod admission;
 mod escalation;
 mod excess;
+mod job_supply;
 mod keep_alive;
 mod login;
 mod names;
@@ -27,6 +28,7 @@ use self::admission::Admission;
 pub(crate) use self::admission::{Unadmitted, observe_control};
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::excess::{Excess, size_exceeded};
+pub(crate) use self::job_supply::{JobSupply, StopScope};
 pub(crate) use self::keep_alive::KeepAlive;
 pub(crate) use self::login::Login;
 use self::login::LoginState;

@@ -28,6 +28,11 @@ impl BrokerKind {
         }
     }
 
+    /// Whether it never answers a flow with `echo`, although AMQP 1.0 §2.7.4 recommends that.
+    pub(crate) fn ignores_echo(self) -> bool {
+        self == Self::Artemis
+    }
+
     /// Whether a client that sends to this address is a mirror. The name changes only its outcome, never its limit.
     pub(crate) fn is_mirror(self, address: &str) -> bool {
         self != Self::RabbitMq && address.starts_with("$ACTIVEMQ_ARTEMIS_MIRROR")

@@ -15,6 +15,7 @@ mod storms;
 mod tls;
 mod turns;
 mod unidentified;
+mod workers;
 
 use std::io;
 use std::num::NonZeroUsize;

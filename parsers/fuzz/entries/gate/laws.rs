@@ -178,6 +178,12 @@ impl Outcome {
                     gate.tick();
                 }
                 Event::HangUp => {
+                    // A second event releases the close of a worker.
+                    gate.gate.return_jobs();
+                    gate.gate.watch_for_workers();
+                    if gate.gate.is_worker() {
+                        gate.gate.withhold_jobs();
+                    }
                     gate.gate.drain();
                     gate.run_steps();
                 }

@@ -12,11 +12,12 @@ use super::Halt;
 use super::channel::ConfirmWait;
 use super::channels::Channels;
 use super::leftovers::RefusedContents;
+use super::stopping::HeldClose;
 use super::streak::Streak;
 use super::temporary::TemporaryQueues;
 use super::texts::{CloseReason, RESOURCE_ERROR};
 use crate::contract::{Ceiling, Ending, Meter, PerSide, Recorder, Side, Step};
-use crate::guard::{Breach, Grammar, Guard};
+use crate::guard::{Breach, Grammar, Guard, JobSupply};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
 use crate::timer::{Timer, earliest};
@@ -43,6 +44,9 @@ pub(super) struct Connection {
     pub(super) watches_jobs: bool,
     /// Whether deliveries that need an acknowledgement are dropped, because the shutdown is about to close the connection.
     pub(super) skips_jobs: bool,
+    pub(super) job_supply: JobSupply,
+    /// The close to the broker, while it waits for the other workers.
+    pub(super) held_close: Option<Box<HeldClose>>,
     /// The channels that sizegate has closed, and that the client will reopen without selecting confirms again. At
     /// most one entry for each channel number.
     pub(super) lost_confirms: BTreeSet<Channel>,
@@ -138,6 +142,8 @@ impl Connection {
             answers_broker: false,
             watches_jobs: false,
             skips_jobs: false,
+            job_supply: JobSupply::Open,
+            held_close: None,
             lost_confirms: BTreeSet::new(),
             streak: Streak::default(),
             address: Vec::new(),

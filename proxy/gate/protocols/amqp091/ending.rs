@@ -5,9 +5,10 @@ use parsers::amqp091::Malformed;
 use super::channel::Content;
 use super::channels::Channels;
 use super::connection::{Connection, Layer, PendingClose};
+use super::stopping::{HeldClose, may_get_jobs};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side, Termination};
-use crate::guard::Breach;
+use crate::guard::{Breach, JobSupply, StopScope};
 use crate::timer::Timer;
 use crate::walk::FrameHandler;
 
@@ -20,10 +21,15 @@ impl Termination for Connection {
         !self.guard.is_unread() && self.channels.iter().any(|(_, state)| state.has_open_jobs())
     }
 
-    fn has_lasting_jobs(&self) -> bool {
+    fn watch_for_workers(&mut self) {
+        self.job_supply = self.job_supply.max(JobSupply::Watched);
+    }
+
+    fn is_worker(&self) -> bool {
         let mut channels = self.channels.iter();
-        !self.guard.is_unread()
-            && channels.any(|(_, state)| state.has_open_jobs() && state.queues.may_last())
+        let holds_jobs = !self.guard.is_unread()
+            && channels.any(|(_, state)| state.has_open_jobs() && state.queues.may_last());
+        self.job_supply == JobSupply::Withheld || holds_jobs || self.may_get_jobs()
     }
 
     fn is_client_within_message(&self) -> bool {
@@ -35,7 +41,28 @@ impl Termination for Connection {
     }
 
     fn withhold_jobs(&mut self) {
-        self.skip_further_jobs();
+        if self.job_supply != JobSupply::Withheld {
+            self.job_supply = JobSupply::Withheld;
+            self.skip_further_jobs();
+            self.cancel_consumers(StopScope::Jobs);
+        }
+    }
+
+    fn may_get_jobs(&self) -> bool {
+        match (&self.held_close, self.ending) {
+            (Some(held), _) => may_get_jobs(&held.channels),
+            // Only the close can stop these consumers.
+            (None, Some(_)) => {
+                self.job_supply == JobSupply::Withheld && self.sides.broker.owes_close_ok
+            }
+            (None, None) => self.knows_consumers() && may_get_jobs(&self.channels),
+        }
+    }
+
+    fn return_jobs(&mut self) {
+        if let Some(held) = self.held_close.take() {
+            self.sides.broker.stream.to_send.extend(held.frame);
+        }
     }
 
     fn skip_further_jobs(&mut self) {
@@ -71,6 +98,7 @@ impl Connection {
         if self.ending.is_some() {
             // The answer cannot be found in malformed bytes.
             self.sides.of_mut(side).owes_close_ok = false;
+            self.return_jobs();
             return;
         }
         if !self.tolerate(side, fault.to_string(), meter) {
@@ -173,12 +201,24 @@ impl Connection {
         }
         let is_open = self.is_accepted() && self.sides.client.layer == Layer::Opened;
         let is_closing = self.sides.client.is_closed;
-        let broker = &mut self.sides.broker;
-        if is_open && !is_closing && !broker.is_closed && !broker.is_cut {
-            let why = CloseReason::new(REPLY_SUCCESS, text.into());
-            why.write(Side::Broker, self.version, &mut broker.stream.to_send);
-            broker.is_closed = true;
+        if is_open && !is_closing && !self.sides.broker.is_closed && !self.sides.broker.is_cut {
+            let mut frame = Vec::new();
+            CloseReason::new(REPLY_SUCCESS, text.into()).write(
+                Side::Broker,
+                self.version,
+                &mut frame,
+            );
+            let ends_worker =
+                ending.reason == Reason::Drain && self.job_supply == JobSupply::Withheld;
+            if ends_worker && self.stop_all_consumers() {
+                let channels = self.take_channels();
+                self.held_close = Some(Box::new(HeldClose { frame, channels }));
+            } else {
+                self.sides.broker.stream.to_send.extend(frame);
+            }
+            self.sides.broker.is_closed = true;
         }
+        let broker = &mut self.sides.broker;
         broker.owes_close_ok = broker.is_closed && !broker.is_cut && broker.layer < Layer::Closed;
         self.set_ending(ending);
     }
@@ -187,12 +227,16 @@ impl Connection {
         self.ending = Some(ending);
         self.pending_close = None;
         if !self.is_half_closed() {
-            // The contents on all channels are dropped. Only those that were not refused are a loss.
-            for side in SIDES {
-                self.refused_contents(side);
-            }
-            self.channels = Channels::default();
+            self.take_channels();
         }
+    }
+
+    /// Removes all channels, so their contents are dropped. Only those that were not refused are a loss.
+    fn take_channels(&mut self) -> Channels {
+        for side in SIDES {
+            self.refused_contents(side);
+        }
+        std::mem::take(&mut self.channels)
     }
 
     /// Whether the connection ends, so that the next frames of a side are dropped.

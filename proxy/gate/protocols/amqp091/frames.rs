@@ -64,7 +64,7 @@ impl Connection {
         Ok(passing)
     }
 
-    /// Drops a frame after the connection has ended, unless it is the expected close-ok.
+    /// Drops a frame after the connection has ended, and looks for the expected answers.
     fn last_frame(&mut self, from: Side, input: &[u8]) -> Result<usize, Halt> {
         // The frames before this one get a step of their own, because they are no loss.
         if !self.sides.of(from).stream.follows_leftovers() {
@@ -77,12 +77,16 @@ impl Connection {
             });
         }
         let header = arrived(frame_header(input)?)?;
-        let is_method = header.frame_type == FrameType::Method && header.channel == Channel(0);
+        let may_matter = header.channel == Channel(0) || self.held_close.is_some();
         let is_long = header.frame_len() > self.guard.max_control_size();
-        if is_method && !is_long {
+        if header.frame_type == FrameType::Method && may_matter && !is_long {
             let frame = arrived(header.whole(input)?)?;
-            if let Ok(Method::ConnectionCloseOk) = method(self.version, &header, frame) {
-                self.sides.of_mut(from).owes_close_ok = false;
+            match (header.channel, method(self.version, &header, frame)) {
+                (Channel(0), Ok(Method::ConnectionCloseOk)) => {
+                    self.sides.of_mut(from).owes_close_ok = false;
+                }
+                (channel, Ok(method)) => self.follow_stop(channel, &method),
+                (_, Err(_)) => {}
             }
         }
         self.drop_frame(from, &header, input)

@@ -6,13 +6,14 @@ use parsers::internal::{
 };
 
 use super::Halt;
-use super::channel::{ChannelMode, Confirms, Content};
+use super::channel::{ChannelMode, Confirms, Content, Supply};
 use super::channels::Channels;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
-use crate::contract::{BrokerLimit, LimitSign, Recorder, Side};
+use crate::contract::{BrokerLimit, LimitSign, Recorder, Side, Termination};
+use crate::guard::{JobSupply, StopScope};
 use crate::quirks::rabbitmq::exceeded_size;
 use crate::walk::MAX_TO_SEND;
 
@@ -125,7 +126,7 @@ impl Connection {
                 self.temporary
                     .declare_ok(&mut state.queues, name.unwrap_or_default());
             }
-            _ => self.consumes(from, channel, method)?,
+            _ => self.consumes(from, header, method)?,
         }
         Ok(len)
     }
@@ -184,8 +185,14 @@ impl Connection {
         self.answers_broker || self.watches_jobs
     }
 
-    /// Records which deliveries are acknowledged.
-    fn consumes(&mut self, from: Side, channel: Channel, method: &Method<'_>) -> Result<(), Halt> {
+    /// Records which deliveries are acknowledged. In a shutdown, it drops requests for jobs and the answers to sizegate.
+    fn consumes(
+        &mut self,
+        from: Side,
+        header: &FrameHeader,
+        method: &Method<'_>,
+    ) -> Result<(), Halt> {
+        let channel = header.channel;
         if self.watches_jobs && self.channels.weight() >= Channels::MAX_WEIGHT / 2 {
             self.watches_jobs = false;
         }
@@ -198,6 +205,7 @@ impl Connection {
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
+        let mut supply = Supply::Other;
         if let Method::BasicConsume(Consume {
             queue,
             no_ack: false,
@@ -209,18 +217,36 @@ impl Connection {
         }) = method
         {
             self.temporary.consume(&mut state.queues, queue);
+            if !self.temporary.contains(&state.queues, queue) {
+                supply = Supply::LastingJobs;
+                if self.job_supply != JobSupply::Open {
+                    self.withhold_jobs();
+                    return Err(Halt::drop(header.frame_len()));
+                }
+            }
         }
         let consumers = &mut state.consumers;
         match (from, method) {
             (Side::Client, Method::BasicConsume(consume)) => {
                 let queue = if keeps_queue { consume.queue } else { b"" };
                 let prefetch = has_room.then(|| consumers.next_prefetch());
-                consumers.consume(&Consume { queue, ..*consume }, prefetch);
+                consumers.consume(&Consume { queue, ..*consume }, prefetch, supply);
             }
-            (Side::Broker, Method::BasicConsumeOk(tag)) => consumers.consume_ok(tag),
+            (Side::Broker, Method::BasicConsumeOk(tag)) => {
+                consumers.consume_ok(tag);
+                if self.job_supply == JobSupply::Withheld {
+                    self.cancel_on(channel, StopScope::Jobs);
+                }
+            }
             (Side::Client, Method::BasicCancel(it)) if it.no_wait => {
                 consumers.cancel(it.consumer_tag)
             }
+            (Side::Broker, Method::BasicCancelOk(tag)) if consumers.is_stopping(tag) => {
+                consumers.end(tag);
+                return Err(Halt::drop(header.frame_len()));
+            }
+            // The broker has cancelled it too, but still answers sizegate.
+            (Side::Broker, Method::BasicCancel(it)) if consumers.is_stopping(it.consumer_tag) => {}
             (Side::Broker, Method::BasicCancelOk(tag)) => consumers.end(tag),
             (Side::Broker, Method::BasicCancel(cancel)) => consumers.end(cancel.consumer_tag),
             (Side::Client, Method::BasicGet(get)) => consumers.get(get),

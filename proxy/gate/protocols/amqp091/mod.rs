@@ -7,6 +7,7 @@
 //! `frames` reads each frame and passes it to `handshake`, `methods` or `content`. `content` judges a message, and
 //! `oversize` refuses it and chooses the answer. `answers` sends a nack, return or reject after the last frame of
 //! the message. A close begins at once: `closing` closes a channel, and `ending` the connection.
+//! In a shutdown, `stopping` cancels a worker's consumers first.
 //! The state that they change is in `channel`, which knows nothing of the connection.
 
 mod answers;
@@ -24,6 +25,7 @@ mod methods;
 mod oversize;
 mod paced;
 mod returned;
+mod stopping;
 mod streak;
 mod temporary;
 #[cfg(test)]

@@ -40,13 +40,18 @@ impl TemporaryQueues {
         }
     }
 
+    /// Whether the queue that a channel names is known to be temporary.
+    pub(super) fn contains(&self, channel: &ChannelQueues, queue: &[u8]) -> bool {
+        match queue {
+            b"" => channel.is_latest_temporary,
+            name => !self.0.is_empty() && self.0.contains(&hash(name)),
+        }
+    }
+
     /// Records a basic.consume or a basic.get with acknowledgements.
     pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) {
         if channel.are_temporary != Some(false) {
-            channel.are_temporary = Some(match queue {
-                b"" => channel.is_latest_temporary,
-                name => self.0.contains(&hash(name)),
-            });
+            channel.are_temporary = Some(self.contains(channel, queue));
         }
     }
 

@@ -161,6 +161,21 @@ impl LinkCredit {
         })
     }
 
+    /// Whether the receiver has stated a credit.
+    pub(super) fn is_granted(&self) -> bool {
+        self.grant.is_some()
+    }
+
+    /// Takes back the rest of the credit, in the name of the receiver (AMQP 1.0 §2.6.10).
+    pub(super) fn revoke(&mut self) {
+        let received = self.begun.wrapping_sub(self.refused);
+        self.grant = Some(Grant {
+            delivery_count: self.initial.map(|initial| initial.wrapping_add(received)),
+            link_credit: 0,
+            drain: false,
+        });
+    }
+
     /// The delivery-count that a sender assumes if no flow has named one.
     pub(super) fn initial(&self) -> Option<u32> {
         self.initial

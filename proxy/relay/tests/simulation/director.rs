@@ -130,7 +130,7 @@ impl<'a> Director<'a> {
             Shutdown => {
                 self.was_behind =
                     self.scene.delays() && Figures::of(&shared.metrics).throttled("delayed") > 0;
-                shared.lifecycle.begin_drain(Duration::ZERO);
+                shared.lifecycle.begin_drain(self.scene.drain_timeout);
             }
         }
     }

@@ -46,6 +46,8 @@ pub(super) struct Scene {
     pub(super) flood: Option<usize>,
     pub(super) end: SceneEnd,
     pub(super) end_at: Duration,
+    /// The `--drain-timeout` of a shutdown.
+    pub(super) drain_timeout: Duration,
     /// How long another client uses up the connection limit, or else its debt holds logins; zero without one.
     pub(super) rival: Duration,
 }

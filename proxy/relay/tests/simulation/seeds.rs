@@ -31,6 +31,8 @@ pub(super) fn scene(seed: u64) -> Scene {
         _ => {}
     }
     scene.advertise = dice.pick(&[Advertise::Largest, Advertise::Largest, Advertise::Nothing]);
+    let longest_drain = dice.pick(&[0, 1_000, 25_000]);
+    scene.drain_timeout = Duration::from_millis(dice.below(longest_drain + 1) as u64);
     // Steering may have begun to enforce a rule that rejects the client.
     if scene.is_rejected() {
         scene.rival = Duration::ZERO;
@@ -84,6 +86,7 @@ pub(super) fn ordinary(seed: u64) -> Scene {
         frame_size: None,
         dial: Dial::WorksAfter(Duration::ZERO),
         flood: None,
+        drain_timeout: Duration::ZERO,
         advertise: Advertise::Nothing,
         transport: dice.pick(&[
             Transport::Tcp,

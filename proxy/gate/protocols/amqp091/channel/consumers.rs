@@ -10,6 +10,7 @@ use parsers::amqp091::{Consume, ConsumerTag, Get};
 use parsers::internal::QosScope;
 
 use super::prefetch::{Delivered, Fill, Prefetch};
+use crate::guard::StopScope;
 use crate::protocols::amqp091::incoming::ContentMethod;
 
 /// The consumers and requests of a channel.
@@ -48,6 +49,18 @@ struct Consumer {
     queue: Box<[u8]>,
     /// None if the connection had no memory to follow it.
     prefetch: Option<Prefetch>,
+    supply: Supply,
+    /// Whether sizegate has cancelled it, and waits for the answer.
+    is_stopping: bool,
+}
+
+/// What a consumer receives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Supply {
+    /// Deliveries that return to their queue when the connection ends.
+    LastingJobs,
+    /// Deliveries without acknowledgements, or from a temporary queue.
+    Other,
 }
 
 /// A basic.get without an answer.
@@ -99,12 +112,7 @@ impl Consumers {
         if self.has_polled || self.known.len() + self.consumes.len() > MAX_COMPARED {
             return false;
         }
-        let running = self
-            .known
-            .iter()
-            .filter(|(tag, _)| !self.cancelled.contains(tag));
-        let all = running.map(|(_, consumer)| consumer).chain(&self.consumes);
-        let mut workers = all.filter(|consumer| !consumer.no_ack);
+        let mut workers = self.running().filter(|consumer| !consumer.no_ack);
         self.shared_prefetch.is_one()
             || match (workers.next(), workers.next()) {
                 // A worker that shuts down cancels its consumer before it finishes its last job.
@@ -112,6 +120,32 @@ impl Consumers {
                 (Some(only), None) => only.prefetch.is_some_and(|it| it.is_one()),
                 (Some(_), Some(_)) => false,
             }
+    }
+
+    /// Whether the broker may deliver a job of a lasting queue to one of them.
+    pub(crate) fn may_get_jobs(&self) -> bool {
+        self.running().any(|it| it.supply == Supply::LastingJobs)
+    }
+
+    /// Whether one of them may lack acknowledgements, and has no name by which it could be cancelled.
+    pub(crate) fn has_nameless(&self) -> bool {
+        self.any_may_be_no_ack
+    }
+
+    /// Passes the tags of those that are still to be cancelled to `cancel`.
+    pub(crate) fn stop(&mut self, scope: StopScope, mut cancel: impl FnMut(ConsumerTag<'_>)) {
+        for (tag, consumer) in &mut self.known {
+            let is_meant = scope == StopScope::All || consumer.supply == Supply::LastingJobs;
+            if is_meant && !consumer.is_stopping && !self.cancelled.contains(tag) {
+                consumer.is_stopping = true;
+                cancel(tag);
+            }
+        }
+    }
+
+    /// Whether the next basic.cancel-ok with this tag answers sizegate.
+    pub(crate) fn is_stopping(&self, tag: ConsumerTag<'_>) -> bool {
+        self.known.get(tag).is_some_and(|it| it.is_stopping)
     }
 
     /// Counts a delivery to a consumer in the transaction with this number.
@@ -129,12 +163,19 @@ impl Consumers {
     }
 
     /// Records a basic.consume.
-    pub(crate) fn consume(&mut self, consume: &Consume<'_>, prefetch: Option<Prefetch>) {
+    pub(crate) fn consume(
+        &mut self,
+        consume: &Consume<'_>,
+        prefetch: Option<Prefetch>,
+        supply: Supply,
+    ) {
         let (no_ack, queue) = (consume.no_ack, consume.queue.into());
         let consumer = Consumer {
             no_ack,
             queue,
             prefetch,
+            supply,
+            is_stopping: false,
         };
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => {
@@ -260,6 +301,13 @@ impl Consumers {
     /// The memory in bytes that grows with the client's requests.
     pub(crate) fn weight(&self) -> usize {
         self.weight + self.gets.len() * size_of::<PendingGet>() + self.get_queues.len()
+    }
+
+    /// Those that the client has started and not cancelled with no-wait.
+    fn running(&self) -> impl Iterator<Item = &Consumer> {
+        let known = self.known.iter();
+        let running = known.filter(|(tag, _)| !self.cancelled.contains(tag));
+        running.map(|(_, consumer)| consumer).chain(&self.consumes)
     }
 
     fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {

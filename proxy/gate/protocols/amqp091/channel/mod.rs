@@ -19,7 +19,7 @@ use parsers::amqp091::{Ack, Method, MethodId};
 
 pub(super) use self::close::{CloseOk, CloseState, ConfirmWait, Refused};
 pub(super) use self::confirms::Confirms;
-pub(super) use self::consumers::{Consumers, DroppedGet};
+pub(super) use self::consumers::{Consumers, DroppedGet, Supply};
 pub(super) use self::content::{Content, Fate, Replies};
 pub(super) use self::nack_wait::Nack;
 use self::nack_wait::NackWait;

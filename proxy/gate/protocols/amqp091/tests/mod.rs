@@ -14,6 +14,7 @@ mod refusals;
 mod returns;
 mod schedule;
 mod sizes;
+mod stopping;
 mod transactions;
 mod workers;
 

@@ -325,10 +325,6 @@ fn only_a_delivery_from_a_temporary_queue_is_no_lasting_job() {
             );
         }
         gate.forwards(Broker, deliver(10, "c", 1));
-        assert_eq!(
-            gate.gate.has_lasting_jobs(),
-            lasts,
-            "{name}, {bits}, {queues:?}"
-        );
+        assert_eq!(gate.gate.is_worker(), lasts, "{name}, {bits}, {queues:?}");
     }
 }

@@ -1,34 +1,44 @@
 //! Ends a connection: sends each side a close, and waits for the broker's answer.
 
+use std::collections::BTreeSet;
+
 use parsers::Parsed;
 use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, performative};
 
 use super::super::Halt;
 use super::super::refuse::{close, normal_close};
+use super::super::session::Session;
 use super::{Connection, Layer};
 use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step, Termination};
-use crate::guard::{Breach, size_exceeded};
+use crate::guard::{Breach, JobSupply, StopScope, size_exceeded};
 use crate::walk::{FrameHandler, Leftover, arrived};
 
 impl Termination for Connection {
     fn drain(&mut self) {
+        let is_open = self.ending.is_none()
+            && !self.sides.broker.is_closed
+            && self.sides.broker.layer == Layer::Opened;
+        if is_open
+            && self.shared.job_supply == JobSupply::Withheld
+            && self.stop_links(StopScope::All)
+        {
+            self.holds_close = true;
+            self.sides.broker.is_closed = true;
+        }
         self.end(Ending::ours(Reason::Drain), &[]);
     }
 
     fn has_open_jobs(&self) -> bool {
-        !self.guard.is_unread()
-            && self
-                .sessions
-                .iter()
-                .any(|(_, session)| session.has_open_jobs())
+        self.any_session(Session::has_open_jobs)
     }
 
-    fn has_lasting_jobs(&self) -> bool {
-        !self.guard.is_unread()
-            && self
-                .sessions
-                .iter()
-                .any(|(_, session)| session.has_lasting_jobs())
+    fn watch_for_workers(&mut self) {
+        self.shared.job_supply = self.shared.job_supply.max(JobSupply::Watched);
+        self.mark_dynamic_links();
+    }
+
+    fn is_worker(&self) -> bool {
+        self.shared.job_supply == JobSupply::Withheld || self.any_session(Session::has_worker)
     }
 
     fn is_client_within_message(&self) -> bool {
@@ -37,7 +47,22 @@ impl Termination for Connection {
     }
 
     fn withhold_jobs(&mut self) {
-        self.withholds_jobs = true;
+        self.shared.job_supply = JobSupply::Withheld;
+        self.stop_links(StopScope::Jobs);
+    }
+
+    fn may_get_jobs(&self) -> bool {
+        self.sides.broker.layer != Layer::Closed && self.any_session(Session::may_get_jobs)
+    }
+
+    fn stops_in_silence(&self) -> bool {
+        self.guard.broker().ignores_echo()
+    }
+
+    fn return_jobs(&mut self) {
+        if std::mem::take(&mut self.holds_close) {
+            self.sides.broker.stream.to_send.extend(normal_close());
+        }
     }
 
     fn client_left(&mut self) -> bool {
@@ -57,6 +82,33 @@ impl Termination for Connection {
 }
 
 impl Connection {
+    /// Whether something holds for a session. Nothing is known about the sessions of an unread connection.
+    fn any_session(&self, holds: fn(&Session) -> bool) -> bool {
+        !self.guard.is_unread() && self.sessions.iter().any(|(_, session)| holds(session))
+    }
+
+    /// Finds the links that receive from a node that another link has created. JMS creates a temporary queue with a
+    /// sender in a session of its own.
+    pub(super) fn mark_dynamic_links(&mut self) {
+        let nodes = self.sessions.iter().flat_map(|(_, it)| it.dynamic_nodes());
+        let nodes = BTreeSet::from_iter(nodes.map(String::from));
+        for session in self.sessions.values_mut() {
+            session.mark_dynamic(&nodes);
+        }
+    }
+
+    /// Takes the broker's credit back, and returns whether that was possible. If not, only the close can stop it.
+    fn stop_links(&mut self, scope: StopScope) -> bool {
+        if self.guard.is_unread() {
+            return false;
+        }
+        let mut are_stopped = true;
+        for key in Vec::from_iter(self.sessions.iter().map(|(key, _)| key)) {
+            are_stopped &= self.with_session(key, |session, cx| session.stop(scope, cx));
+        }
+        are_stopped
+    }
+
     /// Ends the connection because of a shared rule.
     pub(super) fn on_breach(&mut self, breach: Breach, ending: Ending) {
         match breach {
@@ -154,6 +206,7 @@ impl Connection {
             Err(_) => {
                 // The answer cannot be found in malformed bytes.
                 self.sides.broker.layer = Layer::Closed;
+                self.return_jobs();
                 return Step::End(ending);
             }
         };
@@ -161,6 +214,14 @@ impl Connection {
             match performative(&header, input, ceiling) {
                 Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Close => {
                     self.sides.broker.layer = Layer::Closed;
+                    self.return_jobs();
+                }
+                Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Flow => {
+                    if let (Some(at), Ok(flow)) =
+                        (self.session_of(from, header.channel), body.flow())
+                    {
+                        self.sessions[at].follow_stop(&flow);
+                    }
                 }
                 Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
                 Ok(Parsed::Value(_)) | Err(_) => {}

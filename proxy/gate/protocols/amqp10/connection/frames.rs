@@ -14,6 +14,7 @@ use super::super::{Halt, unexpected};
 use super::{Connection, Layer, broker_limit};
 use crate::contract::notice::Notice;
 use crate::contract::{Ceiling, Meter, Recorder, Side};
+use crate::guard::JobSupply;
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
 
@@ -27,7 +28,10 @@ impl Connection {
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
-        if is_open != [Layer::Opened; 2] || is_remembered || self.withholds_jobs {
+        if is_open != [Layer::Opened; 2]
+            || is_remembered
+            || self.shared.job_supply == JobSupply::Withheld
+        {
             return 0;
         }
         let ceiling = self.sides.of(from.other()).frame_ceiling();
@@ -135,6 +139,9 @@ impl Connection {
             }
             (Descriptor::Attach, Some(at)) => {
                 let next = self.with_session(at, |it, cx| it.attach(from, &body, cx));
+                if from == Side::Client && self.shared.job_supply == JobSupply::Watched {
+                    self.mark_dynamic_links();
+                }
                 if from == Side::Broker
                     && let Some(limit) = broker_limit::advertised(&body, &self.sessions[at])
                 {
@@ -222,7 +229,7 @@ impl Connection {
         };
         // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead. But the
         // flow that lets the client's message continue may be behind it, and that message matters more.
-        if self.withholds_jobs
+        if self.shared.job_supply == JobSupply::Withheld
             && self.sessions[at].begins_job(incoming)
             && !self
                 .sessions

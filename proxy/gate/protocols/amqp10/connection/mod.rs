@@ -25,7 +25,7 @@ use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, Side, Step};
-use crate::guard::{Breach, Grammar, Guard};
+use crate::guard::{Breach, Grammar, Guard, JobSupply};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::timer::earliest;
@@ -46,8 +46,8 @@ pub(super) struct Connection {
     ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
     client_has_left: bool,
-    /// Whether the broker's stream stops before its next unsettled delivery, because the shutdown is about to close the connection.
-    withholds_jobs: bool,
+    /// Whether the close to the broker waits for the other workers.
+    holds_close: bool,
 }
 
 /// The state that all sessions of a connection share.
@@ -63,6 +63,7 @@ pub(super) struct Shared {
     pub(super) presettled: PresettledState,
     pub(super) transactions: FailedTransactions,
     pub(super) reports: Reports,
+    pub(super) job_supply: JobSupply,
 }
 
 /// One side of the connection.
@@ -129,7 +130,7 @@ impl Connection {
             negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
-            withholds_jobs: false,
+            holds_close: false,
         }
     }
 

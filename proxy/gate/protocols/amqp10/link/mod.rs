@@ -6,7 +6,7 @@ mod traffic;
 use std::sync::Arc;
 
 use parsers::amqp10::{
-    Attach, Detach, Handle, ReceiverSettleMode, Role, SenderSettleMode, Terminus,
+    Attach, Detach, Flow, Handle, ReceiverSettleMode, Role, SenderSettleMode, Terminus,
 };
 
 use self::limit::{LinkLimit, link_limit, named_address, named_limit};
@@ -31,8 +31,11 @@ pub(super) struct Link {
     is_closed: bool,
     /// The address of its messages, if it is known.
     address: Option<Arc<str>>,
-    /// Whether the broker has created its node for it, such as a queue for replies.
+    /// Whether the broker has created its node for this connection, such as a queue for replies.
     is_dynamic: bool,
+    /// Whether its latest delivery was sent settled. On a link of mixed mode, only that shows a client without jobs.
+    is_latest_settled: bool,
+    stop: Stop,
     /// The limit of its messages.
     limit: LinkLimit,
     /// Whether its receiver settles second (AMQP 1.0 §2.8.3).
@@ -61,6 +64,14 @@ enum LinkState {
     Detached(Cause),
 }
 
+/// Whether a shutdown has taken the broker's credit back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stop {
+    None,
+    Requested,
+    Confirmed,
+}
+
 impl Link {
     /// A link that `side` has attached.
     pub(super) fn new(side: Side, attach: &Attach<'_>) -> Self {
@@ -72,6 +83,8 @@ impl Link {
             is_closed: false,
             address: None,
             is_dynamic: false,
+            is_latest_settled: false,
+            stop: Stop::None,
             limit: LinkLimit::Control,
             second: false,
             max_message_size: None,
@@ -199,6 +212,54 @@ impl Link {
         self.sender == Side::Broker
             && self.snd_settle_mode.broker != Some(SenderSettleMode::Settled)
             && self.handles.client.is_some()
+    }
+
+    /// Whether the client expects jobs on it, from a node that may outlast the connection.
+    pub(super) fn expects_lasting_jobs(&self) -> bool {
+        self.carries_jobs()
+            && self.is_subscribed()
+            && self.snd_settle_mode.client != Some(SenderSettleMode::Settled)
+            && !self.is_latest_settled
+            && !self.is_dynamic
+    }
+
+    /// Whether the broker may send a further message on it.
+    pub(super) fn may_deliver(&self) -> bool {
+        self.is_subscribed() && self.credit.is_granted() && self.stop != Stop::Confirmed
+    }
+
+    /// Whether the client receives on it, and neither side has detached it.
+    fn is_subscribed(&self) -> bool {
+        let has_broker_left = self.attached.broker && self.handles.broker.is_none();
+        self.carries(Side::Broker) && self.handles.client.is_some() && !has_broker_left
+    }
+
+    /// The link fields of a flow that stops the broker and asks for an answer; none if no such flow is needed.
+    pub(super) fn stop(&mut self) -> Option<Flow> {
+        if self.is_stopped() || !self.may_deliver() {
+            return None;
+        }
+        self.stop = Stop::Requested;
+        self.credit.revoke();
+        self.renew_credit().map(|flow| Flow { echo: true, ..flow })
+    }
+
+    /// Whether sizegate has taken its credit back.
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stop != Stop::None
+    }
+
+    /// Records a flow of the broker, which may confirm the stop.
+    pub(super) fn follow_stop(&mut self, flow: &Flow) {
+        // Deliveries that crossed the stop make the credit negative, which a broker may send as a wrapped number.
+        if self.is_stopped() && flow.link_credit.is_some_and(|credit| credit as i32 <= 0) {
+            self.stop = Stop::Confirmed;
+        }
+    }
+
+    /// Records that another link of the connection has created its node.
+    pub(super) fn set_dynamic(&mut self) {
+        self.is_dynamic = true;
     }
 
     pub(super) fn is_dynamic(&self) -> bool {

@@ -44,11 +44,13 @@ impl Link {
             && let Some(behind) = rest.get(delivery.frame_len..)
         {
             meter.message(direction, VerdictKind::Allowed, delivery.payload_len as u64);
-            if carries_jobs
-                && !delivery.is_settled(rest)
-                && let Some(id) = delivery.id(rest)
-            {
-                add_job(id);
+            if carries_jobs {
+                self.is_latest_settled = delivery.is_settled(rest);
+                if !self.is_latest_settled
+                    && let Some(id) = delivery.id(rest)
+                {
+                    add_job(id);
+                }
             }
             rest = behind;
             frames += 1;
@@ -90,6 +92,7 @@ impl Link {
             self.credit.unsettle();
         }
         self.credit.begin(1);
+        self.is_latest_settled = delivery.is_settled();
         self.current = Some(delivery);
     }
 

@@ -13,6 +13,7 @@ use super::super::store::LinkKey;
 use super::super::translate::{Origin, Translator};
 use super::Session;
 use crate::contract::{Meter, Side};
+use crate::guard::JobSupply;
 
 impl Session {
     /// A flow (AMQP 1.0 §2.5.6, §2.6.7).
@@ -23,10 +24,22 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<usize, Halt> {
         let flow = body.flow()?;
+        let hides_link = cx.shared.job_supply != JobSupply::Open && self.hides_link_of(from, &flow);
         let sends = &mut self.deliveries.of_mut(from).window;
         sends.set_outgoing(flow.outgoing_window);
         let receives = &mut self.deliveries.of_mut(from.other()).window;
+        let window_before = hides_link.then(|| receives.left());
         receives.set_incoming(flow.next_incoming_id, flow.incoming_window);
+        if hides_link {
+            let keeps_window = window_before == Some(receives.left());
+            if from == Side::Broker {
+                self.follow_stop(&flow);
+            }
+            // An upload may depend on a new window, so such a flow passes without its link.
+            if keeps_window {
+                return Err(Halt::drop(body.header.frame_len()));
+            }
+        }
         let mut changes: Vec<(usize, Scalar)> = Vec::new();
         // First the window for frames to this side, then the ids of the frames from it.
         if let Some((expected, window)) = self.deliveries.of(from.other()).window.advertised() {
@@ -44,7 +57,7 @@ impl Session {
         }
         if let Some(handle) = flow.handle {
             match self.key(from, handle) {
-                Some(key) if self.links[key].drops_for().is_none() => {
+                Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
                     changes.extend(self.links[key].flow(from, &flow));
                     if from == Side::Client {
                         self.send_credit_if_due(key, cx);
@@ -63,7 +76,7 @@ impl Session {
     }
 
     /// A flow with these link fields that renews the window of `from`, in the name of the other side.
-    fn flow_to(&mut self, from: Side, link: Flow) -> Option<Flow> {
+    pub(super) fn flow_to(&mut self, from: Side, link: Flow) -> Option<Flow> {
         let (next_incoming_id, incoming_window) =
             self.deliveries.of_mut(from).window.advertise()?;
         let (next_outgoing_id, outgoing_window) =

@@ -3,6 +3,7 @@
 mod flow;
 mod links;
 mod oversize;
+mod stopping;
 mod transfer;
 
 use std::collections::BTreeMap;

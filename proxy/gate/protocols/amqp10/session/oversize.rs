@@ -80,20 +80,6 @@ impl Session {
         drop()
     }
 
-    /// Whether the broker waits for the client's outcome of a delivery.
-    pub(in super::super) fn has_open_jobs(&self) -> bool {
-        self.jobs.is_any_surely_open()
-    }
-
-    /// Whether one of these deliveries may be from a node that outlasts its link.
-    pub(in super::super) fn has_lasting_jobs(&self) -> bool {
-        self.has_open_jobs()
-            && self
-                .links
-                .iter()
-                .any(|(_, link)| link.carries_jobs() && !link.is_dynamic())
-    }
-
     /// Whether a side holds jobs that it could accept after one of its own messages was refused.
     #[inline]
     pub(super) fn jobs_of(&self, from: Side) -> HeldJobs {

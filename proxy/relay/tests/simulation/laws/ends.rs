@@ -28,7 +28,8 @@ pub(in super::super) fn the_end_of_one_peer_soon_reaches_the_other(played: &Play
     let shutdown = played
         .director
         .end
-        .filter(|_| scene.end == SceneEnd::Shutdown);
+        .filter(|_| scene.end == SceneEnd::Shutdown)
+        .map(|begin| begin + scene.drain_timeout);
     let known = signs.into_iter().chain([silence, shutdown]).flatten().min();
     if let Some(known) = known {
         assert!(

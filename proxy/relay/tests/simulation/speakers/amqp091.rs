@@ -100,7 +100,7 @@ impl Speaker for Amqp091 {
             match (kind, channel, self.side) {
                 (1, 0, _) => self.answer(frame[10]),
                 (1, _, Broker) if frame[7..11] == [0, 60, 0, 30] => {
-                    self.output().extend(words::cancel_ok(PUBLISHING, "c"))
+                    self.output().extend(words::cancel_ok(channel.into(), "c"))
                 }
                 (1, _, Client) if frame[7..11] == [0, 60, 0, 31] => {
                     self.output().extend(words::close(200, "bye"))

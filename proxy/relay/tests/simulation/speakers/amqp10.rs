@@ -7,6 +7,7 @@ use peers::amqp10::{
     self, Content, Counts, Delivery, Life, LinkTerms, PeerTerms, Received, Receiving,
 };
 
+use super::super::scene::SceneEnd;
 use super::{Scene, Speaker};
 
 pub(super) struct Amqp10 {
@@ -33,7 +34,8 @@ impl Amqp10 {
             empty_tags: false,
             insists_on_unsettled: false,
             says_unsettled: false,
-            credit_may_shrink: false,
+            // Only a shutdown takes credit back, and only from the broker.
+            credit_may_shrink: side != Client && scene.end == SceneEnd::Shutdown,
         };
         let mut peer = amqp10::Peer::new(side, terms);
         peer.idle_time_out = Some(scene.keep_alive.as_millis() as u32).filter(|period| *period > 0);

@@ -9,6 +9,7 @@ mod limits;
 mod losses;
 mod presettled;
 mod refusals;
+mod stopping;
 mod transactions;
 mod words;
 mod workers;

@@ -1,0 +1,123 @@
+//! A shutdown cancels a worker's consumers, and holds the close that returns its jobs.
+
+use super::*;
+
+/// The shutdown has begun. The consumer `c` on channel 1 acknowledges, and `n` on channel 2 does not.
+fn worker() -> TestGate {
+    let mut gate = opened(Terms::DEFAULT);
+    gate.forwards(
+        Client,
+        [consume(1, "c", false, true), consume(2, "n", true, true)].concat(),
+    );
+    gate.gate.watch_for_workers();
+    assert!(gate.gate.is_worker());
+    gate
+}
+
+fn end(gate: &mut TestGate) {
+    gate.gate.withhold_jobs();
+    gate.shut_down();
+}
+
+fn last_close() -> Vec<u8> {
+    close(200, "sizegate is shutting down")
+}
+
+#[test]
+fn all_consumers_are_cancelled_and_the_close_waits_even_if_the_client_leaves() {
+    let mut gate = worker();
+    end(&mut gate);
+    gate.sends(
+        Broker,
+        [cancel(1, "c", false), cancel(2, "n", false)].concat(),
+    );
+    assert!(gate.gate.is_done_with_client() && gate.gate.client_left());
+    gate.drops(Broker, [deliver(10, "c", 1), cancel_ok(2, "n")].concat());
+    assert!(gate.gate.may_get_jobs());
+    gate.drops(Broker, cancel_ok(1, "c"));
+    assert!(!gate.gate.may_get_jobs());
+    gate.sends_nothing();
+    gate.gate.return_jobs();
+    gate.run_steps();
+    gate.sends(Broker, last_close());
+    gate.drops(Broker, close_ok());
+    gate.has_ended(Ending::ours(Reason::Drain));
+}
+
+#[test]
+fn a_cancel_follows_the_upload_and_the_client_sees_only_the_answer_to_its_own() {
+    let (mut gate, result) = (worker(), Message::on(1, 10));
+    gate.forwards(Client, result.publish_head());
+    gate.gate.withhold_jobs();
+    gate.run_steps();
+    gate.sends_nothing();
+    gate.adds(Client, result.body_in(10), cancel(1, "c", false));
+    gate.forwards(Client, cancel(1, "c", false));
+    gate.converts(Broker, cancel_ok(1, "c").repeat(2), cancel_ok(1, "c"));
+    assert!(gate.gate.is_worker() && !gate.gate.may_get_jobs());
+    gate.forwards(Broker, Message::on(2, 10).delivered("n", 1));
+}
+
+#[test]
+fn a_consumer_that_cannot_be_cancelled_is_stopped_by_the_close() {
+    for obstacle in [
+        Message::on(2, 10).publish_head(),
+        consume(2, "", true, true),
+    ] {
+        let mut gate = worker();
+        gate.forwards(Client, obstacle);
+        end(&mut gate);
+        assert!(gate.sent_to(Broker).ends_with(&last_close()));
+        assert!(gate.gate.may_get_jobs());
+        gate.drops(Broker, close_ok());
+        assert!(!gate.gate.may_get_jobs());
+    }
+}
+
+#[test]
+fn a_consumer_is_cancelled_as_soon_as_the_broker_names_it() {
+    let mut gate = opened(Terms::DEFAULT);
+    gate.forwards(
+        Client,
+        [1, 2].map(|it| consume(it, "", false, false)).concat(),
+    );
+    gate.gate.withhold_jobs();
+    gate.forwards(Broker, consume_ok(1, "a"));
+    gate.sends(Broker, cancel(1, "a", false));
+    gate.shut_down();
+    gate.drops(Broker, [cancel_ok(1, "a"), consume_ok(2, "b")].concat());
+    gate.sends(Broker, cancel(2, "b", false));
+    assert!(gate.gate.may_get_jobs());
+    gate.drops(Broker, channel_close(2, 404, "gone", false));
+    assert!(!gate.gate.may_get_jobs());
+}
+
+#[test]
+fn a_later_request_for_jobs_makes_a_worker_and_does_not_reach_the_broker() {
+    for request in [get(1, false), consume(1, "c", false, false)] {
+        let mut gate = opened(Terms::DEFAULT);
+        gate.gate.watch_for_workers();
+        gate.forwards(Client, [get(2, true), consume(2, "n", true, true)].concat());
+        assert!(!gate.gate.is_worker());
+        gate.drops(Client, request);
+        assert!(gate.gate.is_worker() && !gate.gate.may_get_jobs());
+    }
+}
+
+#[test]
+fn a_client_that_has_ended_its_consumer_is_no_worker() {
+    for last in [cancel(1, "c", true), channel_close(1, 200, "bye", false)] {
+        let mut gate = worker();
+        gate.forwards(Client, last);
+        assert!(!gate.gate.is_worker());
+    }
+}
+
+#[test]
+fn a_broker_that_closes_the_connection_is_not_kept_waiting() {
+    let mut gate = worker();
+    end(&mut gate);
+    gate.sent_to(Broker);
+    gate.drops(Broker, close(320, "shutdown"));
+    gate.sends(Broker, last_close());
+}

@@ -1,0 +1,97 @@
+//! The jobs of a session in a shutdown: whether it has any, and the flows that stop further ones.
+//!
+//! A link without credit keeps its unsettled deliveries, whereas a detach would return them.
+
+use std::collections::BTreeSet;
+
+use parsers::amqp10::Flow;
+
+use super::super::connection::Context;
+use super::super::link::Link;
+use super::super::refuse::OwnFrame;
+use super::Session;
+use crate::contract::Side;
+use crate::guard::StopScope;
+
+impl Session {
+    /// Whether the broker waits for the client's outcome of a delivery.
+    pub(in super::super) fn has_open_jobs(&self) -> bool {
+        self.jobs.is_any_surely_open()
+    }
+
+    /// Whether the client holds or expects jobs from a node that may outlast the connection.
+    pub(in super::super) fn has_worker(&self) -> bool {
+        let holds_jobs =
+            |link: &Link| self.has_open_jobs() && link.carries_jobs() && !link.is_dynamic();
+        self.open_links()
+            .any(|link| link.expects_lasting_jobs() || holds_jobs(link))
+    }
+
+    /// Whether the broker may still deliver such a job.
+    pub(in super::super) fn may_get_jobs(&self) -> bool {
+        self.open_links()
+            .any(|link| link.expects_lasting_jobs() && link.may_deliver())
+    }
+
+    /// The addresses of the nodes that the broker has created for its links.
+    pub(in super::super) fn dynamic_nodes(&self) -> impl Iterator<Item = &str> {
+        self.open_links()
+            .filter(|link| link.is_dynamic())
+            .filter_map(Link::address)
+    }
+
+    /// Marks the links that receive from these nodes.
+    pub(in super::super) fn mark_dynamic(&mut self, nodes: &BTreeSet<String>) {
+        for link in self.links.values_mut() {
+            if link.carries(Side::Broker) && link.address().is_some_and(|it| nodes.contains(it)) {
+                link.set_dynamic();
+            }
+        }
+    }
+
+    /// Takes the broker's credit back, and returns whether that was possible. A flow needs the begin of both sides.
+    pub(in super::super) fn stop(&mut self, scope: StopScope, cx: &mut Context<'_>) -> bool {
+        if !self.has_begun(Side::Broker) || !self.is_open() {
+            return !self.open_links().any(Link::may_deliver);
+        }
+        let links = self.links.values_mut();
+        let meant = links.filter(|link| scope == StopScope::All || link.expects_lasting_jobs());
+        for stop in Vec::from_iter(meant.filter_map(Link::stop)) {
+            if let Some(flow) = self.flow_to(Side::Broker, stop) {
+                self.send(Side::Broker, OwnFrame::Flow(flow), cx);
+            }
+        }
+        true
+    }
+
+    /// Records a flow of the broker, which may confirm a stop.
+    pub(in super::super) fn follow_stop(&mut self, flow: &Flow) {
+        if let Some(key) = flow
+            .handle
+            .and_then(|handle| self.key(Side::Broker, handle))
+        {
+            self.links[key].follow_stop(flow);
+        }
+    }
+
+    /// Whether a shutdown keeps the link fields of a flow from the other side. The client must grant no credit for jobs,
+    /// and must not see the answer to a stop.
+    pub(super) fn hides_link_of(&self, from: Side, flow: &Flow) -> bool {
+        let key = flow.handle.and_then(|handle| self.key(from, handle));
+        key.map(|key| &self.links[key]).is_some_and(|link| {
+            link.is_stopped() || from == Side::Client && link.expects_lasting_jobs()
+        })
+    }
+
+    /// Its links, unless a side has ended the session.
+    fn open_links(&self) -> impl Iterator<Item = &Link> {
+        self.links
+            .iter()
+            .map(|(_, link)| link)
+            .take_while(|_| self.is_open())
+    }
+
+    fn is_open(&self) -> bool {
+        !self.is_ended(Side::Client) && !self.is_ended(Side::Broker)
+    }
+}

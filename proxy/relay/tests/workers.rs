@@ -1,0 +1,67 @@
+//! Several workers in one shutdown: no close returns jobs while another connection can get them.
+
+use peers::amqp091::words::*;
+use tokio::time::timeout;
+
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn the_closes_wait_for_the_last_stop_or_for_their_time() {
+    for (last_word, expected) in [
+        (Some(cancel_ok(1, "c")), 1),
+        (None, 1),
+        (Some(heartbeat()), 2),
+    ] {
+        let shared = Setting::default().shared();
+        let mut quick = connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+        let mut slow = connect(&shared, consume(1, "c", false, true), heartbeat()).await;
+        let polling = connect(&shared, get(1, false), Message::on(1, 10).got(1)).await;
+        let _sender = connect(&shared, publish(10), heartbeat()).await;
+        let begin = Instant::now();
+        shared.lifecycle.begin_drain(10 * LINGER);
+        for (bench, broker) in [&mut quick, &mut slow] {
+            expect(broker, &cancel(1, "c", false)).await;
+            assert_eq!(rest(&mut bench.client).await, NOTHING);
+            bench.client.shutdown().await.unwrap();
+        }
+        assert_eq!(begin.elapsed(), Duration::ZERO, "no client waits");
+        quick.1.write_all(&cancel_ok(1, "c")).await.unwrap();
+        let mut holders = [quick, polling];
+        for (_, broker) in &mut holders {
+            let early = timeout(Duration::from_millis(500), broker.read_u8()).await;
+            assert!(early.is_err(), "{early:?}");
+        }
+        match last_word {
+            Some(frame) => slow.1.write_all(&frame).await.unwrap(),
+            None => drop(slow),
+        }
+        for (mut bench, mut broker) in holders {
+            expect(&mut broker, &close(200, "sizegate is shutting down")).await;
+            assert_eq!(begin.elapsed().as_secs(), expected);
+            broker.write_all(&close_ok()).await.unwrap();
+            broker.shutdown().await.unwrap();
+            bench.client.shutdown().await.unwrap();
+            assert_eq!(bench.ended().await, Duration::ZERO);
+        }
+        assert!(!shared.lifecycle.was_cut());
+    }
+}
+
+/// A client with an open channel that has made this request and got this answer, and the broker's end.
+async fn connect(
+    shared: &Arc<RelayContext>,
+    request: Vec<u8>,
+    answer: Vec<u8>,
+) -> (Bench, DuplexStream) {
+    let bench = Setting::default().join(Arc::clone(shared));
+    let (mut bench, mut broker) = bench.connected(HEADER, &start()).await;
+    for (request, answer) in [
+        (start_ok(), tune(0, 0)),
+        ([tune_ok(0, 0), open()].concat(), open_ok()),
+        (channel_open(1), channel_open_ok(1)),
+        (request, answer),
+    ] {
+        log_in(&mut bench.client, async { &mut broker }, &request, &answer).await;
+    }
+    (bench, broker)
+}
