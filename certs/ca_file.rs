@@ -182,16 +182,18 @@ impl CaFile {
             .all(|below| below.is_self_issued() || crate::name_constraints::allow(ca, &below))
     }
 
-    /// A sentence for each entry that signs nothing, unless its `CA:FALSE` shows that this is intended.
+    /// A sentence for each entry that signs nothing, unless that is intended: it has `CA:FALSE`, or is a broker's own
+    /// certificate of version 1.
     pub(crate) fn distrusted(&self, now: UnixTime) -> Vec<String> {
         let below = Below {
             cas: 0,
             obeys: &|_| true,
         };
-        let entries = self
-            .entries
-            .iter()
-            .filter(|it| it.parsed().is_ca() != Some(false));
+        let is_peer = |it: ParsedCertificate<'_>| {
+            it.is_ca() == Some(false)
+                || self.purpose == Purpose::Server && it.version == 1 && !it.is_self_signed()
+        };
+        let entries = self.entries.iter().filter(|it| !is_peer(it.parsed()));
         let sentences = entries.filter_map(|entry| {
             let checked = self.check(entry, below, &[], now);
             let fault = checked

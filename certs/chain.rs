@@ -17,7 +17,9 @@
 //! | An intermediate CA in the file has a DNS name that its root's name constraints forbid. | admits | refuses |
 //! | The client sends an intermediate CA that constrains directory names, URIs or mail addresses. | refuses, unless that CA is in the file | checks the constraints |
 //! | The client's own certificate has `CA:TRUE`, and is not a self-signed certificate in the file. | refuses | admits |
-//! | A certificate that the client sends has version 1, uses a weak algorithm, or marks its policies as critical. | refuses | admits |
+//! | The client's certificate has version 1, and its CA is not in the file or is under name constraints; see `version_1.rs`. | refuses | may admit |
+//! | The client's certificate has the subject of the CA that has signed it, and no key identifiers. | admits | may refuse |
+//! | A certificate that the client sends has extensions despite version 1, uses a weak algorithm, or marks its policies as critical. | refuses | admits |
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -48,12 +50,9 @@ pub(crate) fn verify(
     };
     check_dates(&peer.parsed, now)?;
     file.purpose().check_peer(&peer.parsed)?;
-    if !file.lists(own) {
-        peer.find_path(issuers)
-    } else if file.revoked().contain(&peer.parsed, &peer.parsed) {
-        Err(CertificateError::Revoked)
-    } else {
-        Ok(())
+    match file.lists(own) {
+        true => file.revoked().check(&peer.parsed, &peer.parsed),
+        false => peer.find_path(issuers),
     }
 }
 
@@ -205,4 +204,4 @@ fn from_webpki(error: webpki::Error) -> CertificateError {
 }
 
 /// webpki tries no more signatures than this.
-const MAX_NAMESAKES: usize = 100;
+pub(crate) const MAX_NAMESAKES: usize = 100;

@@ -34,7 +34,8 @@ pub struct BrokerTlsFiles {
     pub min_version: MinVersion,
 }
 
-/// TLS with the broker, reloaded when the files change. The broker's name is always verified.
+/// TLS with the broker, reloaded when the files change. The broker's name is verified, unless its certificate
+/// has version 1 and is itself among the trusted ones.
 ///
 /// With a client certificate, sessions are not resumed. Some brokers take the user from the certificate
 /// and do not support this, and OpenSSL rejects it by default.
@@ -53,6 +54,7 @@ struct LoadedBroker {
     tls: Arc<ClientConfig>,
     issuer: Option<Issuer>,
     caveat: Option<Caveat>,
+    presents_version_1: bool,
     cas: Arc<CaFile>,
     /// When the CA file last changed.
     cas_loaded: SystemTime,
@@ -107,6 +109,10 @@ impl BrokerTls {
     #[doc(hidden)]
     pub fn caveat(&self) -> Option<Caveat> {
         self.0.current_config().config.caveat
+    }
+
+    pub(crate) fn presents_version_1(&self) -> bool {
+        self.0.current_config().config.presents_version_1
     }
 
     pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
@@ -194,6 +200,7 @@ impl ConfigSource for BrokerSource {
                 tls: Arc::new(config),
                 issuer,
                 caveat: is_old.then_some(Caveat::OldBrokerCa),
+                presents_version_1: identity.as_ref().is_some_and(IdentityFiles::has_version_1),
                 cas,
                 cas_loaded: self.ca_change.of(anchors.state()),
             }),

@@ -81,7 +81,7 @@ pub enum TlsFileError {
         /// The error of the decoder.
         reason: CertificateError,
     },
-    /// A certificate without extensions, which TLS peers reject.
+    /// A certificate that has neither version 1 nor version 3.
     #[error(
         "{file}: the first certificate has X.509 version {version}, but TLS needs version 3; \
          issue it with extensions, such as subjectAltName"

@@ -3,6 +3,7 @@
 use rustls::{AlertDescription, CertificateError, Error, PeerIncompatible};
 
 use crate::purpose::CaFault;
+use crate::version_1::Version1Fault;
 
 /// A TLS error as text for an operator.
 pub fn explain(error: &Error) -> String {
@@ -53,10 +54,11 @@ pub(crate) fn certificate(error: &CertificateError) -> String {
             "its usage does not allow this; it needs digitalSignature, and clientAuth for a client or serverAuth for a broker"
         }
         E::Other(other) if other.0.is::<CaFault>() => return format!("its CA {other}"),
+        E::Other(other) if other.0.is::<Version1Fault>() => return other.to_string(),
         E::Other(other) => match &*other.to_string() {
             "UnsupportedCertVersion" => {
-                "it has X.509 version 1, but version 3 is needed; issue it again with an extension, \
-                 such as subjectAltName (openssl x509 -req -extfile FILE)"
+                "it has X.509 version 2, or an intermediate CA has version 1; issue that one again with \
+                 extensions (openssl x509 -req -extfile FILE)"
             }
             "CaUsedAsEndEntity" => {
                 "it is a CA certificate; add it to the CA file if it is self-signed, or issue it \

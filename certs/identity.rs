@@ -6,10 +6,12 @@ use std::sync::Arc;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
+use crate::caveat::has_version_1;
 use crate::error::TlsFileError;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::provider;
+use crate::version_1::Version1;
 use crate::x509::ParsedCertificate;
 
 /// The paths of a certificate and its private key. Both may be in the same file.
@@ -73,6 +75,12 @@ impl IdentityFiles {
         self.cert.certificates()
     }
 
+    /// Whether the first certificate has version 1, which some peers refuse.
+    pub(crate) fn has_version_1(&self) -> bool {
+        self.certificates()
+            .is_ok_and(|chain| has_version_1(chain.get(..1).unwrap_or_default()))
+    }
+
     pub(crate) fn load_pair(
         &self,
         role: CertificateRole,
@@ -82,7 +90,7 @@ impl IdentityFiles {
         let lifetime = Lifetime::of(role, &self.cert, own)?;
         let key = self.key.key()?;
         if let Some(Ok(own)) = own.first().map(|own| ParsedCertificate::from_der(own))
-            && own.version != 3
+            && !matches!(own.version, 1 | 3)
         {
             return Err(TlsFileError::OldCertificate {
                 file: self.cert.path().to_owned(),
@@ -95,7 +103,7 @@ impl IdentityFiles {
             }
         })?;
         let pair = CertifiedKey::new(chain, key);
-        match pair.keys_match() {
+        match keys_match(&pair) {
             Ok(()) => Ok((pair, lifetime)),
             Err(rustls::Error::InvalidCertificate(reason)) => {
                 Err(TlsFileError::DamagedCertificate {
@@ -110,5 +118,13 @@ impl IdentityFiles {
                 key: self.key.path().to_owned(),
             }),
         }
+    }
+}
+
+fn keys_match(pair: &CertifiedKey) -> Result<(), rustls::Error> {
+    match Version1::of(pair.end_entity_cert()?)? {
+        Some(old) if pair.key.public_key().as_deref() == Some(old.public_key()) => Ok(()),
+        Some(_) => Err(rustls::InconsistentKeys::KeyMismatch.into()),
+        None => pair.keys_match(),
     }
 }

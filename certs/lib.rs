@@ -28,6 +28,7 @@ mod subject;
 pub mod text;
 mod trust;
 mod verifier;
+mod version_1;
 mod x509;
 
 pub use client::{BrokerTls, BrokerTlsFiles};
@@ -62,6 +63,14 @@ pub mod internal {
         tickets: Tickets,
     ) -> Result<ListenerTls, TlsFileError> {
         ListenerTls::load_for(files, options, client_auth, tickets)
+    }
+
+    pub fn presents_version_1_to_clients(tls: &ListenerTls) -> bool {
+        tls.presents_version_1()
+    }
+
+    pub fn presents_version_1_to_broker(tls: &BrokerTls) -> bool {
+        tls.presents_version_1()
     }
 
     pub fn distrusted_client_cas(tls: &ListenerTls) -> Vec<String> {

@@ -4,13 +4,13 @@ use std::sync::{Arc, LazyLock};
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
-use rustls::SupportedProtocolVersion;
 use rustls::crypto::aws_lc_rs::{Ticketer, default_provider};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::{PrivateKeyDer, SignatureVerificationAlgorithm};
 use rustls::server::ProducesTickets;
 use rustls::sign::SigningKey;
 use rustls::version::{TLS12, TLS13};
+use rustls::{CertificateError, SupportedProtocolVersion};
 
 use crate::MinVersion;
 use crate::x509::{ParsedCertificate, Signed, algorithm_and_bits};
@@ -28,24 +28,56 @@ pub(crate) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
 /// the provider lacks, such as SHA-1 or RSA with a short key, the key identifiers decide.
 pub(crate) fn may_have_signed(ca: &ParsedCertificate<'_>, signed: &Signed<'_>) -> bool {
     let (key_kind, key) = algorithm_and_bits(ca.public_key()).unwrap_or_default();
-    let (kind, signature) = algorithm_and_bits(signed.signature).unwrap_or_default();
-    let for_key = || {
-        ALGORITHMS
-            .all
-            .iter()
-            .filter(|it| *it.public_key_alg_id() == *key_kind)
-    };
     let is_short = *rustls::pki_types::alg_id::RSA_ENCRYPTION == *key_kind && key.len() < 2048 / 8;
-    let is_known = ALGORITHMS
+    let is_key_known = ALGORITHMS
         .all
         .iter()
-        .any(|it| *it.signature_alg_id() == *kind);
-    if is_short || !is_known || for_key().next().is_none() {
-        return ca.matches_key_id(signed);
+        .any(|it| *it.public_key_alg_id() == *key_kind);
+    match check_signed(ca, signed) {
+        Ok(()) => true,
+        Err(CertificateError::BadSignature) if is_key_known && !is_short => false,
+        Err(_) => ca.matches_key_id(signed),
     }
-    for_key()
+}
+
+/// Proves that this key of a CA has signed something.
+pub(crate) fn check_signed(
+    ca: &ParsedCertificate<'_>,
+    signed: &Signed<'_>,
+) -> Result<(), CertificateError> {
+    let (kind, signature) = algorithm_and_bits(signed.signature).unwrap_or_default();
+    let mut algorithms = ALGORITHMS
+        .all
+        .iter()
         .filter(|it| *it.signature_alg_id() == *kind)
-        .any(|it| it.verify_signature(key, signed.message, signature).is_ok())
+        .peekable();
+    if algorithms.peek().is_none() {
+        return Err(CertificateError::UnsupportedSignatureAlgorithmContext {
+            signature_algorithm_id: kind.to_vec(),
+            supported_algorithms: ALGORITHMS
+                .all
+                .iter()
+                .map(|it| it.signature_alg_id())
+                .collect(),
+        });
+    }
+    match algorithms.any(|it| verifies(*it, ca, signed.message, signature)) {
+        true => Ok(()),
+        false => Err(CertificateError::BadSignature),
+    }
+}
+
+/// Whether an algorithm suits the key of `signer`, and accepts the signature.
+pub(crate) fn verifies(
+    algorithm: &dyn SignatureVerificationAlgorithm,
+    signer: &ParsedCertificate<'_>,
+    message: &[u8],
+    signature: &[u8],
+) -> bool {
+    algorithm_and_bits(signer.public_key()).is_some_and(|(kind, key)| {
+        *algorithm.public_key_alg_id() == *kind
+            && algorithm.verify_signature(key, message, signature).is_ok()
+    })
 }
 
 /// The allowed TLS versions. The provider supports all versions in this list.

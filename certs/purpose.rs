@@ -96,6 +96,14 @@ impl CaFault {
         })
     }
 
+    /// The fault itself, at whichever CA of the chain.
+    pub(crate) fn cause(&self) -> &Self {
+        match self {
+            Self::Above(fault) => fault,
+            _ => self,
+        }
+    }
+
     /// Converts the fault of an issuer to the fault of a certificate that it has signed.
     pub(crate) fn above(self) -> Self {
         match self {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
+use rustls::CertificateError;
 use rustls::pki_types::CertificateRevocationListDer;
 use webpki::{CertRevocationList, OwnedCertRevocationList};
 
@@ -10,7 +11,7 @@ use crate::ca_file::{CaFile, Entry};
 use crate::error::TlsFileError;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::PemFile;
-use crate::provider::may_have_signed;
+use crate::provider::{check_signed, may_have_signed};
 use crate::purpose::CaFault;
 use crate::x509::{CRL_SIGN, KEY_USAGE, ParsedCertificate, ParsedList};
 
@@ -85,6 +86,40 @@ impl RevocationLists {
         lists
             .iter()
             .any(|it| !matches!(it.find_serial(certificate.serial), Ok(None)))
+    }
+
+    /// Checks that `issuer` has not revoked a peer's certificate.
+    pub(crate) fn check(
+        &self,
+        own: &ParsedCertificate<'_>,
+        issuer: &ParsedCertificate<'_>,
+    ) -> Result<(), CertificateError> {
+        match self.contain(own, issuer) {
+            true => Err(CertificateError::Revoked),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks a certificate without extensions. If there are lists, one for all certificates of `issuer` must be
+    /// among them, because it names no distribution point.
+    pub(crate) fn check_covered(
+        &self,
+        own: &ParsedCertificate<'_>,
+        issuer: &ParsedCertificate<'_>,
+    ) -> Result<(), CertificateError> {
+        if self.is_empty() {
+            return Ok(());
+        }
+        self.check_signer(issuer)?;
+        self.check(own, issuer)?;
+        let mut complete = self
+            .0
+            .iter()
+            .filter(|it| it.serials.issuing_distribution_point().is_none());
+        let newest = complete
+            .find(|it| it.is_from(issuer))
+            .ok_or(CertificateError::UnknownRevocationStatus)?;
+        check_signed(issuer, &newest.parsed().signed)
     }
 
     /// Checks that a CA with a list was allowed to sign it.

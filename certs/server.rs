@@ -125,6 +125,12 @@ impl ListenerTls {
         self.0.current_config().config.caveats.clone()
     }
 
+    pub(crate) fn presents_version_1(&self) -> bool {
+        has_version_1(std::slice::from_ref(
+            &self.0.current_config().config.certificate,
+        ))
+    }
+
     /// A sentence for each entry of the CA file that is not trusted to sign.
     pub(crate) fn distrusted(&self) -> Vec<String> {
         let cas = &self.0.current_config().config.cas;
@@ -186,8 +192,9 @@ impl ConfigSource for ListenerSource {
         let (pair, lifetime) = identity.load(CertificateRole::Server)?;
         let mut lifetimes = vec![lifetime];
         let certificate = identity.certificates()?.swap_remove(0);
+        // Version 1 has a warning of its own.
         let has_no_name = ParsedCertificate::from_der(&certificate)
-            .is_ok_and(|it| it.extension(ALTERNATIVE_NAMES).is_none());
+            .is_ok_and(|it| it.version > 1 && it.extension(ALTERNATIVE_NAMES).is_none());
         let mut caveats = Vec::from_iter(has_no_name.then_some(Caveat::NoAlternativeName));
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))

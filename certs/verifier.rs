@@ -13,6 +13,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use crate::ca_file::CaFile;
 use crate::chain;
 use crate::provider::ALGORITHMS;
+use crate::version_1::Version1;
 
 /// Whether a listener with CAs for clients admits a client without a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl ClientVerifier {
 #[derive(Debug)]
 pub(crate) struct BrokerVerifier(pub(crate) Arc<CaFile>);
 
-/// The methods that both traits share: rustls verifies that the peer has the key of its certificate.
+/// The methods that both traits share: they verify that the peer has the key of its certificate.
 macro_rules! verify_signatures {
     ($($name:ident),*) => {
         $(fn $name(
@@ -54,7 +55,10 @@ macro_rules! verify_signatures {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            $name(message, certificate, signature, &ALGORITHMS)
+            match Version1::of(certificate)? {
+                Some(old) => old.$name(message, signature),
+                None => $name(message, certificate, signature, &ALGORITHMS),
+            }
         })*
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -78,7 +82,10 @@ impl ClientCertVerifier for ClientVerifier {
         issuers: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        chain::verify(&self.cas, own, issuers, now)?;
+        match Version1::of(own)? {
+            Some(old) => old.verify_client(&self.cas, issuers, now)?,
+            None => chain::verify(&self.cas, own, issuers, now)?,
+        }
         Ok(ClientCertVerified::assertion())
     }
 
@@ -94,8 +101,12 @@ impl ServerCertVerifier for BrokerVerifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        chain::verify(&self.0, own, issuers, now)?;
-        verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
+        if let Some(old) = Version1::of(own)? {
+            old.verify_broker(&self.0, now)?;
+        } else {
+            chain::verify(&self.0, own, issuers, now)?;
+            verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
+        }
         Ok(ServerCertVerified::assertion())
     }
 

@@ -28,7 +28,9 @@ pub(crate) struct ParsedCertificate<'a> {
     pub(crate) serial: &'a [u8],
     pub(crate) signed: Signed<'a>,
     /// The fields after the subject.
-    rest: &'a [u8],
+    pub(crate) rest: &'a [u8],
+    /// The algorithm of the signature, as the signed fields name it.
+    algorithm: &'a [u8],
 }
 
 /// A revocation list in DER (RFC 5280 §5.1).
@@ -66,7 +68,7 @@ impl<'a> ParsedCertificate<'a> {
             first = AnyRef::decode(&mut tbs)?;
         }
         first.tag().assert_eq(Tag::Integer)?;
-        let _signature = contents(&mut tbs, Tag::Sequence)?;
+        let algorithm = element(&mut tbs, Tag::Sequence)?;
         let issuer = element(&mut tbs, Tag::Sequence)?;
         let validity = element(&mut tbs, Tag::Sequence)?;
         let subject = element(&mut tbs, Tag::Sequence)?;
@@ -76,6 +78,7 @@ impl<'a> ParsedCertificate<'a> {
             subject,
             issuer,
             serial: first.value(),
+            algorithm,
             signed,
             rest: tbs.read_slice(tbs.remaining_len())?,
         })
@@ -88,6 +91,19 @@ impl<'a> ParsedCertificate<'a> {
     /// The algorithm and the bits of its key.
     pub(crate) fn public_key(&self) -> &'a [u8] {
         elements(self.rest).next().map_or(&[], AnyRef::value)
+    }
+
+    /// Whether it ends with its key and its signature, as version 1 must, and names one algorithm in both places.
+    /// `der` is what it was read from.
+    pub(crate) fn is_bare(&self, der: &[u8]) -> bool {
+        let signature = self.signed.signature;
+        consists_of(der, &[Tag::Sequence])
+            && consists_of(self.rest, &[Tag::Sequence])
+            && [self.public_key(), signature]
+                .iter()
+                .all(|it| consists_of(it, &[Tag::Sequence, Tag::BitString]))
+            && algorithm_and_bits(signature)
+                .is_some_and(|(algorithm, _)| algorithm == self.algorithm)
     }
 
     /// Whether its issuer has the same name, with this key or another.
@@ -132,6 +148,10 @@ impl<'a> ParsedCertificate<'a> {
     /// Whether a DNS name is among its alternative names.
     pub(crate) fn has_dns_name(&self) -> bool {
         self.alternative_names().any(|it| is_dns_name(&it))
+    }
+
+    pub(crate) fn has_name_constraints(&self) -> bool {
+        self.extension(NAME_CONSTRAINTS).is_some()
     }
 
     /// The lists of permitted and of excluded subtrees in its name constraints.
@@ -255,6 +275,13 @@ impl<'a> Signed<'a> {
 pub(crate) fn algorithm_and_bits(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let mut parts = elements(bytes).map(AnyRef::value);
     Some((parts.next()?, parts.next()?.strip_prefix(&[0])?))
+}
+
+/// Whether the bytes are exactly one element with each of these tags.
+fn consists_of(bytes: &[u8], tags: &[Tag]) -> bool {
+    SliceReader::new(bytes).is_ok_and(|mut reader| {
+        tags.iter().all(|tag| element(&mut reader, *tag).is_ok()) && reader.is_finished()
+    })
 }
 
 fn is_dns_name(name: &AnyRef<'_>) -> bool {

@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use certs::internal::{Tickets, distrusted_broker_cas, distrusted_client_cas, load_listener};
+use certs::internal::{
+    ClientAuth, Tickets, distrusted_broker_cas, distrusted_client_cas, load_listener,
+    presents_version_1_to_broker, presents_version_1_to_clients,
+};
 use certs::{
     BrokerTls, BrokerTlsFiles, Caveat, IdentityPaths, ListenerTls, ListenerTlsFiles,
     ListenerTlsOptions, MinVersion, TlsFileError, TrustedCas,
@@ -15,7 +18,7 @@ use certs::{
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::{Listener, Problem, Warning};
-use crate::cli::{Args, CommandLine, ForListener, ListenerTlsFlags};
+use crate::cli::{Args, CommandLine, ForListener, ListenerTlsFlags, TLS_CLIENT_AUTH};
 
 /// TLS with the broker.
 #[derive(Clone, Debug)]
@@ -43,21 +46,27 @@ pub(super) fn warnings(
     listeners: &[Listener],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
-    const VERSION_1: &str = "a certificate has X.509 version 1: it works as a CA, but a peer that \
-        presents it is refused; issue it again with an extension, such as subjectAltName";
+    const VERSION_1: &str = "the certificate has X.509 version 1, which some peers refuse; if one does, \
+        issue it again with a subjectAltName";
     let args = &line.args;
     let distrusted = distrusted(args, listeners, upstream);
     let listeners = listeners.iter().filter_map(|it| it.tls.as_ref());
-    let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
-    caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
+    let old_for_clients = listeners
+        .clone()
+        .any(|it| presents_version_1_to_clients(it));
+    let old_for_broker = upstream.is_some_and(|it| presents_version_1_to_broker(&it.certificates));
+    let caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
     let caveats = caveats.into_iter().map(|caveat| match caveat {
         Caveat::NoAlternativeName => (
             "--tls-cert",
             "the certificate has no subject alternative name, and many clients ignore its CN; \
              issue it again with a subjectAltName",
         ),
-        Caveat::OldClientCa => (CLIENT_FILES.ca, VERSION_1),
-        Caveat::OldBrokerCa => (UPSTREAM_FILES.ca, VERSION_1),
+        Caveat::OldClientCa | Caveat::OldBrokerCa => (
+            CLIENT_FILES.ca,
+            "a certificate has X.509 version 1: if it is self-signed, it counts as a CA, so its \
+             owner can sign for any name",
+        ),
         Caveat::OverdueRevocationList => (
             "--tls-client-crl",
             "a revocation list has expired and stays in force; replace it",
@@ -74,7 +83,23 @@ pub(super) fn warnings(
         "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
          that this certificate alone logs nobody in",
     ));
+    // Other forms of this flag fail without a CA. This one has always been accepted.
+    let is_typed = line
+        .typed
+        .iter()
+        .any(|it| it.flag == TLS_CLIENT_AUTH && it.for_listener().is_none());
+    let mut tls_listeners = args.listen.iter().filter(|it| it.uses_tls);
+    let lacks_ca = args.tls_client_ca.is_empty()
+        || tls_listeners.any(|it| line.tls_of(it.address).client_ca.is_none());
+    let is_required = is_typed && line.extra_args().tls_client_auth == ClientAuth::Required;
+    let unchecked = (is_required && lacks_ca).then_some((
+        "--tls-client-auth required",
+        "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca",
+    ));
     caveats
+        .chain(old_for_clients.then_some((CLIENT_FILES.cert, VERSION_1)))
+        .chain(old_for_broker.then_some((UPSTREAM_FILES.cert, VERSION_1)))
+        .chain(unchecked)
         .chain(unused)
         .chain(lent)
         .map(|(flag, hint)| Warning::effect(flag, hint))

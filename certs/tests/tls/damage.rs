@@ -123,19 +123,17 @@ fn a_damaged_certificate_is_named_by_its_position() {
 }
 
 #[test]
-fn only_a_ca_may_have_an_old_certificate_version() {
+fn version_2_is_refused_and_a_ca_may_have_version_1() {
     let files = Files::new();
     let old = |version: &[u8]| {
         let certificate = certificate(version, &validity(), &tlv(SEQUENCE, &[]));
         pem("CERTIFICATE", &certificate)
     };
-    for (element, number) in [(vec![], 1), (version(1), 2)] {
-        let expected = format!(
-            "the first certificate has X.509 version {number}, but TLS needs version 3; \
-             issue it with extensions, such as subjectAltName"
-        );
-        assert_eq!(files.error("server.crt", old(&element)), expected);
-    }
+    assert_eq!(
+        files.error("server.crt", old(&version(1))),
+        "the first certificate has X.509 version 2, but TLS needs version 3; \
+         issue it with extensions, such as subjectAltName"
+    );
     files.0.write("ca.crt", old(&[]));
     ListenerTls::load(files.0.mutual_files()).unwrap();
     BrokerTls::load(files.0.client_files()).unwrap();

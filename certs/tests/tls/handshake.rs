@@ -107,12 +107,12 @@ pub(crate) fn foreign_server(
     Arc::new(config.unwrap())
 }
 
-fn chain(folder: &Folder, name: &str) -> Vec<CertificateDer<'static>> {
+pub(crate) fn chain(folder: &Folder, name: &str) -> Vec<CertificateDer<'static>> {
     let file = folder.file(&format!("{name}.crt"));
     let certificates = CertificateDer::pem_file_iter(file).unwrap();
     certificates.collect::<Result<_, _>>().unwrap()
 }
 
-fn key(folder: &Folder, name: &str) -> PrivateKeyDer<'static> {
+pub(crate) fn key(folder: &Folder, name: &str) -> PrivateKeyDer<'static> {
     PrivateKeyDer::from_pem_file(folder.file(&format!("{name}.key"))).unwrap()
 }

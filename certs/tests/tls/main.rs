@@ -17,5 +17,6 @@ mod renewal;
 mod resumption;
 mod subjects;
 mod tlv;
+mod version_1;
 
 use support::generate;

@@ -22,6 +22,7 @@ pub fn x509(bytes: &[u8]) {
     std::hint::black_box((
         it.validity().ok(),
         it.is_self_signed(),
+        it.is_bare(bytes),
         it.signs_certificates(),
         it.max_path_len(),
         it.has_dns_name(),

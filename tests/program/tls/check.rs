@@ -200,3 +200,24 @@ fn optional_certificates_warn_of_a_pattern_that_a_typed_name_can_match() {
         assert_eq!((code, &warned[..]), (Some(0), expected), "{report:#?}");
     }
 }
+
+#[test]
+fn required_certificates_without_a_ca_are_accepted_with_a_warning() {
+    let certificates = Certificates::new();
+    for (flags, warns) in [
+        (&[][..], false),
+        (&["--tls-client-auth=required"], true),
+        (
+            &["--tls-client-auth=required", "--tls-client-ca", "@ca.crt"],
+            false,
+        ),
+    ] {
+        let (code, report) = check(&certificates, &[&super::SERVER[..], flags].concat());
+        let warning = "warning: --tls-client-auth required: a listener has no CA";
+        assert_eq!(
+            (code, report.concat().contains(warning)),
+            (Some(0), warns),
+            "{report:#?}"
+        );
+    }
+}
