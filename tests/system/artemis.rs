@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Driver, OtherBroker, Sidecar, field};
+use crate::support::{Driver, OtherBroker, Sidecar, amqp10_client, field};
 
 fn jms(to: SocketAddr) -> Driver {
     let mut jms = Driver::java("qpid_jms");
@@ -168,4 +168,25 @@ fn core_clients_pass_while_no_limit_applies() {
     let line = sidecar.nth_line("unknown protocol", 1);
     assert!(field(&line, "looks_like").contains("CORE"), "{line}");
     assert!(field(&line, "hint").contains("--on-unknown forward"));
+}
+
+/// Qpid JMS creates a temporary queue with one link, and consumes it with another.
+#[test]
+fn a_temporary_queue_of_qpid_jms_receives_all_replies_during_a_drain() {
+    let artemis = OtherBroker::artemis("");
+    let mut replier = jms(artemis.address);
+    for limits in [&[][..], &LIMIT] {
+        let flags = [limits, &["--drain-timeout=600s"]].concat();
+        let sidecar = Sidecar::start(artemis.address, &flags);
+        // The older client has the first turn in the drain, and the caller's turn is minutes later.
+        let mut older_client = amqp10_client(sidecar.listen(), "older");
+        let mut caller = jms(sidecar.listen());
+        let queue = caller.ok(json!(["subscribe_temporary"]));
+        sidecar.signal("TERM");
+        older_client.read_to_the_end();
+        for number in 1..=10 {
+            replier.ok(json!(["send", queue, "<reply>", 100]));
+            assert_eq!(caller.receive(1), ["reply"], "reply {number}, {limits:?}");
+        }
+    }
 }

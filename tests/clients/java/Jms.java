@@ -4,6 +4,7 @@ import jakarta.jms.ConnectionFactory;
 import jakarta.jms.DeliveryMode;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageProducer;
+import jakarta.jms.Queue;
 import jakarta.jms.Session;
 import java.util.HashMap;
 import java.util.Map;
@@ -62,7 +63,25 @@ public abstract class Jms extends Driver {
 
     public void subscribe(String address, int prefetch) throws JMSException {
         Session own = connection.createSession();
-        own.createConsumer(own.createQueue(address)).setMessageListener(message -> {
+        listen(own, own.createQueue(address));
+    }
+
+    /** Consumes a new temporary queue, and returns its address. */
+    public String subscribeTemporary() throws JMSException {
+        Session own = connection.createSession();
+        Queue queue = own.createTemporaryQueue();
+        listen(own, queue);
+        return queue.getQueueName();
+    }
+
+    /** Consumes a queue, and never acknowledges. The consumer outlasts a further {@code connect}. */
+    public void hold(String address) throws JMSException {
+        Session own = connection.createSession(Session.CLIENT_ACKNOWLEDGE);
+        listen(own, own.createQueue(address));
+    }
+
+    private void listen(Session own, Queue queue) throws JMSException {
+        own.createConsumer(queue).setMessageListener(message -> {
             try {
                 bodies.add(message.getBody(byte[].class));
             } catch (JMSException error) {

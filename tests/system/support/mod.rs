@@ -6,6 +6,7 @@ pub mod network;
 mod other_brokers;
 mod program;
 mod prometheus;
+mod quorum_queue;
 mod rabbitmq;
 mod round_trip;
 
@@ -13,7 +14,8 @@ pub use ::support::*;
 pub use driver::Driver;
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
-pub use program::{Output, Running, installed, python};
+pub use program::{Output, Running, installed, interpreted, python};
 pub use prometheus::Prometheus;
+pub use quorum_queue::QuorumQueue;
 pub use rabbitmq::{RabbitMq, Release};
 pub use round_trip::{AfterRefusal, RoundTrip};

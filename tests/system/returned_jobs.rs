@@ -1,0 +1,287 @@
+//! A shutdown returns each job to its quorum queue once, however many workers share the queue.
+//!
+//! If a job returned while another worker could still receive it, it would return again with that worker's connection.
+//! RabbitMQ 4 drops a job that returns too often. These workers are scripted, and never acknowledge.
+//! `pools.rs` has real ones.
+
+use std::io::Read;
+use std::thread;
+
+use crate::support::amqp091::{long, method, short};
+use crate::support::{
+    Peer, QuorumQueue, RabbitMq, Release, Sidecar, amqp10, amqp10_client, amqp091, amqp091_client,
+    raise_descriptor_limit, wait_for,
+};
+
+#[test]
+fn one_job_among_30_workers_returns_once() {
+    play(ONE_JOB, &[LONG_LINGER]);
+}
+
+#[test]
+fn the_jobs_of_100_busy_workers_return_once() {
+    play(MANY_JOBS, &[LONG_LINGER]);
+}
+
+#[test]
+fn jobs_with_a_low_delivery_limit_return_once() {
+    play(LOW_LIMIT, &[LONG_LINGER]);
+}
+
+#[test]
+fn jobs_return_once_from_two_threads() {
+    for scene in [ONE_JOB, LOW_LIMIT] {
+        play(scene, &["--threads=2", LONG_LINGER]);
+    }
+}
+
+#[test]
+fn jobs_return_once_in_the_shortest_recommended_drain() {
+    play(LOW_LIMIT, &SHORT_DRAIN);
+}
+
+#[test]
+fn jobs_of_basic_get_return_once_beside_idle_consumers() {
+    let broker = RabbitMq::shared(Release::V4);
+    for protocol in PROTOCOLS {
+        for limits in LIMITS {
+            let mut sidecar = Sidecar::start(broker.address, &[limits, &[LONG_LINGER]].concat());
+            let mut queue = QuorumQueue::declare(broker, LOW_LIMIT.delivery_limit);
+            queue.publish(LOW_LIMIT.jobs);
+            let mut workers = Vec::new();
+            workers.extend((0..LOW_LIMIT.jobs).map(|_| Worker::get(&sidecar, &queue)));
+            workers.extend(LOW_LIMIT.consumers(&sidecar, &queue, protocol));
+
+            let code = shut_down(&mut sidecar, workers);
+            let case = format!("{protocol:?} {limits:?}");
+            expect_one_return(&mut queue, LOW_LIMIT.jobs, &case);
+            assert_eq!(code, Some(0), "{case}");
+        }
+    }
+}
+
+/// Under an alarm, RabbitMQ stops reading from a connection that publishes. So it never answers that worker's cancel.
+#[test]
+fn a_worker_that_an_alarm_blocks_prevents_neither_the_exit_nor_the_return_of_other_jobs() {
+    let broker = RabbitMq::start(Release::V4, None);
+    let mut sidecar = Sidecar::start(broker.address, &["--drain-timeout=0s", "--linger=3s"]);
+    let mut workers = Vec::new();
+    let queues = PROTOCOLS.map(|protocol| {
+        let (queue, consumers) = LOW_LIMIT.start(&broker, &sidecar, protocol);
+        workers.extend(consumers);
+        (protocol, queue)
+    });
+    let alone = Scene {
+        workers: 1,
+        ..ONE_JOB
+    };
+    let (mut blocked_queue, mut blocked) = alone.start(&broker, &sidecar, Protocol::Amqp091);
+    broker.control(&["set_vm_memory_high_watermark", "0"]);
+    let wait_for_state = |state| {
+        wait_for(&format!("a connection is {state}"), || {
+            let states = broker.control(&["list_connections", "state"]);
+            states.contains(state).then_some(())
+        });
+    };
+    wait_for_state("blocking");
+    blocked[0]
+        .peer
+        .send(amqp091::publish("results", b"result", 8_192));
+    wait_for_state("blocked");
+    workers.extend(blocked);
+
+    let code = shut_down(&mut sidecar, workers);
+    for (protocol, mut queue) in queues {
+        expect_one_return(&mut queue, LOW_LIMIT.jobs, &format!("{protocol:?}"));
+    }
+    broker.control(&["set_vm_memory_high_watermark", "0.6"]);
+    expect_one_return(&mut blocked_queue, alone.jobs, "the blocked worker");
+    // The broker never answered that worker's close, so the end of that connection is a cut.
+    assert_eq!(code, Some(1));
+}
+
+/// Plays a scene in both protocols, with and without limits.
+fn play(scene: Scene, flags: &[&str]) {
+    raise_descriptor_limit();
+    let broker = RabbitMq::shared(Release::V4);
+    for protocol in PROTOCOLS {
+        for limits in LIMITS {
+            let mut sidecar = Sidecar::start(broker.address, &[limits, flags].concat());
+            let (mut queue, workers) = scene.start(broker, &sidecar, protocol);
+            let code = shut_down(&mut sidecar, workers);
+            let case = format!("{protocol:?} {limits:?} {scene:?}");
+            expect_one_return(&mut queue, scene.jobs, &case);
+            assert_eq!(code, Some(0), "{case}");
+        }
+    }
+}
+
+/// Sends SIGTERM, and returns the exit code. Each worker closes its socket as soon as its stream ends.
+fn shut_down(sidecar: &mut Sidecar, workers: Vec<Worker>) -> Option<i32> {
+    thread::scope(|scope| {
+        for worker in workers {
+            scope.spawn(|| worker.expect_no_frame_of_the_drain());
+        }
+        sidecar.signal("TERM");
+    });
+    sidecar.wait().code()
+}
+
+fn expect_one_return(queue: &mut QuorumQueue, jobs: usize, case: &str) {
+    let lost = queue.lost_of(jobs);
+    let counts: Vec<_> = (lost..jobs).map(|_| queue.next_delivery_count()).collect();
+    assert_eq!(counts, vec![1; jobs], "{case}: {lost} jobs are lost");
+}
+
+/// Workers that share one queue, and together hold all its jobs.
+#[derive(Clone, Copy, Debug)]
+struct Scene {
+    workers: usize,
+    jobs: usize,
+    prefetch: u8,
+    delivery_limit: u32,
+}
+
+impl Scene {
+    fn start(
+        self,
+        broker: &RabbitMq,
+        sidecar: &Sidecar,
+        protocol: Protocol,
+    ) -> (QuorumQueue, Vec<Worker>) {
+        let mut queue = QuorumQueue::declare(broker, self.delivery_limit);
+        let workers = self.consumers(sidecar, &queue, protocol);
+        queue.publish(self.jobs);
+        queue.wait_until_delivered();
+        (queue, workers)
+    }
+
+    fn consumers(self, sidecar: &Sidecar, queue: &QuorumQueue, protocol: Protocol) -> Vec<Worker> {
+        let connect = |_| match protocol {
+            Protocol::Amqp091 => Worker::consume(sidecar, queue, self.prefetch),
+            Protocol::Amqp10 => Worker::attach(sidecar, queue, self.prefetch),
+        };
+        (0..self.workers).map(connect).collect()
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Protocol {
+    Amqp091,
+    Amqp10,
+}
+
+/// A connection through sizegate that takes jobs.
+struct Worker {
+    peer: Peer,
+    protocol: Protocol,
+}
+
+impl Worker {
+    fn get(sidecar: &Sidecar, queue: &QuorumQueue) -> Self {
+        let mut peer = amqp091_client(sidecar.listen(), "worker");
+        queue.get_by(&mut peer);
+        let protocol = Protocol::Amqp091;
+        Self { peer, protocol }
+    }
+
+    fn consume(sidecar: &Sidecar, queue: &QuorumQueue, prefetch: u8) -> Self {
+        let mut peer = amqp091_client(sidecar.listen(), "worker");
+        peer.send(method(1, QOS, &[&[0; 4], &[0, prefetch], &[0]]));
+        amqp091::Frame::expect(&mut peer, QOS_OK);
+        // The broker chooses the consumer tag. The real libraries of `pools.rs` choose their own.
+        let fields: [&[u8]; 5] = [&[0, 0], &short(&queue.name), &short(""), &[0], &long(b"")];
+        peer.send(method(1, CONSUME, &fields));
+        amqp091::Frame::expect(&mut peer, CONSUME_OK);
+        let protocol = Protocol::Amqp091;
+        Self { peer, protocol }
+    }
+
+    fn attach(sidecar: &Sidecar, queue: &QuorumQueue, credit: u8) -> Self {
+        let mut peer = amqp10_client(sidecar.listen(), "worker");
+        let address = format!("/queues/{}", queue.name).leak();
+        peer.send(amqp10::attach_receiver(amqp10::Link { handle: 0, address }));
+        amqp10::Frame::read_until(&mut peer, amqp10::ATTACH);
+        peer.send(flow_with_echo(credit));
+        amqp10::Frame::read_until(&mut peer, amqp10::FLOW);
+        let protocol = Protocol::Amqp10;
+        Self { peer, protocol }
+    }
+
+    /// Reads to the end of the stream, which holds neither a close nor an answer to sizegate's own frames.
+    fn expect_no_frame_of_the_drain(mut self) {
+        let mut bytes = Vec::new();
+        self.peer.read_to_end(&mut bytes).unwrap();
+        let mut rest = &bytes[..];
+        while !rest.is_empty() {
+            match self.protocol {
+                Protocol::Amqp091 => {
+                    let frame = amqp091::Frame::read(&mut rest);
+                    let is_expected = [DELIVER, CONFIRM]
+                        .iter()
+                        .any(|id| frame.payload.starts_with(id));
+                    assert!(frame.kind != METHOD_FRAME || is_expected, "{frame:?}");
+                }
+                Protocol::Amqp10 => {
+                    let frame = amqp10::Frame::read(&mut rest);
+                    let is_expected = match frame.code {
+                        // An alarm closes the session's window, with a flow that names no link.
+                        Some(amqp10::FLOW) => frame.bytes[FIELD_COUNT] <= SESSION_FIELDS,
+                        code => code == Some(amqp10::TRANSFER),
+                    };
+                    assert!(is_expected, "{frame:?}");
+                }
+            }
+        }
+    }
+}
+
+/// The first flow of link 0 (AMQP 1.0 §2.7.4). Its echo shows that the queue has the credit.
+fn flow_with_echo(credit: u8) -> Vec<u8> {
+    let uint = |number: u32| [&[0x70][..], &number.to_be_bytes()].concat();
+    let session = [0, 1 << 30, 0, 1 << 30].map(uint);
+    let link = [0, 0, credit.into(), 0].map(uint);
+    let (no_drain, echo) = (vec![0x42], vec![0x41]);
+    amqp10::performative(
+        amqp10::FLOW,
+        &[&session[..], &link, &[no_drain, echo]].concat(),
+    )
+}
+
+const ONE_JOB: Scene = Scene {
+    workers: 30,
+    jobs: 1,
+    prefetch: 1,
+    delivery_limit: DEFAULT_DELIVERY_LIMIT,
+};
+const MANY_JOBS: Scene = Scene {
+    workers: 100,
+    jobs: 100,
+    prefetch: 10,
+    delivery_limit: DEFAULT_DELIVERY_LIMIT,
+};
+const LOW_LIMIT: Scene = Scene {
+    workers: 8,
+    jobs: 8,
+    prefetch: 10,
+    delivery_limit: 3,
+};
+const DEFAULT_DELIVERY_LIMIT: u32 = 20;
+
+const PROTOCOLS: [Protocol; 2] = [Protocol::Amqp091, Protocol::Amqp10];
+const LIMITS: [&[&str]; 2] = [&[], &["--max-message-size=1Mi", "--max-receive-size=1Mi"]];
+/// Lets the broker answer late on a busy machine.
+const LONG_LINGER: &str = "--linger=60s";
+const SHORT_DRAIN: [&str; 2] = ["--drain-timeout=0s", "--linger=1s"];
+
+const QOS: (u16, u16) = (60, 10);
+const QOS_OK: (u16, u16) = (60, 11);
+const CONSUME: (u16, u16) = (60, 20);
+const CONSUME_OK: (u16, u16) = (60, 21);
+const METHOD_FRAME: u8 = 1;
+const DELIVER: [u8; 4] = [0, 60, 0, 60];
+const CONFIRM: [u8; 4] = [0, 60, 0, 80];
+/// The offset of the number of fields in an AMQP 1.0 frame with a short list.
+const FIELD_COUNT: usize = 13;
+/// The fields of a flow before its handle.
+const SESSION_FIELDS: u8 = 4;
