@@ -26,10 +26,10 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
         _ => return configure(argv).map(Some),
     };
     match Command::from_args(&["sizegate", name], &for_argh(words)).map_err(EarlyExit::of_argh)? {
-        Command::Top(args) => live::top::show(&args)?,
+        Command::Top(args) => tools::top::show(&args)?,
         Command::Suggest(args) => suggest(&args)?,
         Command::Verify(args) => return Err(tools::verify(&args)?),
-        Command::Plan(args) => return Err(live::plan(&args)?),
+        Command::Plan(args) => return Err(tools::plan(&args)?),
         Command::Snapshot(args) => {
             let (json, warning) = live::ask_for_snapshot("snapshot", args.listen.as_deref())?;
             if let Some(warning) = warning {

@@ -3,23 +3,28 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `live` | `sizegate top`, the live page, snapshots and `sizegate plan` |
+//! | `top` | `sizegate top` and the live page, which show who sends what |
+//! | `snapshot` | stores the observations, and unites those of several nodes |
+//! | `plan` | `sizegate plan`, which tries a limits file on them |
 //! | `suggest` | fits the limits file to the traffic |
 //! | `merge` | `sizegate suggest --merge`, which unites several limits files |
 //! | `explain` | `sizegate explain`, which shows the rules for one client and address |
 //! | `verify` | `sizegate verify`, which checks that the broker is protected |
-//! | `draft` | a limits file while `suggest` or `merge` edits it |
-//! | `text` | numbers and tables for a terminal |
+//! | `live` | connects a command with a running sizegate |
+//! | `shared` | what several commands need |
 
-mod draft;
 mod explain;
 pub mod live;
 mod merge;
+mod plan;
+mod shared;
+mod snapshot;
 mod suggest;
-mod text;
+pub mod top;
 mod verify;
 
-pub(crate) use draft::IDLE;
 pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use merge::merge;
+pub(crate) use plan::plan;
+pub(crate) use shared::draft::IDLE;
 pub(crate) use verify::{Site, verify};

@@ -4,19 +4,19 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use super::collect::Suggestion;
 use super::facts::Question;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 use super::no_socket as socket;
-use super::report::FullReport;
-use super::snapshot;
 #[cfg(all(target_os = "linux", not(portable)))]
 use super::socket;
 use crate::cli::{EarlyExit, listen_address};
+use crate::tools::shared::collect::Suggestion;
+use crate::tools::shared::report::FullReport;
+use crate::tools::snapshot;
 
 /// A running sizegate.
 #[derive(Debug)]
-pub(super) struct Instance {
+pub(crate) struct Instance {
     /// The address of its first listener.
     listen: String,
 }
@@ -57,7 +57,7 @@ pub(crate) fn ask_for_suggestion(
 
 impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
-    pub(super) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
+    pub(crate) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
         let found = match typed.map(listen_address).transpose().map_err(failed)? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
@@ -75,13 +75,13 @@ impl Instance {
         }
     }
 
-    pub(super) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
+    pub(crate) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
         serde_json::from_str(&self.json(Question::Report(suggestion))?).map_err(|error| {
             EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
         })
     }
 
-    pub(super) fn json(&self, question: Question) -> Result<String, EarlyExit> {
+    pub(crate) fn json(&self, question: Question) -> Result<String, EarlyExit> {
         let listen = &self.listen;
         let json = socket::ask_for(listen, question).map_err(|error| {
             let running = socket::find().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Items of earlier releases, so that programs that use them still compile and work.
 
-use super::collect::Suggestion;
 use super::facts::{LiveFacts, Question};
+use crate::tools::shared::collect::Suggestion;
 
 impl LiveFacts {
     /// The facts as JSON.

@@ -7,13 +7,13 @@ use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume}
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 
-use super::collect::{Suggestion, full_report};
-use super::observed::{Observed, Oversized};
-use super::report::{FullReport, LiveReport, RuleReport, VolumeReport};
-use super::snapshot;
 use crate::names::without_signatures;
 use crate::telemetry::Metrics;
-use crate::tools::draft::size_text;
+use crate::tools::shared::collect::{Suggestion, full_report};
+use crate::tools::shared::draft::size_text;
+use crate::tools::shared::observed::{Observed, Oversized};
+use crate::tools::shared::report::{FullReport, LiveReport, RuleReport, VolumeReport};
+use crate::tools::snapshot;
 use crate::traffic::ProblemReport;
 
 /// Where the facts come from.
@@ -29,7 +29,7 @@ pub struct LiveFacts {
 
 /// What a caller asks a running sizegate for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Question {
+pub(crate) enum Question {
     Report(Suggestion),
     Snapshot,
     /// The part of `sizegate verify` that only the running program knows.
@@ -38,7 +38,7 @@ pub(super) enum Question {
 
 impl LiveFacts {
     /// The answer as JSON. It is made on another thread, because that takes several milliseconds.
-    pub(super) async fn answer(self, question: Question) -> String {
+    pub(crate) async fn answer(self, question: Question) -> String {
         let json = spawn_blocking(move || match question {
             Question::Report(suggestion) => self.full_report(suggestion).json(),
             Question::Snapshot => self.snapshot(),
@@ -53,17 +53,17 @@ impl LiveFacts {
         self.full_report(Suggestion::Omitted).report
     }
 
-    pub(super) fn full_report(&self, suggestion: Suggestion) -> FullReport {
+    pub(crate) fn full_report(&self, suggestion: Suggestion) -> FullReport {
         let settings = self.settings_in_force();
         full_report(self.observe(&settings.policy), &settings, suggestion)
     }
 
-    pub(super) fn snapshot(&self) -> String {
+    pub(crate) fn snapshot(&self) -> String {
         let policy = &self.settings_in_force().policy;
         snapshot::write(&self.observe(policy), policy, self.metrics.traffic().id())
     }
 
-    pub(in crate::tools) fn settings_in_force(&self) -> Arc<Settings> {
+    pub(crate) fn settings_in_force(&self) -> Arc<Settings> {
         self.settings
             .replacement()
             .unwrap_or_else(|| Arc::clone(&self.settings))

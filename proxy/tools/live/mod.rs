@@ -1,21 +1,10 @@
-//! What an operator asks at three in the morning: what is wrong, who sends the most, which messages are the
-//! largest, and what another limit would do.
-//!
-//! `facts` copies the tables into `observed`, which a `snapshot` can store, and `collect` makes a [`report`] of that. The facts are shown by `sizegate top` in a terminal ([`top`]), which asks for
-//! them on a [`socket`], and in a browser ([`page`]). `sizegate suggest` prints one of them: a limits file. `plan` tries such a file on the observations.
+//! How a command reaches a running sizegate: `ask` puts a question on its [`socket`], and `facts` answers it there.
 
-mod ask;
-mod collect;
+pub(super) mod ask;
 mod deprecated;
-mod facts;
-mod legend;
+pub(super) mod facts;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 mod no_socket;
-mod observed;
-pub mod page;
-mod plan;
-pub mod report;
-mod snapshot;
 #[cfg(all(target_os = "linux", not(portable)))]
 pub mod socket;
 /// The socket of `sizegate top`, which only Linux has.
@@ -24,11 +13,10 @@ pub mod socket {
     pub(crate) use super::no_socket::serve_site;
     pub use super::no_socket::{ask, bind, find, serve};
 }
-mod tables;
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux", not(portable)))]
 mod tests;
-pub mod top;
-mod view;
 
+// These were released under this path.
+pub use super::shared::report;
+pub use super::top::{self, page};
 pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};
-pub(crate) use plan::plan;

@@ -15,9 +15,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::collect::Suggestion;
 use super::facts::{LiveFacts, Question};
 use crate::tools::Site;
+use crate::tools::shared::collect::Suggestion;
 
 /// Opens the socket of the sizegate whose first listener has this address.
 pub fn bind(listen: &str) -> io::Result<UnixListener> {

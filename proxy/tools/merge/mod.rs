@@ -14,10 +14,12 @@ use gate::policy::{Rule, Selector};
 use gate::protocols::mqtt::VhostSource;
 
 use self::review::MAY_REFUSE;
-use super::draft::{Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text};
 use crate::cli::{self, EarlyExit};
 use crate::config::limits::Rules;
 use crate::config::{Problem, check_values, limits_file};
+use crate::tools::shared::draft::{
+    Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text,
+};
 
 /// The result of a merge.
 #[derive(Debug)]

@@ -4,7 +4,7 @@ use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
 
 use crate::cli::counted;
-use crate::tools::draft::{Line, REMARK, limit_text};
+use crate::tools::shared::draft::{Line, REMARK, limit_text};
 
 /// Marks the line of the rule with this id. `surplus` is what the union itself knows about that rule.
 pub(super) fn mark_rule(

@@ -1,4 +1,4 @@
-//! Writes a plan into the limits file in force. Without a file, the result replaces the limits on the command line.
+//! Writes a revision into the limits file in force. Without a file, the result replaces the limits on the command line.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,44 +8,44 @@ use gate::internal::{KeeperRule, provenance};
 use gate::policy::{Direction, Mode, Policy};
 
 use super::outliers::is_large;
-use super::plan::{Plan, Target};
 use super::proposals::{Change, Exception, Proposal, proposals};
+use super::revision::{Revision, Target};
 use super::summary::summary;
 use crate::config::differs_on_disk;
 use crate::telemetry::{ClientSums, Incident};
-use crate::tools::draft::{
+use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
 use crate::traffic::replay::Judge;
 use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass};
 
 /// What sizegate has seen.
-pub(in crate::tools) struct Watched<'a> {
+pub(crate) struct Watched<'a> {
     /// The largest first.
-    pub(in crate::tools) classes: &'a [SizeClass],
+    pub(crate) classes: &'a [SizeClass],
     /// What AMQP consumers may send if a job fails.
-    pub(in crate::tools) job_copies: &'a [SizeClass],
-    pub(in crate::tools) clients: &'a [ClientSums],
-    pub(in crate::tools) problems: &'a [ProblemReport],
+    pub(crate) job_copies: &'a [SizeClass],
+    pub(crate) clients: &'a [ClientSums],
+    pub(crate) problems: &'a [ProblemReport],
     /// A sentence about each sizegate that has watched.
-    pub(in crate::tools) sources: &'a [String],
+    pub(crate) sources: &'a [String],
     /// What the operator must know about these.
-    pub(in crate::tools) warnings: &'a [String],
+    pub(crate) warnings: &'a [String],
 }
 
 /// A suggestion.
 #[derive(Debug, Default)]
-pub(in crate::tools) struct Suggested {
+pub(crate) struct Suggested {
     /// The replacement for the limits file.
-    pub(in crate::tools) file: String,
+    pub(crate) file: String,
     /// Those of its comments that the operator must see before the file is replaced.
-    pub(in crate::tools) warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// What it adds or raises, as comments.
-    pub(in crate::tools) summary: Vec<String>,
+    pub(crate) summary: Vec<String>,
 }
 
 /// The limits file of a policy, fitted to the traffic.
-pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
+pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
     let (typed, text) = (
         &*provenance(policy).send_limits,
         provenance(policy).file.as_deref(),
@@ -74,18 +74,18 @@ pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> 
     file.remove_comments(REMARK);
     let mut classes = [watched.classes, watched.job_copies].concat();
     classes.sort_by_key(|class| Reverse(class.largest.size));
-    let plan = Plan::new(&classes, policy, &configured);
+    let revision = Revision::new(&classes, policy, &configured);
     let mut writer = Writer {
-        plan: &plan,
+        revision: &revision,
         policy,
         file,
         command_line,
         end: Vec::new(),
     };
-    let proposals = proposals(&plan);
+    let proposals = proposals(&revision);
     let is_rule = |it: &&Proposal<'_>| !matches!(it.change, Change::Impossible);
     let summary = summary(
-        &plan,
+        &revision,
         watched.clients,
         proposals.iter().filter(is_rule).count(),
     );
@@ -106,7 +106,7 @@ pub(in crate::tools) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> 
 }
 
 struct Writer<'a> {
-    plan: &'a Plan<'a>,
+    revision: &'a Revision<'a>,
     policy: &'a Arc<Policy>,
     file: Draft,
     /// The limits that no file can change.
@@ -118,21 +118,21 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn write(&mut self, proposals: Vec<Proposal<'_>>) {
         let mut added = Vec::new();
-        for &target in self.plan.needs.keys() {
+        for &target in self.revision.needs.keys() {
             if let Some(limit) = send_limit(target) {
                 self.resize(target, limit);
             }
         }
-        for (target, rule) in self.plan.added() {
+        for (target, rule) in self.revision.added() {
             let line = match rule.keeps {
                 Some(keeps) => self.keeper_line(&KeeperRule {
                     selectors: rule.selectors.clone(),
                     keeps,
                 }),
                 None => {
-                    let mut line = Line::new(&rule.selectors, self.plan.size(target));
-                    explain(&mut line, self.plan.basis(target));
-                    let old = limit_text(self.plan.old_size(target));
+                    let mut line = Line::new(&rule.selectors, self.revision.size(target));
+                    explain(&mut line, self.revision.basis(target));
+                    let old = limit_text(self.revision.old_size(target));
                     line.comment(format!("{REMARK} New rule. These messages had {old}."));
                     line
                 }
@@ -145,30 +145,30 @@ impl Writer<'_> {
         for (_, line) in added {
             self.file.append(line);
         }
-        for rule in &self.plan.abandoned {
+        for rule in &self.revision.abandoned {
             self.end.push(format!(
                 "{REMARK} The default has risen instead of a rule for {rule}, which would outrank your rules."
             ));
         }
     }
 
-    /// Gives the default or a rule in force its planned size.
+    /// Gives the default or a rule in force its revised size.
     fn resize(&mut self, target: Target, limit: SendLimit) {
-        let (old, size) = (self.plan.old_size(target), self.plan.size(target));
+        let (old, size) = (self.revision.old_size(target), self.revision.size(target));
         if let Some(line) = self.command_line.line(limit) {
             let (line, old_text) = (line.with_size(size), limit_text(old));
             let remark =
                 format!("# {line}  {REMARK} set this on the command line, instead of {old_text}.");
             if size != old {
-                self.end.extend(copy_remark(self.plan.basis(target)));
+                self.end.extend(copy_remark(self.revision.basis(target)));
                 self.end.push(remark);
             }
         } else if let Some(line) = self.file.line(limit) {
-            explain(line, self.plan.basis(target));
+            explain(line, self.revision.basis(target));
             line.resize(old, size);
         } else if limit == SendLimit::Default {
             let mut line = Line::new(&[], old);
-            explain(&mut line, self.plan.basis(target));
+            explain(&mut line, self.revision.basis(target));
             line.resize(old, size);
             self.file.append(line);
         }
@@ -187,13 +187,13 @@ impl Writer<'_> {
     fn keeper_size(&mut self, keeper: &KeeperRule) -> u64 {
         let kept = Target::InForce(keeper.keeps);
         match self.command_line.line(SendLimit::Rule(keeper.keeps)) {
-            Some(_) => self.plan.size(kept).max(self.plan.old_size(kept)),
-            None => self.plan.size(kept),
+            Some(_) => self.revision.size(kept).max(self.revision.old_size(kept)),
+            None => self.revision.size(kept),
         }
     }
 
     fn kept(&self, keeper: &KeeperRule) -> String {
-        let rule = self.plan.configured.rules.get(keeper.keeps.index());
+        let rule = self.revision.configured.rules.get(keeper.keeps.index());
         rule.map(|it| selectors_text(it.selectors()))
             .unwrap_or_default()
     }

@@ -7,8 +7,8 @@
 //! | `outliers` | finds the senders that are far above the others there |
 //! | `selectors` | chooses the selectors of a new rule |
 //! | `wishes` | chooses the large messages to permit, and the kind of limit for each |
-//! | `plan` | decides which limits change, with the help of a `trial` of the new rules |
-//! | `proposals` | finds rules for the messages that the plan refuses, for the operator to decide on |
+//! | `revision` | decides which limits change, with the help of a `trial` of the new rules |
+//! | `proposals` | finds rules for the messages that the revision refuses, for the operator to decide on |
 //! | `file` | writes all this into the limits file |
 //! | `summary` | lists the wider limits for standard error |
 
@@ -16,8 +16,8 @@ mod file;
 mod observations;
 mod outliers;
 mod patterns;
-mod plan;
 mod proposals;
+mod revision;
 mod selectors;
 mod summary;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What the plan knows about the traffic: each size class with its address pattern and its rules.
+//! What the revision knows about the traffic: each size class with its address pattern and its rules.
 //!
 //! A [`SizeClass`] stands for the messages of similar size from one user to one address, and keeps the largest of
 //! them. The limits may have been reloaded since that message, so its rules are looked up again.
@@ -21,7 +21,7 @@ pub(super) struct Observation<'a> {
     pub(super) rule: Option<RuleId>,
     /// The rules for other readings of these names. RabbitMQ reads the MQTT user `shop:alice` as `alice` in `shop`.
     pub(super) other_rules: Vec<RuleId>,
-    /// Whether it needs more than the smallest rule, and the plan has decided to permit it.
+    /// Whether it needs more than the smallest rule, and the revision has decided to permit it.
     pub(super) is_wanted: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Finds a rule for each message that the plan refuses. It is written as a comment, and works once it is uncommented.
+//! Finds a rule for each message that the revision refuses. It is written as a comment, and works once it is uncommented.
 //!
 //! If a rule in force refuses the message, the proposal resizes that rule. Otherwise it is an exception for the user
 //! and the address, so that one device does not raise the limit of its fleet.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use gate::internal::KeeperRule;
 
 use super::observations::Observation;
-use super::plan::{Plan, Target};
+use super::revision::{Revision, Target};
 use super::selectors::{Selectors, for_exception};
 use super::trial::Trial;
 use crate::traffic::{MIN_SUGGESTED, Note, with_room, with_room_below_floor};
@@ -22,7 +22,7 @@ pub(super) struct Proposal<'a> {
 }
 
 pub(super) enum Change {
-    /// Another size for a rule of the planned file.
+    /// Another size for a rule of the revised file.
     Resize(Target),
     /// A further rule at the end of the file.
     Exception(Exception),
@@ -41,7 +41,7 @@ pub(super) struct Exception {
 /// A rule of the trial with all exceptions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
-    Planned(Target),
+    Revised(Target),
     /// The exception at this index.
     Exception(usize),
     /// A keeper against an exception.
@@ -49,28 +49,28 @@ enum Key {
 }
 
 /// The proposals for the largest refused messages, the largest first.
-pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
-    let refused = refused(plan);
-    let exceptions = exceptions(plan, &refused);
+pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
+    let refused = refused(revision);
+    let exceptions = exceptions(revision, &refused);
     let keepers = exceptions.iter().flat_map(|it| it.keepers.iter().flatten());
-    let rules = (plan
+    let rules = (revision
         .rules()
-        .map(|(target, rule)| (Key::Planned(target), rule)))
+        .map(|(target, rule)| (Key::Revised(target), rule)))
     .chain(keepers.map(|keeper| (Key::Keeper, &keeper.selectors[..])))
     .chain(
         (0..)
             .map(Key::Exception)
             .zip(exceptions.iter().map(|it| &it.selectors[..])),
     );
-    let trial = Trial::new(rules, &plan.configured.groups, plan.policy);
+    let trial = Trial::new(rules, &revision.configured.groups, revision.policy);
 
     // The observations are sorted, so the first message for each change is its largest.
     let mut changes = BTreeMap::new();
     for &(observation, target) in &refused {
         let key = match trial.deciding(observation.class).first() {
-            Some(&Some(key @ Key::Exception(_))) if may_get_exception(plan, target) => key,
+            Some(&Some(key @ Key::Exception(_))) if may_get_exception(revision, target) => key,
             // The exception does not come first, or there is none.
-            _ => Key::Planned(target),
+            _ => Key::Revised(target),
         };
         if changes.len() < MAX_PROPOSALS {
             changes.entry(key).or_insert(&*observation.class.largest);
@@ -78,19 +78,19 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     }
     let proposal = |(key, message): (Key, &'a Note)| {
         let (change, size) = match key {
-            Key::Planned(Target::Default) | Key::Keeper => (Change::Impossible, 0),
+            Key::Revised(Target::Default) | Key::Keeper => (Change::Impossible, 0),
             // The operator has chosen a small limit, so it stays small.
-            Key::Planned(target) if plan.size(target) < MIN_SUGGESTED => {
+            Key::Revised(target) if revision.size(target) < MIN_SUGGESTED => {
                 (Change::Resize(target), with_room_below_floor(message.size))
             }
-            Key::Planned(target) => (Change::Resize(target), with_room(message.size)),
+            Key::Revised(target) => (Change::Resize(target), with_room(message.size)),
             Key::Exception(at) => {
                 let exception = exceptions.get(at)?.clone();
                 // It must not refuse larger messages that it takes from other rules.
                 let is_taken = |observation: &&Observation<'_>| {
                     observation.is_wanted && trial.deciding(observation.class).contains(&Some(key))
                 };
-                let taken = plan
+                let taken = revision
                     .observations
                     .iter()
                     .find(is_taken)
@@ -112,14 +112,18 @@ pub(super) fn proposals<'a>(plan: &Plan<'a>) -> Vec<Proposal<'a>> {
     proposals
 }
 
-/// Each observation that the plan refuses, with each limit that does.
-fn refused<'p, 'a>(plan: &'p Plan<'a>) -> Vec<(&'p Observation<'a>, Target)> {
-    let trial = Trial::new(plan.rules(), &plan.configured.groups, plan.policy);
+/// Each observation that the revision refuses, with each limit that does.
+fn refused<'p, 'a>(revision: &'p Revision<'a>) -> Vec<(&'p Observation<'a>, Target)> {
+    let trial = Trial::new(
+        revision.rules(),
+        &revision.configured.groups,
+        revision.policy,
+    );
     let mut refused = Vec::new();
-    for observation in &plan.observations {
+    for observation in &revision.observations {
         for target in trial.deciding(observation.class) {
             let target = target.unwrap_or(Target::Default);
-            if (1..observation.size()).contains(&plan.size(target)) {
+            if (1..observation.size()).contains(&revision.size(target)) {
                 refused.push((observation, target));
             }
         }
@@ -128,16 +132,16 @@ fn refused<'p, 'a>(plan: &'p Plan<'a>) -> Vec<(&'p Observation<'a>, Target)> {
 }
 
 /// The distinct exceptions for the largest refused observations.
-fn exceptions(plan: &Plan<'_>, refused: &[(&Observation<'_>, Target)]) -> Vec<Exception> {
+fn exceptions(revision: &Revision<'_>, refused: &[(&Observation<'_>, Target)]) -> Vec<Exception> {
     let mut exceptions = Vec::<Exception>::new();
     for (observation, _) in refused
         .iter()
-        .filter(|(_, target)| may_get_exception(plan, *target))
+        .filter(|(_, target)| may_get_exception(revision, *target))
     {
         let rule = for_exception(observation.class, &observation.pattern);
         let is_new = !rule.is_empty() && exceptions.iter().all(|known| known.selectors != rule);
         if is_new && exceptions.len() < MAX_PROPOSALS {
-            let keepers = plan
+            let keepers = revision
                 .in_force
                 .keepers(&rule)
                 .filter(|it| it.len() <= MAX_KEEPERS);
@@ -151,11 +155,11 @@ fn exceptions(plan: &Plan<'_>, refused: &[(&Observation<'_>, Target)]) -> Vec<Ex
 }
 
 /// Whether the messages of a limit have no rule in force.
-fn may_get_exception(plan: &Plan<'_>, target: Target) -> bool {
+fn may_get_exception(revision: &Revision<'_>, target: Target) -> bool {
     match target {
         Target::Default => true,
         Target::InForce(_) => false,
-        Target::Added(at) => plan.added.get(at).is_some_and(|it| it.keeps.is_none()),
+        Target::Added(at) => revision.added.get(at).is_some_and(|it| it.keeps.is_none()),
     }
 }
 

@@ -10,18 +10,22 @@ use std::cmp::Reverse;
 
 use gate::Histogram;
 
-use super::plan::{Plan, Target};
+use super::revision::{Revision, Target};
 use crate::cli::counted;
 use crate::telemetry::ClientSums;
-use crate::tools::draft::{Line, REMARK, size_text};
-use crate::tools::text::bytes;
+use crate::tools::shared::draft::{Line, REMARK, size_text};
+use crate::tools::shared::text::bytes;
 use crate::traffic::{SizeClass, with_room};
 
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
-pub(super) fn summary(plan: &Plan<'_>, clients: &[ClientSums], proposals: usize) -> Vec<String> {
+pub(super) fn summary(
+    revision: &Revision<'_>,
+    clients: &[ClientSums],
+    proposals: usize,
+) -> Vec<String> {
     let (mut wider, mut lowered) = (Vec::new(), 0);
-    for &target in plan.needs.keys() {
-        let (old, size) = (plan.old_size(target), plan.size(target));
+    for &target in revision.needs.keys() {
+        let (old, size) = (revision.old_size(target), revision.size(target));
         let change = match target {
             Target::Added(_) => "new".to_owned(),
             Target::Default if old == 0 => "new".to_owned(),
@@ -31,12 +35,12 @@ pub(super) fn summary(plan: &Plan<'_>, clients: &[ClientSums], proposals: usize)
                 continue;
             }
         };
-        let flag = Line::new(plan.selectors(target), size).with_size(size);
+        let flag = Line::new(revision.selectors(target), size).with_size(size);
         wider.push((
             size,
             format!(
                 "  {flag}: {change}{}",
-                evidence(plan.basis(target), clients)
+                evidence(revision.basis(target), clients)
             ),
         ));
     }

@@ -1,4 +1,4 @@
-//! Tries planned rules on the classes with the real matcher, so that the plan never guesses which rule applies.
+//! Tries revised rules on the classes with the real matcher, so that the revision never guesses which rule applies.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Chooses the large messages that the plan is to permit, and the kind of limit for each.
+//! Chooses the large messages that the revision is to permit, and the kind of limit for each.
 //!
 //! Messages are compared with their *peers*: those under the same rule in force and with the same address pattern.
 //! A sender that is far above its peers gets no wish, and so no limit rises for it.
@@ -20,7 +20,7 @@ use super::selectors::{self, Selectors};
 use crate::traffic::SizeClass;
 use crate::traffic::shape::stem;
 
-/// An observation that the plan is to permit.
+/// An observation that the revision is to permit.
 pub(super) struct Wish {
     /// Its index among all observations.
     pub(super) observation: usize,

@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
 use super::live::ask_for_checks;
-use super::text::{json_text, printable};
 use crate::cli::EarlyExit;
 use crate::cli::subcommands::VerifyArgs;
+use crate::tools::shared::text::{json_text, printable};
 
 /// One line of the result. The fields are the keys of `--json`.
 #[derive(Debug, Serialize, Deserialize)]

@@ -16,8 +16,8 @@ use crate::cli::counted;
 use crate::config::{Destination, limits_file};
 use crate::names::without_signatures;
 use crate::telemetry::Incident;
-use crate::tools::draft::size_text;
-use crate::tools::live::report::LiveFacts;
+use crate::tools::shared::draft::size_text;
+use crate::tools::shared::report::LiveFacts;
 use crate::traffic::{LIMITS_NOT_RELOADED, ProblemReport};
 use crate::upstream::BrokerProbes;
 
@@ -41,7 +41,7 @@ pub(super) struct SiteReport {
 
 impl Site {
     /// The report as JSON, after the probes that a request for `/brokerz` would cause.
-    pub(in crate::tools) async fn answer(self, facts: LiveFacts) -> String {
+    pub(crate) async fn answer(self, facts: LiveFacts) -> String {
         self.probes.are_reachable().await;
         // The limits file may be on a slow disk.
         let report = spawn_blocking(move || self.report(&facts)).await;

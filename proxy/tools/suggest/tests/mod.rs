@@ -9,8 +9,8 @@ use gate::policy::{ByteSize, Direction::ToBroker, Limit, Limits};
 use super::*;
 use crate::config::Config;
 use crate::telemetry::{ConnectionFields, Traffic};
-use crate::tools::draft::IDLE;
 use crate::tools::merge::merge;
+use crate::tools::shared::draft::IDLE;
 use crate::traffic::tests::{Message, fields_of, judged, message};
 
 /// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`. It

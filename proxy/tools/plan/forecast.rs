@@ -14,9 +14,9 @@ use serde::Serialize;
 use super::caveats;
 use super::change::{Change, NewFile};
 use crate::cli::EarlyExit;
-use crate::tools::live::observed::Observed;
-use crate::tools::live::snapshot::Process;
-use crate::tools::text::is_near;
+use crate::tools::shared::observed::Observed;
+use crate::tools::shared::text::is_near;
+use crate::tools::snapshot::Process;
 use crate::traffic::Note;
 use crate::traffic::replay::{has_selector, without_size};
 

@@ -7,8 +7,8 @@ use crate::cli::{self, CommandLine, EarlyExit};
 use crate::config::limits::SEND_LIMITS;
 use crate::config::{Problems, Warning, limits_file};
 use crate::names::without_signatures;
-use crate::tools::draft::REPLACES_FLAGS;
-use crate::tools::live::snapshot::{NodeLimits, Process};
+use crate::tools::shared::draft::REPLACES_FLAGS;
+use crate::tools::snapshot::{NodeLimits, Process};
 use crate::traffic::replay::Judge;
 
 /// The file to try.

@@ -4,8 +4,8 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::tools::live::collect::Suggestion;
-use crate::tools::live::snapshot::tests::Node;
+use crate::tools::shared::collect::Suggestion;
+use crate::tools::snapshot::tests::Node;
 
 fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
     let processes = snapshot::processes_of_answer(&node.0.snapshot()).unwrap();

@@ -18,11 +18,12 @@ use std::path::Path;
 
 use self::change::NewFile;
 use self::forecast::Forecast;
-use super::{ask_for_snapshot, snapshot};
+use super::live::ask_for_snapshot;
+use super::snapshot;
 use crate::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
 use crate::cli::{EarlyExit, FAILED};
 use crate::config::limits_file::{read_text, read_text_from};
-use crate::tools::text::json_text;
+use crate::tools::shared::text::json_text;
 
 /// The output and the exit code. Fails without a usable file or without observations to read.
 pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {

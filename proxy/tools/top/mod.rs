@@ -1,4 +1,11 @@
-//! `sizegate top`: the facts in a terminal.
+//! `sizegate top`: the facts in a terminal. [`page`] shows them in a browser.
+
+mod legend;
+pub mod page;
+mod tables;
+#[cfg(test)]
+pub(super) mod tests;
+pub(super) mod view;
 
 use std::env::var_os;
 use std::io::{self, IsTerminal, Write, stdin, stdout};
@@ -8,15 +15,15 @@ use argh::FromArgs;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
-use super::ask::Instance;
-use super::collect::Suggestion;
-use super::facts::Question;
-use super::report::FullReport;
-use super::snapshot;
-use super::view::{View, everything};
+use self::view::{View, everything};
 use crate::cli::EarlyExit;
 pub use crate::cli::subcommands::TopArgs;
 use crate::cli::subcommands::{for_argh, refuse_address_beside_snapshots};
+use crate::tools::live::ask::Instance;
+use crate::tools::live::facts::Question;
+use crate::tools::shared::collect::Suggestion;
+use crate::tools::shared::report::FullReport;
+use crate::tools::snapshot;
 
 /// Runs `sizegate top` with the words after `top`.
 pub fn run(words: &[&str]) -> Result<(), EarlyExit> {

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use super::forecast::{Forecast, Row};
 use crate::cli::counted;
-use crate::tools::draft::size_text;
-use crate::tools::text::{Fit, TitledTable, bytes, printable};
+use crate::tools::shared::draft::size_text;
+use crate::tools::shared::text::{Fit, TitledTable, bytes, printable};
 
 pub(super) fn text(forecast: &Forecast<'_>) -> String {
     let verb = if forecast.nodes == 1 { "has" } else { "have" };

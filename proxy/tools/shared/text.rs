@@ -8,7 +8,7 @@ use crate::names::is_deceptive;
 
 /// A table with a title.
 #[derive(Debug)]
-pub(super) struct TitledTable {
+pub(crate) struct TitledTable {
     title: String,
     /// The first columns, which are aligned to the right and never shortened.
     numbers: usize,
@@ -21,14 +21,14 @@ pub(super) struct TitledTable {
 
 /// A line for a terminal. Its text has no escape sequences yet, so that it can be measured and cut.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Line {
-    pub(super) text: String,
-    pub(super) style: Style,
+pub(crate) struct Line {
+    pub(crate) text: String,
+    pub(crate) style: Style,
 }
 
 /// How a terminal sets a line off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Style {
+pub(crate) enum Style {
     #[default]
     Plain,
     Title,
@@ -45,7 +45,7 @@ pub(super) enum Style {
 }
 
 impl Style {
-    pub(super) fn line(self, text: impl Into<String>) -> Line {
+    pub(crate) fn line(self, text: impl Into<String>) -> Line {
         Line {
             text: text.into(),
             style: self,
@@ -53,7 +53,7 @@ impl Style {
     }
 
     /// A text between the escape sequences of this style (ECMA-48 §8.3.117).
-    pub(super) fn paint(self, text: &str) -> String {
+    pub(crate) fn paint(self, text: &str) -> String {
         let parameters = match self {
             Self::Plain => return text.to_owned(),
             Self::Title => "1",
@@ -69,7 +69,7 @@ impl Style {
 
 impl TitledTable {
     /// Commas separate the headings, and a bar follows the last one for numbers.
-    pub(super) fn new<const N: usize>(
+    pub(crate) fn new<const N: usize>(
         title: impl Into<String>,
         headings: &str,
         rows: impl Iterator<Item = [String; N]>,
@@ -87,7 +87,7 @@ impl TitledTable {
     }
 
     /// Adds a column to the numbers, so that it is never shortened, unless there are no cells for it.
-    pub(super) fn with_column(
+    pub(crate) fn with_column(
         mut self,
         heading: &str,
         cells: impl Iterator<Item = String>,
@@ -103,24 +103,24 @@ impl TitledTable {
         self
     }
 
-    pub(super) fn with_title_style(self, title_style: Style) -> Self {
+    pub(crate) fn with_title_style(self, title_style: Style) -> Self {
         Self {
             title_style,
             ..self
         }
     }
 
-    pub(super) fn with_row_styles(self, styles: impl Iterator<Item = Style>) -> Self {
+    pub(crate) fn with_row_styles(self, styles: impl Iterator<Item = Style>) -> Self {
         let row_styles = styles.collect();
         Self { row_styles, ..self }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 
     /// The title, the headings, and up to `most` rows from `first` on, for a terminal of this width.
-    pub(super) fn lines(&self, first: usize, most: usize, width: usize, fit: Fit) -> Vec<Line> {
+    pub(crate) fn lines(&self, first: usize, most: usize, width: usize, fit: Fit) -> Vec<Line> {
         let rows: Vec<_> = self.rows.iter().skip(first).take(most).collect();
         let title = match rows.len() {
             0 => return vec![self.title_style.line(&self.title)],
@@ -259,7 +259,7 @@ fn shortened(mut widths: Vec<usize>, numbers: usize, width: usize) -> Vec<Column
 
 /// What happens to rows that are wider than the terminal.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Fit {
+pub(crate) enum Fit {
     /// Each row stays one line, and long texts are cut.
     Shorten,
     /// Each row takes two lines, and its first text gets most of the first line.
@@ -276,12 +276,12 @@ struct Column {
 }
 
 /// A text without characters that a terminal could obey.
-pub(super) fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() || is_deceptive(c), "\u{FFFD}")
 }
 
 /// JSON with an escape for each character that a terminal could obey.
-pub(super) fn json_text(value: &impl Serialize) -> String {
+pub(crate) fn json_text(value: &impl Serialize) -> String {
     let mut json = serde_json::to_string(value).expect("all keys are strings");
     while let Some(character) = json.chars().find(|c| is_deceptive(*c)) {
         json = json.replace(character, &format!("\\u{:04x}", u32::from(character)));
@@ -290,11 +290,11 @@ pub(super) fn json_text(value: &impl Serialize) -> String {
 }
 
 /// Whether a size has reached 80 % of a limit, as in the alert `SizegateLimitApproached`.
-pub(super) fn is_near(size: u64, limit: u64) -> bool {
+pub(crate) fn is_near(size: u64, limit: u64) -> bool {
     limit > 0 && u128::from(size) * 5 >= u128::from(limit) * 4
 }
 
-pub(super) fn age(seconds: u64) -> String {
+pub(crate) fn age(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds}s"),
         60..3600 => format!("{}m", seconds / 60),
@@ -304,11 +304,11 @@ pub(super) fn age(seconds: u64) -> String {
 }
 
 /// A size, rounded up: as a limit, the text allows the size.
-pub(super) fn bytes(size: u64) -> String {
+pub(crate) fn bytes(size: u64) -> String {
     scaled(size, 1024, &["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"])
 }
 
-pub(super) fn count(number: u64) -> String {
+pub(crate) fn count(number: u64) -> String {
     scaled(number, 1000, &["", "k", "M", "G", "T", "P", "E"])
 }
 

@@ -11,9 +11,9 @@ use crate::cli::{self, TypedFlag};
 /// A limits file without errors.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
-    pub(super) lines: Vec<Line>,
+    pub(crate) lines: Vec<Line>,
     /// The comments after the last flag.
-    pub(super) tail: Vec<String>,
+    pub(crate) tail: Vec<String>,
 }
 
 /// The rules and groups of one or more drafts, in their order.
@@ -26,12 +26,12 @@ pub(crate) struct SendRules {
 /// A flag with the comments and empty lines above it.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
-    pub(super) above: Vec<String>,
-    pub(super) text: String,
-    pub(super) flag: &'static str,
-    pub(super) value: String,
+    pub(crate) above: Vec<String>,
+    pub(crate) text: String,
+    pub(crate) flag: &'static str,
+    pub(crate) value: String,
     /// The limit that it sets, if it has been read and limits sent messages.
-    pub(super) sets: Option<SendLimit>,
+    pub(crate) sets: Option<SendLimit>,
 }
 
 /// A limit for messages to the broker.
@@ -91,7 +91,7 @@ impl Draft {
     }
 
     /// Adds a comment at the end, after an empty line.
-    pub(super) fn append_comment(&mut self, comment: String) {
+    pub(crate) fn append_comment(&mut self, comment: String) {
         self.end_paragraph();
         self.tail.push(comment);
     }
@@ -163,7 +163,7 @@ impl Line {
     }
 
     /// The largest message that a comment above it names.
-    pub(super) fn largest(&self) -> Option<u64> {
+    pub(crate) fn largest(&self) -> Option<u64> {
         let sizes = self.above.iter().filter_map(|comment| {
             let size = EVIDENCE
                 .iter()

@@ -1,9 +1,9 @@
-//! Decides which limits of the file change, and to which size. [`Plan::new`] has the steps.
+//! Decides which limits of the file change, and to which size. [`Revision::new`] has the steps.
 //!
 //! A *rule in force* is one that the operator has written. It keeps its messages and is only resized. Other large
 //! messages get a *new rule*, which could outrank a rule in force and take messages from it. So a *keeper* repeats the
 //! rule in force, narrowed to the messages of the new rule. The *need* of a limit is the largest message that it must
-//! permit, and its planned size is that need with room to grow.
+//! permit, and its revised size is that need with room to grow.
 //!
 //! ```text
 //! in force   user:backup=64Mi
@@ -25,11 +25,11 @@ use super::outliers::is_large;
 use super::selectors::{self, Selectors};
 use super::trial::Trial;
 use super::wishes::{LimitChange, Wish, wishes};
-use crate::tools::draft::{SendRules, selectors_text};
+use crate::tools::shared::draft::{SendRules, selectors_text};
 use crate::traffic::{SizeClass, with_room};
 
 /// The changes to the limits in force.
-pub(super) struct Plan<'a> {
+pub(super) struct Revision<'a> {
     pub(super) policy: &'a Arc<Policy>,
     /// The rules from which the policy was compiled.
     pub(super) configured: &'a SendRules,
@@ -39,7 +39,7 @@ pub(super) struct Plan<'a> {
     pub(super) observations: Vec<Observation<'a>>,
     /// Whether any of it was sent by a client.
     has_seen_senders: bool,
-    /// The planned default is at least this.
+    /// The revised default is at least this.
     min_default: u64,
     /// The new rules and the keepers, in the order of the file.
     pub(super) added: Vec<AddedRule>,
@@ -51,12 +51,12 @@ pub(super) struct Plan<'a> {
     pub(super) abandoned: BTreeSet<String>,
 }
 
-/// A limit of the planned file.
+/// A limit of the revised file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Target {
     Default,
     InForce(RuleId),
-    /// The rule at this index of [`Plan::added`].
+    /// The rule at this index of [`Revision::added`].
     Added(usize),
 }
 
@@ -67,13 +67,13 @@ pub(super) struct AddedRule {
     pub(super) keeps: Option<RuleId>,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> Revision<'a> {
     pub(super) fn new(
         classes: &'a [SizeClass],
         policy: &'a Arc<Policy>,
         configured: &'a SendRules,
     ) -> Self {
-        let mut plan = Self {
+        let mut revision = Self {
             policy,
             configured,
             in_force: RulesInForce::new(&configured.rules, &configured.groups),
@@ -85,16 +85,16 @@ impl<'a> Plan<'a> {
             basis: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
-        if let Some(chosen) = plan.sufficient_small_default() {
-            plan.min_default = chosen;
+        if let Some(chosen) = revision.sufficient_small_default() {
+            revision.min_default = chosen;
         }
-        for wish in plan.choose_wishes(classes) {
-            plan.grant(&wish);
+        for wish in revision.choose_wishes(classes) {
+            revision.grant(&wish);
         }
-        let trial = Trial::new(plan.rules(), &configured.groups, policy);
-        plan.raise_deciding_rules(&trial);
-        plan.drop_shadowed_rules(&trial);
-        plan
+        let trial = Trial::new(revision.rules(), &configured.groups, policy);
+        revision.raise_deciding_rules(&trial);
+        revision.drop_shadowed_rules(&trial);
+        revision
     }
 
     /// The operator's default, if it is below [`MIN_DEFAULT`] and permits the small messages, which get no rules.
@@ -143,7 +143,8 @@ impl<'a> Plan<'a> {
             LimitChange::RaiseDefault => Target::Default,
             LimitChange::NewRule(new) => {
                 // Within one vhost, a rule outranks fewer others, so it may be possible to find its keepers there.
-                let in_vhost = |plan: &mut Self| plan.add(&selectors::in_vhost(new, class)?);
+                let in_vhost =
+                    |revision: &mut Self| revision.add(&selectors::in_vhost(new, class)?);
                 let added = self.add(new).or_else(|| in_vhost(self));
                 if added.is_none() && !wish.is_lone {
                     self.abandoned.insert(selectors_text(new));
@@ -244,7 +245,7 @@ impl<'a> Plan<'a> {
         observation.expect("each wish is for an observation")
     }
 
-    /// The size of a limit in the planned file; 0 is no limit.
+    /// The size of a limit in the revised file; 0 is no limit.
     pub(super) fn size(&self, target: Target) -> u64 {
         let target = self.sized_by(target);
         let old = self.old_size(target);
@@ -294,7 +295,7 @@ impl<'a> Plan<'a> {
         all.filter(|(target, rule)| rule.keeps.is_some() || self.needs.contains_key(target))
     }
 
-    /// The planned rules for a [`Trial`], in the order of the file.
+    /// The revised rules for a [`Trial`], in the order of the file.
     pub(super) fn rules(&self) -> impl Iterator<Item = (Target, &[Selector])> {
         let in_force = self.relevant_rules_in_force();
         let added = self.added().map(|(target, it)| (target, &it.selectors[..]));

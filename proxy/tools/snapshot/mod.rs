@@ -13,7 +13,7 @@ mod format;
 mod load;
 mod store;
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;
 mod union;
 
 use std::fs::File;
@@ -23,12 +23,12 @@ use std::path::{Path, PathBuf};
 use serde_json::error::Category;
 
 use self::format::{FORMAT, Header, Snapshot, VERSION};
-pub(super) use self::store::write;
-pub(super) use self::union::{NodeLimits, Process};
-use super::collect::{Suggestion, full_report};
-use super::report::FullReport;
+pub(crate) use self::store::write;
+pub(crate) use self::union::{NodeLimits, Process};
 use crate::cli::EarlyExit;
-use crate::tools::text::printable;
+use crate::tools::shared::collect::{Suggestion, full_report};
+use crate::tools::shared::report::FullReport;
+use crate::tools::shared::text::printable;
 
 /// A snapshot, and the name of its file.
 #[derive(Debug)]
@@ -38,19 +38,19 @@ struct SnapshotFile {
 }
 
 /// The report on some files of snapshots; at least one.
-pub(super) fn report(paths: &[PathBuf], suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
+pub(crate) fn report(paths: &[PathBuf], suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
     let (observed, settings) =
         union::unite(read_all(paths)?).map_err(|fault| unusable(&[fault]))?;
     Ok(full_report(observed, &settings, suggestion))
 }
 
 /// The observations of each process in some files.
-pub(super) fn processes(paths: &[PathBuf]) -> Result<Vec<Process>, EarlyExit> {
+pub(crate) fn processes(paths: &[PathBuf]) -> Result<Vec<Process>, EarlyExit> {
     Ok(union::apart(read_all(paths)?))
 }
 
 /// The observations in the answer of a running sizegate.
-pub(super) fn processes_of_answer(json: &str) -> Result<Vec<Process>, EarlyExit> {
+pub(crate) fn processes_of_answer(json: &str) -> Result<Vec<Process>, EarlyExit> {
     let name = "the running sizegate".to_owned();
     let snapshot = parse(json.as_bytes())
         .map_err(|fault| EarlyExit::failed(format!("the snapshot of {name} {fault}")))?;
@@ -78,7 +78,7 @@ fn unusable(faults: &[String]) -> EarlyExit {
 }
 
 /// Fails unless a text is JSON with the header of a snapshot. Returns a warning if it lacks an edit of the limits file.
-pub(super) fn check(text: &str) -> Result<Option<&'static str>, String> {
+pub(crate) fn check(text: &str) -> Result<Option<&'static str>, String> {
     match serde_json::from_str::<Header>(text) {
         Ok(Header { format, .. }) if format == FORMAT => {
             let is_edited = parse(text.as_bytes()).is_ok_and(|it| it.limits.edited_on_disk);

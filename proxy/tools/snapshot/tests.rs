@@ -9,14 +9,14 @@ use super::*;
 use crate::config::limits_file::settings_of;
 use crate::telemetry::Metrics;
 use crate::tools::live::facts::LiveFacts;
-use crate::tools::live::view::{View, everything};
+use crate::tools::top::view::{View, everything};
 use crate::traffic::tests::{fields_of, judged};
 
 /// One start of one sizegate.
-pub(in crate::tools::live) struct Node(pub(in crate::tools::live) LiveFacts);
+pub(crate) struct Node(pub(crate) LiveFacts);
 
 impl Node {
-    pub(in crate::tools::live) fn new(limits: &str) -> Self {
+    pub(crate) fn new(limits: &str) -> Self {
         let settings = Arc::new(settings_of(&[], Some(limits.into())).unwrap());
         Self(LiveFacts {
             metrics: Arc::new(
@@ -29,7 +29,7 @@ impl Node {
         })
     }
 
-    pub(in crate::tools::live) fn reload(&self, limits: &str) {
+    pub(crate) fn reload(&self, limits: &str) {
         let old = self.0.settings_in_force();
         old.replace(settings_of(&[], Some(limits.into())).unwrap());
         self.0
@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Sends a message on a connection of its own.
-    pub(in crate::tools::live) fn send(&self, user: &str, id: &str, address: &str, size: u64) {
+    pub(crate) fn send(&self, user: &str, id: &str, address: &str, size: u64) {
         let (traffic, connection) = (self.0.metrics.traffic(), &mut Default::default());
         let mut fields = fields_of(user);
         fields.identity.client = Some(id);

@@ -4,8 +4,8 @@ use gate::{Direction, Meter};
 
 use super::change::{Change, CompiledLimits};
 use crate::telemetry::Incident;
-use crate::tools::live::observed::Observed;
-use crate::tools::text::bytes;
+use crate::tools::shared::observed::Observed;
+use crate::tools::shared::text::bytes;
 use crate::traffic::MOST_CLIENTS;
 use crate::traffic::replay::has_selector;
 

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::facts::LiveFacts;
-use crate::tools::text::json_text;
+pub use crate::tools::live::facts::LiveFacts;
+use crate::tools::shared::text::json_text;
 use crate::traffic::{BySpan, ProblemReport};
 
 /// What an operator wants to know.
@@ -48,7 +48,7 @@ pub struct Latest<T> {
 }
 
 impl<T> Latest<T> {
-    pub(super) fn of<S>(spans: impl Into<BySpan<S>>, value: impl Fn(S) -> T) -> Self {
+    pub(crate) fn of<S>(spans: impl Into<BySpan<S>>, value: impl Fn(S) -> T) -> Self {
         let BySpan { hour, day } = spans.into();
         Self {
             hour: value(hour),
@@ -177,145 +177,145 @@ pub struct OtherRefusal {
 
 /// A [`LiveReport`] with the facts that are not part of the library's interface.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct FullReport {
+pub(crate) struct FullReport {
     #[serde(flatten)]
-    pub(super) report: LiveReport,
+    pub(crate) report: LiveReport,
     /// The remote clients that a loopback broker accepted as `guest`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) remote_guest: Option<RemoteGuestReport>,
-    pub(super) problems: Vec<ProblemReport>,
+    pub(crate) remote_guest: Option<RemoteGuestReport>,
+    pub(crate) problems: Vec<ProblemReport>,
     /// Whether clients are told a limit, so that some of them withhold a larger message themselves.
     #[serde(default)]
-    pub(super) advertises_limits: bool,
+    pub(crate) advertises_limits: bool,
     /// The messages over their limit in the last hour, the newest first.
-    pub(super) oversized: Vec<OversizedReport>,
+    pub(crate) oversized: Vec<OversizedReport>,
     /// At least this many further ones are missing there, because the list is full.
     #[serde(default)]
-    pub(super) unlisted_oversized: u64,
-    pub(super) by_user: Vec<GroupReport>,
-    pub(super) by_address: Vec<AddressReport>,
-    pub(super) by_client: Vec<GroupReport>,
-    pub(super) rules: Vec<RuleReport>,
-    pub(super) unlisted_rules: usize,
+    pub(crate) unlisted_oversized: u64,
+    pub(crate) by_user: Vec<GroupReport>,
+    pub(crate) by_address: Vec<AddressReport>,
+    pub(crate) by_client: Vec<GroupReport>,
+    pub(crate) rules: Vec<RuleReport>,
+    pub(crate) unlisted_rules: usize,
     /// For sent and received messages, the other limit below which the refusals are an upper bound.
-    pub(super) exact_from: [u64; 2],
+    pub(crate) exact_from: [u64; 2],
     /// The time since the last reload. Unless `exact_from` is 0, the refusals above it count only from then on.
     #[serde(default)]
-    pub(super) reload_age_seconds: Option<u64>,
+    pub(crate) reload_age_seconds: Option<u64>,
     /// A limits file; empty if the caller does not show it.
-    pub(super) suggestion: String,
+    pub(crate) suggestion: String,
     /// Those of its comments that the operator must see before the file is replaced.
     #[serde(default)]
-    pub(super) suggestion_warnings: Vec<String>,
+    pub(crate) suggestion_warnings: Vec<String>,
     /// The limits that it adds or raises, as comments.
     #[serde(default)]
-    pub(super) suggestion_summary: Vec<String>,
+    pub(crate) suggestion_summary: Vec<String>,
     /// The snapshots that the facts come from, the oldest first; none for a running sizegate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) sources: Vec<SourceReport>,
+    pub(crate) sources: Vec<SourceReport>,
 }
 
 impl FullReport {
-    pub(super) fn json(&self) -> String {
+    pub(crate) fn json(&self) -> String {
         json_text(self)
     }
 }
 
 /// One snapshot.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct SourceReport {
+pub(crate) struct SourceReport {
     /// The host, with the first listener if several sizegates have that host.
-    pub(super) node: String,
-    pub(super) file: String,
+    pub(crate) node: String,
+    pub(crate) file: String,
     /// When it was taken, as in RFC 3339.
-    pub(super) taken: String,
-    pub(super) age_seconds: u64,
-    pub(super) watched_seconds: u64,
+    pub(crate) taken: String,
+    pub(crate) age_seconds: u64,
+    pub(crate) watched_seconds: u64,
     /// The digest of its limits.
-    pub(super) digest: String,
+    pub(crate) digest: String,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct OversizedReport {
+pub(crate) struct OversizedReport {
     #[serde(flatten)]
-    pub(super) message: MessageReport,
+    pub(crate) message: MessageReport,
     /// Whether the messages were forwarded.
-    pub(super) dry_run: bool,
+    pub(crate) dry_run: bool,
     /// The node that has seen them, if the facts are from snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) node: Option<String>,
+    pub(crate) node: Option<String>,
 }
 
 /// The messages of a user or of a client.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct GroupReport {
-    pub(super) name: String,
+pub(crate) struct GroupReport {
+    pub(crate) name: String,
     /// The IP address of a client, or the number of listed clients of a user.
-    pub(super) from: String,
-    pub(super) sent: GroupDirection,
-    pub(super) received: GroupDirection,
+    pub(crate) from: String,
+    pub(crate) sent: GroupDirection,
+    pub(crate) received: GroupDirection,
 }
 
 /// Its messages in one direction, with the limit of the largest one.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct GroupDirection {
-    pub(super) largest: u64,
+pub(crate) struct GroupDirection {
+    pub(crate) largest: u64,
     /// Whether that message was over the limit that was in force then.
     #[serde(default)]
-    pub(super) largest_was_over: bool,
+    pub(crate) largest_was_over: bool,
     /// The messages in its busiest second; none from a sizegate that does not count them.
     #[serde(default)]
-    pub(super) peak_messages_per_second: Option<Latest<u64>>,
+    pub(crate) peak_messages_per_second: Option<Latest<u64>>,
     #[serde(flatten)]
-    pub(super) traffic: ClientDirection,
+    pub(crate) traffic: ClientDirection,
 }
 
 /// The messages that clients have sent to an address since the start.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct AddressReport {
+pub(crate) struct AddressReport {
     /// Ends with `…` if it stands for several addresses.
-    pub(super) address: String,
+    pub(crate) address: String,
     /// The sender of the largest message comes first.
-    pub(super) users: Vec<String>,
-    pub(super) largest: u64,
+    pub(crate) users: Vec<String>,
+    pub(crate) largest: u64,
     /// The limit of that message; 0 is no limit.
-    pub(super) limit: u64,
-    pub(super) over_limit: u64,
+    pub(crate) limit: u64,
+    pub(crate) over_limit: u64,
 }
 
 /// What a rule or a default limit has done.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct RuleReport {
-    pub(super) rule: String,
+pub(crate) struct RuleReport {
+    pub(crate) rule: String,
     /// `size`, or the name of a quota.
-    pub(super) kind: String,
-    pub(super) direction: String,
-    pub(super) limit: u64,
+    pub(crate) kind: String,
+    pub(crate) direction: String,
+    pub(crate) limit: u64,
     /// The limit of a quota with its unit, such as `20msg/s`.
-    pub(super) amount: Option<String>,
-    pub(super) has_applied: bool,
+    pub(crate) amount: Option<String>,
+    pub(crate) has_applied: bool,
     /// The largest message within its limit.
-    pub(super) largest: u64,
-    pub(super) refused: VolumeReport,
+    pub(crate) largest: u64,
+    pub(crate) refused: VolumeReport,
     /// The messages over its limit in a dry run.
-    pub(super) would_refuse: VolumeReport,
+    pub(crate) would_refuse: VolumeReport,
     /// The events of a quota, as in `sizegate_throttled_total`.
-    pub(super) throttled: BTreeMap<String, u64>,
+    pub(crate) throttled: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(super) struct VolumeReport {
-    pub(super) messages: u64,
-    pub(super) bytes: u64,
+pub(crate) struct VolumeReport {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The remote clients that a broker has accepted as `guest` because it saw a loopback address.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct RemoteGuestReport {
+pub(crate) struct RemoteGuestReport {
     /// Their logins since the start.
-    pub(super) logins: u64,
+    pub(crate) logins: u64,
     /// The address of the latest one.
-    pub(super) peer: IpAddr,
+    pub(crate) peer: IpAddr,
     /// The time since the latest one.
-    pub(super) age_seconds: u64,
+    pub(crate) age_seconds: u64,
 }

@@ -16,25 +16,25 @@ use super::format::{Limits, Source};
 use super::load::{Loader, count, text};
 use crate::config::limits_file::settings_of;
 use crate::telemetry::Sums;
-use crate::tools::live::observed::Observed;
-use crate::tools::live::report::{RuleReport, SourceReport, VolumeReport};
-use crate::tools::text::printable;
+use crate::tools::shared::observed::Observed;
+use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
+use crate::tools::shared::text::printable;
 use crate::traffic::replay::without_size;
 use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
 
 /// What one process has observed.
-pub(in crate::tools::live) struct Process {
-    pub(in crate::tools::live) source: SourceReport,
+pub(crate) struct Process {
+    pub(crate) source: SourceReport,
     /// The limits that its node has today: those of the node's newest snapshot.
-    pub(in crate::tools::live) limits: NodeLimits,
-    pub(in crate::tools::live) observed: Observed,
+    pub(crate) limits: NodeLimits,
+    pub(crate) observed: Observed,
 }
 
 /// The limits on a node's command line, and the text of its limits file.
 #[derive(Clone, PartialEq, Eq)]
-pub(in crate::tools::live) struct NodeLimits {
-    pub(in crate::tools::live) flags: Vec<String>,
-    pub(in crate::tools::live) file: Option<Arc<str>>,
+pub(crate) struct NodeLimits {
+    pub(crate) flags: Vec<String>,
+    pub(crate) file: Option<Arc<str>>,
 }
 
 /// The observations of all snapshots, and the settings of the newest. Fails if its limits are unusable.

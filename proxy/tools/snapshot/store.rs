@@ -13,12 +13,12 @@ use super::format::{self, Spans, Ways};
 use crate::config::differs_on_disk;
 use crate::names::without_signatures;
 use crate::telemetry::{ClientKey, NotedMessage, Sums};
-use crate::tools::live::observed::Observed;
-use crate::tools::live::report::{RuleReport, VolumeReport};
+use crate::tools::shared::observed::Observed;
+use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{Busiest, Figures, Note, Peaks, ProblemReport, SizeClass, Tally};
 
 /// The snapshot of the process with this id.
-pub(in crate::tools::live) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
+pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
     let reloads = observed.reloads;
     let classes = |all: &[SizeClass]| all.iter().map(|it| class(it, reloads)).collect();
     let peaks = |peaks: &Peaks| peaks.notes().map(|it| note(it, reloads)).collect();

@@ -1,13 +1,13 @@
 //! Which tables a terminal shows, and which part of them.
 
 use super::legend;
-use super::report::FullReport;
 use super::tables::{self, Sort, Span};
-use crate::tools::text::{Fit, Line, Style, TitledTable, printable};
+use crate::tools::shared::report::FullReport;
+use crate::tools::shared::text::{Fit, Line, Style, TitledTable, printable};
 
 /// What the keys have selected.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct View {
+pub(crate) struct View {
     page: Page,
     span: Span,
     sort: Sort,
@@ -34,7 +34,7 @@ enum Page {
 }
 
 /// All tables at their full width.
-pub(super) fn everything(full: &FullReport) -> Vec<String> {
+pub(crate) fn everything(full: &FullReport) -> Vec<String> {
     let mut lines = vec![Style::Plain.line(tables::headline(full))];
     for (page, ..) in PAGES.into_iter().skip(1) {
         let most = (page == Page::Clients).then_some(PRINTED_CLIENTS);
@@ -48,7 +48,7 @@ pub(super) fn everything(full: &FullReport) -> Vec<String> {
 
 impl View {
     /// A view with bold titles and colours.
-    pub(super) fn with_styles() -> Self {
+    pub(crate) fn with_styles() -> Self {
         Self {
             has_styles: true,
             ..Self::default()
@@ -56,7 +56,7 @@ impl View {
     }
 
     /// Applies the keys that a terminal has sent.
-    pub(super) fn press(&mut self, keys: &str) {
+    pub(crate) fn press(&mut self, keys: &str) {
         let mut keys = keys.chars();
         while let Some(key) = keys.next() {
             if key != '\x1b' {
@@ -106,7 +106,7 @@ impl View {
     }
 
     /// All lines of a terminal.
-    pub(super) fn draw(&mut self, full: &FullReport, width: usize, height: usize) -> Vec<String> {
+    pub(crate) fn draw(&mut self, full: &FullReport, width: usize, height: usize) -> Vec<String> {
         let tables = self.tables(self.page, full);
         // The headline, the pages and the keys.
         let room = height.saturating_sub(3);

@@ -1,6 +1,6 @@
 //! What the columns and marks of `sizegate top` mean. The page has other columns, and its own legend in `page.html`.
 
-use crate::tools::text::TitledTable;
+use crate::tools::shared::text::TitledTable;
 
 /// The legend for a terminal.
 pub(super) fn table() -> TitledTable {

@@ -17,9 +17,9 @@ use hyper::header::{
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
-use super::collect::Suggestion;
-use super::facts::{LiveFacts, Question};
 use crate::admin::http::{self, found, method_not_allowed, text};
+use crate::tools::live::facts::{LiveFacts, Question};
+use crate::tools::shared::collect::Suggestion;
 
 /// Serves the page until the task ends.
 pub async fn serve(listener: TcpListener, facts: LiveFacts) {

@@ -27,13 +27,13 @@ use crate::traffic::{
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Suggestion {
+pub(crate) enum Suggestion {
     Included,
     Omitted,
 }
 
 /// The report on some observations.
-pub(super) fn full_report(
+pub(crate) fn full_report(
     mut observed: Observed,
     settings: &Settings,
     suggestion: Suggestion,

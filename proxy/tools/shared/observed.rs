@@ -11,52 +11,52 @@ use crate::traffic::{ClientRow, Figures, Note, ProblemReport, SizeClass, UserSum
 
 /// The observations. A pair is for the last hour and the last day.
 #[derive(Debug, Default)]
-pub(super) struct Observed {
+pub(crate) struct Observed {
     /// The snapshots that they come from; none for a running sizegate.
-    pub(super) sources: Vec<SourceReport>,
+    pub(crate) sources: Vec<SourceReport>,
     /// What a reader of the suggestion must know about these snapshots.
-    pub(super) warnings: Vec<String>,
-    pub(super) version: String,
-    pub(super) listen: Vec<String>,
-    pub(super) uptime: Duration,
-    pub(super) covered: [Duration; 2],
-    pub(super) is_broker_reachable: bool,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) version: String,
+    pub(crate) listen: Vec<String>,
+    pub(crate) uptime: Duration,
+    pub(crate) covered: [Duration; 2],
+    pub(crate) is_broker_reachable: bool,
     /// Whether any node only observes its limits.
-    pub(super) is_dry_run: bool,
-    pub(super) connections: u64,
+    pub(crate) is_dry_run: bool,
+    pub(crate) connections: u64,
     /// A note with this number of reloads was judged by the limits in force.
-    pub(super) reloads: u32,
-    pub(super) since_reload: Option<Duration>,
-    pub(super) all: Figures<Sums>,
+    pub(crate) reloads: u32,
+    pub(crate) since_reload: Option<Duration>,
+    pub(crate) all: Figures<Sums>,
     /// The messages over the default since the last reload.
-    pub(super) over_default: Figures<Sums>,
-    pub(super) clients: Vec<ClientRow>,
-    pub(super) users: Vec<UserSums>,
+    pub(crate) over_default: Figures<Sums>,
+    pub(crate) clients: Vec<ClientRow>,
+    pub(crate) users: Vec<UserSums>,
     /// The largest first.
-    pub(super) classes: Vec<SizeClass>,
-    pub(super) job_copies: Vec<SizeClass>,
+    pub(crate) classes: Vec<SizeClass>,
+    pub(crate) job_copies: Vec<SizeClass>,
     /// The newest first.
-    pub(super) oversized: Vec<Oversized>,
+    pub(crate) oversized: Vec<Oversized>,
     /// The largest first.
-    pub(super) largest: Vec<NotedMessage>,
-    pub(super) problems: Vec<ProblemReport>,
+    pub(crate) largest: Vec<NotedMessage>,
+    pub(crate) problems: Vec<ProblemReport>,
     /// Those that were exceeded come first.
-    pub(super) rules: Vec<RuleReport>,
-    pub(super) unlisted_rules: usize,
+    pub(crate) rules: Vec<RuleReport>,
+    pub(crate) unlisted_rules: usize,
 }
 
 impl Observed {
     /// See [`replay::notes`].
-    pub(super) fn notes(&self) -> impl Iterator<Item = &Arc<Note>> {
+    pub(crate) fn notes(&self) -> impl Iterator<Item = &Arc<Note>> {
         replay::notes(&self.classes, &self.clients, &self.users)
     }
 }
 
 /// Recent messages over their limit, from one user to one address.
 #[derive(Debug)]
-pub(super) struct Oversized {
-    pub(super) message: NotedMessage,
-    pub(super) verdict: VerdictKind,
+pub(crate) struct Oversized {
+    pub(crate) message: NotedMessage,
+    pub(crate) verdict: VerdictKind,
     /// The node that has seen them, if they are from a snapshot.
-    pub(super) node: Option<String>,
+    pub(crate) node: Option<String>,
 }

@@ -5,10 +5,10 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use super::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest};
 use crate::cli::counted;
-use crate::tools::draft::size_text as limit;
-use crate::tools::text::{Style, TitledTable, age, bytes, count, is_near};
+use crate::tools::shared::draft::size_text as limit;
+use crate::tools::shared::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest};
+use crate::tools::shared::text::{Style, TitledTable, age, bytes, count, is_near};
 use crate::traffic::replay::has_selector;
 
 /// A time that sums cover.

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::names::bounded;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
-use crate::tools::live::observed::{Observed, Oversized};
-use crate::tools::live::report::{RuleReport, VolumeReport};
+use crate::tools::shared::observed::{Observed, Oversized};
+use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
     Busiest, BySpan, ClientRow, Figures, Note, Peaks, ProblemReport, SizeClass, Tally, UserSums,
 };
