@@ -10,7 +10,7 @@ use rustls::DistinguishedName;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use crate::lifetime::{CertificateRole, Lifetime};
-use crate::provider::{Fingerprint, may_have_signed};
+use crate::provider::{Fingerprint, is_root, may_have_signed};
 use crate::purpose::{CaFault, Purpose};
 use crate::revocation::RevocationLists;
 use crate::subject::subject;
@@ -79,8 +79,7 @@ impl CaFile {
             else {
                 continue;
             };
-            file.listed
-                .extend(parsed.is_self_signed().then_some(fingerprint));
+            file.listed.extend(is_root(&parsed).then_some(fingerprint));
             let namesakes = file.by_subject.entry(parsed.subject.to_vec()).or_default();
             match purpose.check_ca(&parsed) {
                 Ok(()) => namesakes.insert(0, file.entries.len()),
@@ -191,7 +190,7 @@ impl CaFile {
         };
         let is_peer = |it: ParsedCertificate<'_>| {
             it.is_ca() == Some(false)
-                || self.purpose == Purpose::Server && it.version == 1 && !it.is_self_signed()
+                || self.purpose == Purpose::Server && it.version == 1 && !is_root(&it)
         };
         let entries = self.entries.iter().filter(|it| !is_peer(it.parsed()));
         let sentences = entries.filter_map(|entry| {

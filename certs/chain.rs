@@ -13,6 +13,8 @@
 //! | A signature is valid, but its key identifier is wrong. | admits | may refuse |
 //! | A revocation list is outside its dates. | applies the list | refuses all clients |
 //! | No revocation list covers an intermediate CA or a self-signed device. | admits | refuses |
+//! | A list for one distribution point is the only one for a certificate of version 3 that names none. | applies the list | refuses |
+//! | An entry of version 3 spells its issuer in another encoding, or has its issuer's subject and no key identifiers. | trusts it as a root | checks its issuer |
 //! | A root is on its own revocation list. | admits | refuses |
 //! | An intermediate CA in the file has a DNS name that its root's name constraints forbid. | admits | refuses |
 //! | The client sends an intermediate CA that constrains directory names, URIs or mail addresses. | refuses, unless that CA is in the file | checks the constraints |

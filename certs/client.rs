@@ -10,7 +10,7 @@ use rustls::sign::SingleCertAndKey;
 
 use crate::MinVersion;
 use crate::ca_file::CaFile;
-use crate::caveat::{Caveat, has_version_1};
+use crate::caveat::{Caveat, has_old_root};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
 use crate::issuer::Issuer;
@@ -177,7 +177,7 @@ impl ConfigSource for BrokerSource {
             &entries,
             RevocationLists::default(),
         ));
-        let is_old = self.files.trust != TrustedCas::System && has_version_1(&entries);
+        let is_old = self.files.trust != TrustedCas::System && has_old_root(&entries);
         let builder = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version")

@@ -78,7 +78,7 @@ impl IdentityFiles {
     /// Whether the first certificate has version 1, which some peers refuse.
     pub(crate) fn has_version_1(&self) -> bool {
         self.certificates()
-            .is_ok_and(|chain| has_version_1(chain.get(..1).unwrap_or_default()))
+            .is_ok_and(|chain| chain.first().is_some_and(has_version_1))
     }
 
     pub(crate) fn load_pair(

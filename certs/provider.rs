@@ -40,6 +40,13 @@ pub(crate) fn may_have_signed(ca: &ParsedCertificate<'_>, signed: &Signed<'_>) -
     }
 }
 
+/// Whether a certificate is its own issuer. Version 1 has no key identifiers, so only its signature tells a root from
+/// a device that has the subject of its CA.
+pub(crate) fn is_root(certificate: &ParsedCertificate<'_>) -> bool {
+    certificate.is_self_signed()
+        && (certificate.version > 1 || may_have_signed(certificate, &certificate.signed))
+}
+
 /// Proves that this key of a CA has signed something.
 pub(crate) fn check_signed(
     ca: &ParsedCertificate<'_>,

@@ -6,6 +6,7 @@ use der::asn1::ObjectIdentifier;
 use rustls::CertificateError;
 use rustls::pki_types::UnixTime;
 
+use crate::provider::is_root;
 use crate::subject::common_names;
 use crate::x509::{self, KEY_USAGE, NETSCAPE_TYPE, ParsedCertificate};
 
@@ -64,7 +65,7 @@ impl Purpose {
     /// Checks the extensions of a CA. A root may be older than basic constraints.
     pub(crate) fn check_ca(self, ca: &ParsedCertificate<'_>) -> Result<(), CaFault> {
         let signs = ca.has_any(KEY_USAGE, x509::KEY_CERT_SIGN);
-        let is_old_root = ca.is_self_signed()
+        let is_old_root = is_root(ca)
             && (ca.version == 1 || signs.or(ca.has_any(NETSCAPE_TYPE, NETSCAPE_CA)) == Some(true));
         let (usage, name) = self.extended_usage();
         if !ca.is_ca().unwrap_or(is_old_root) {

@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{self, NoServerSessionStorage};
 
 use crate::ca_file::CaFile;
-use crate::caveat::{Caveat, has_version_1};
+use crate::caveat::{Caveat, has_old_root, has_version_1};
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
 use crate::lifetime::{CertificateRole, Lifetime};
@@ -126,9 +126,7 @@ impl ListenerTls {
     }
 
     pub(crate) fn presents_version_1(&self) -> bool {
-        has_version_1(std::slice::from_ref(
-            &self.0.current_config().config.certificate,
-        ))
+        has_version_1(&self.0.current_config().config.certificate)
     }
 
     /// A sentence for each entry of the CA file that is not trusted to sign.
@@ -219,7 +217,7 @@ impl ConfigSource for ListenerSource {
                 let verifier = ClientVerifier::new(Arc::clone(cas), self.client_auth);
                 let is_overdue = lists.iter().any(|it| it.not_after < SystemTime::now());
                 caveats.extend(is_overdue.then_some(Caveat::OverdueRevocationList));
-                caveats.extend(has_version_1(&entries).then_some(Caveat::OldClientCa));
+                caveats.extend(has_old_root(&entries).then_some(Caveat::OldClientCa));
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };

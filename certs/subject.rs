@@ -21,10 +21,13 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Result<String, SubjectError>
     Ok(names.join(","))
 }
 
-/// The first common name in the subject of a certificate, without escapes.
+/// The first common name in the subject of a certificate, without escapes. None if it contains NUL, at which
+/// a broker might end the name.
 pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     let subject = ParsedCertificate::from_der(certificate).ok()?.subject;
-    common_names(subject).next()?
+    common_names(subject)
+        .next()?
+        .filter(|name| !name.contains('\0'))
 }
 
 /// Each common name in a subject, if its encoding is known.

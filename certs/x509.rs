@@ -210,7 +210,10 @@ impl<'a> ParsedCertificate<'a> {
         let not_after = AnyRef::decode(&mut validity)?;
         // Some certificates are valid from 1950, the first year of UTCTime. That is before the Unix
         // epoch.
-        let not_before = time(not_before).unwrap_or(UNIX_EPOCH);
+        let not_before = match is_before_1970(not_before) {
+            true => UNIX_EPOCH,
+            false => time(not_before)?,
+        };
         Ok((not_before, time(not_after)?))
     }
 }
@@ -324,6 +327,17 @@ pub(crate) fn time(element: AnyRef<'_>) -> Result<SystemTime> {
     UNIX_EPOCH
         .checked_add(since_epoch)
         .ok_or_else(|| ErrorKind::DateTime.into())
+}
+
+/// Whether a time has the form that RFC 5280 prescribes, and a year that [`time`] cannot read.
+fn is_before_1970(element: AnyRef<'_>) -> bool {
+    let digits = element.value().strip_suffix(b"Z").unwrap_or_default();
+    digits.iter().all(u8::is_ascii_digit)
+        && match (element.tag(), digits.len()) {
+            (Tag::UtcTime, 12) => matches!(digits, [b'5' | b'6', ..]),
+            (Tag::GeneralizedTime, 14) => digits < b"1970".as_slice(),
+            _ => false,
+        }
 }
 
 /// The tag `[number] EXPLICIT`.

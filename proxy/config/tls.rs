@@ -46,6 +46,8 @@ pub(super) fn warnings(
     listeners: &[Listener],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
+    const OLD_ROOT: &str = "a self-signed certificate has X.509 version 1, so it works as a CA, and \
+        its owner can sign for any name";
     const VERSION_1: &str = "the certificate has X.509 version 1, which some peers refuse; if one does, \
         issue it again with a subjectAltName";
     let args = &line.args;
@@ -55,18 +57,16 @@ pub(super) fn warnings(
         .clone()
         .any(|it| presents_version_1_to_clients(it));
     let old_for_broker = upstream.is_some_and(|it| presents_version_1_to_broker(&it.certificates));
-    let caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
+    let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
+    caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
     let caveats = caveats.into_iter().map(|caveat| match caveat {
         Caveat::NoAlternativeName => (
             "--tls-cert",
             "the certificate has no subject alternative name, and many clients ignore its CN; \
              issue it again with a subjectAltName",
         ),
-        Caveat::OldClientCa | Caveat::OldBrokerCa => (
-            CLIENT_FILES.ca,
-            "a certificate has X.509 version 1: if it is self-signed, it counts as a CA, so its \
-             owner can sign for any name",
-        ),
+        Caveat::OldClientCa => (CLIENT_FILES.ca, OLD_ROOT),
+        Caveat::OldBrokerCa => (UPSTREAM_FILES.ca, OLD_ROOT),
         Caveat::OverdueRevocationList => (
             "--tls-client-crl",
             "a revocation list has expired and stays in force; replace it",

@@ -11,7 +11,7 @@ use rustls::version::{TLS12, TLS13};
 
 use crate::folder::{Folder, authority};
 use crate::handshake::{chain, connect, connect_as, foreign_client, foreign_server, key};
-use crate::tlv::{INTEGER, OID, SEQUENCE, SET, pem, tlv, validity};
+use crate::tlv::{INTEGER, OID, SEQUENCE, SET, UTC_TIME, certificate, pem, tlv, validity};
 
 #[test]
 fn a_device_is_admitted_only_with_its_key() {
@@ -95,6 +95,32 @@ fn extensions_or_two_algorithms_make_a_certificate_malformed() {
 }
 
 #[test]
+fn neither_an_unreadable_date_nor_a_listed_device_with_the_subject_of_its_ca_admits_a_client() {
+    let (folder, root) = site();
+    let namesake = issue(&folder, "root", ("root", &root), |_| {});
+    trust(&folder, "root");
+    issue(&folder, "admin", ("root", &namesake), |_| {});
+    issue(&folder, "early", ("root", &root), |fields| {
+        let dates = [&b"4801010000Z"[..], b"491231235959Z"].map(|it| tlv(UTC_TIME, &[it]));
+        fields[3] = tlv(SEQUENCE, &[&dates.concat()]);
+    });
+    let server = ListenerTls::load(folder.mutual_files()).unwrap();
+    for (name, expected) in [("admin", "NoCa"), ("early", "BadEncoding")] {
+        let mut client = Arc::unwrap_or_clone(foreign_client(&folder, &TLS13, None));
+        client.client_auth_cert_resolver = unchecked_pair(&folder, name, name);
+        let error = connect_as("localhost", client.into(), server.current()).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_common_name_with_nul_is_not_passed_on() {
+    let names = ["admin", "admin\0x"]
+        .map(|text| certs::common_name(&certificate(&[], &validity(), &name(text)).into()));
+    assert_eq!(names, [Some("admin".to_owned()), None]);
+}
+
+#[test]
 fn an_own_certificate_is_used_if_its_key_matches() {
     let (folder, root) = site();
     issue(&folder, "server", ("root", &root), |_| {});
@@ -108,13 +134,8 @@ fn an_own_certificate_is_used_if_its_key_matches() {
 /// The usual files, whose CAs include `root`, and the key of that CA.
 fn site() -> (Folder, KeyPair) {
     let folder = Folder::of(&authority("here"));
-    // Nothing verifies the signature of a root.
-    let root = issue(
-        &folder,
-        "root",
-        ("root", &KeyPair::generate().unwrap()),
-        |_| {},
-    );
+    let root = KeyPair::generate().unwrap();
+    certify(&folder, ("root", &root), ("root", &root), |_| {});
     trust(&folder, "root");
     (folder, root)
 }
@@ -129,20 +150,21 @@ fn trust(folder: &Folder, name: &str) {
 fn issue(
     folder: &Folder,
     subject: &str,
-    (issuer, signer): (&str, &KeyPair),
+    issuer: (&str, &KeyPair),
     change: fn(&mut Vec<Vec<u8>>),
 ) -> KeyPair {
-    let name = |text: &str| {
-        let common_name = tlv(
-            SEQUENCE,
-            &[&tlv(OID, &[&[0x55, 4, 3]]), &tlv(0x0C, &[text.as_bytes()])],
-        );
-        tlv(SEQUENCE, &[&tlv(SET, &[&common_name])])
-    };
-    let (key, algorithm) = (
-        KeyPair::generate().unwrap(),
-        tlv(SEQUENCE, &[&ECDSA_SHA256]),
-    );
+    let key = KeyPair::generate().unwrap();
+    certify(folder, (subject, &key), issuer, change);
+    key
+}
+
+fn certify(
+    folder: &Folder,
+    (subject, key): (&str, &KeyPair),
+    (issuer, signer): (&str, &KeyPair),
+    change: fn(&mut Vec<Vec<u8>>),
+) {
+    let algorithm = tlv(SEQUENCE, &[&ECDSA_SHA256]);
     let mut fields = vec![
         tlv(INTEGER, &[&[1]]),
         algorithm.clone(),
@@ -157,7 +179,6 @@ fn issue(
     let certificate = tlv(SEQUENCE, &[&signed, &algorithm, &signature]);
     folder.write(&format!("{subject}.crt"), pem("CERTIFICATE", &certificate));
     folder.write(&format!("{subject}.key"), key.serialize_pem());
-    key
 }
 
 /// A certificate with a key that need not be its own.
@@ -166,4 +187,12 @@ fn unchecked_pair(folder: &Folder, certificate: &str, key_of: &str) -> Arc<Singl
         .key_provider
         .load_private_key(key(folder, key_of));
     Arc::new(CertifiedKey::new(chain(folder, certificate), key.unwrap()).into())
+}
+
+fn name(text: &str) -> Vec<u8> {
+    let common_name = tlv(
+        SEQUENCE,
+        &[&tlv(OID, &[&[0x55, 4, 3]]), &tlv(0x0C, &[text.as_bytes()])],
+    );
+    tlv(SEQUENCE, &[&tlv(SET, &[&common_name])])
 }
