@@ -63,7 +63,9 @@ pub mod internal {
     pub use crate::contract::hints::{Hints, MissedAnswer, Remedy};
     pub use crate::contract::notice::{BrokerLimit, LimitSign, Notice};
     pub use crate::contract::recorder::{Observer, Recorder};
-    pub use crate::contract::relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
+    pub use crate::contract::relay_gate::{
+        Drops, Facts, QueueId, RelayGate, Steps, Termination, Timing,
+    };
     pub use crate::guard::token::find_signature;
     use crate::policy::AddressSyntax;
     pub use crate::policy::internal::*;

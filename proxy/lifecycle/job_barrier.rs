@@ -2,67 +2,121 @@
 //!
 //! A close returns the worker's jobs. If the broker gave them to the next worker, that one's close would return them
 //! again. Brokers count these returns, and drop a job after a few.
+//!
+//! Each connection first *reports* the queues of its spared consumers. When all have reported, it stops those that
+//! share a queue. When all have stopped, the jobs return.
 
+use std::collections::HashMap;
 use std::pin::Pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Context;
 
+use gate::internal::{QueueId, Termination};
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-/// Counts the connections that may get jobs. Each counts from its start, because it may learn of the shutdown late.
+/// Counts the connections. Each counts from its start, because it may learn of the shutdown late.
 #[derive(Debug)]
-pub(crate) struct JobBarrier(TaskTracker);
+pub(crate) struct JobBarrier {
+    unreported: TaskTracker,
+    unstopped: TaskTracker,
+    /// How often each queue has been reported.
+    queues: Mutex<HashMap<QueueId, usize>>,
+}
 
 /// The part of one connection in the barrier. A connection that has ended holds up no other.
 pub(crate) struct BarrierMember {
-    /// None once the connection can get no job.
-    running: Option<TaskTrackerToken>,
+    unreported: Option<TaskTrackerToken>,
+    unstopped: Option<TaskTrackerToken>,
+    /// None unless it is a worker that waits for the reports of the others.
+    reports: Option<Wait>,
     /// None unless its close waits.
-    wait: Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>,
+    stops: Option<Wait>,
 }
+
+type Wait = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
 impl Default for JobBarrier {
     fn default() -> Self {
-        let tracker = TaskTracker::new();
+        let (unreported, unstopped) = (TaskTracker::new(), TaskTracker::new());
         // A closed tracker still counts new tokens, and wakes its waiters whenever none is left.
-        tracker.close();
-        Self(tracker)
+        unreported.close();
+        unstopped.close();
+        Self {
+            unreported,
+            unstopped,
+            queues: Mutex::default(),
+        }
     }
 }
 
 impl JobBarrier {
     pub(crate) fn join(&self) -> BarrierMember {
         BarrierMember {
-            running: Some(self.0.token()),
-            wait: None,
+            unreported: Some(self.unreported.token()),
+            unstopped: Some(self.unstopped.token()),
+            reports: None,
+            stops: None,
         }
+    }
+
+    fn queues(&self) -> MutexGuard<'_, HashMap<QueueId, usize>> {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl BarrierMember {
-    /// Stops holding up the others once `has_stopped` is true.
-    pub(crate) fn arrive_if(&mut self, has_stopped: impl FnOnce() -> bool) {
-        self.running.take_if(|_| has_stopped());
+    /// Tells the gate of the shutdown, and reports its queues.
+    pub(crate) fn report(&mut self, barrier: &JobBarrier, gate: &mut dyn Termination) {
+        for queue in gate.watch_for_workers() {
+            *barrier.queues().entry(queue).or_default() += 1;
+        }
+        if gate.is_worker() {
+            let tracker = barrier.unreported.clone();
+            self.reports = Some(Box::pin(async move { tracker.wait().await }));
+        }
     }
 
-    /// Begins to wait for all connections, at most until `deadline`.
+    /// Holds the close until all connections have stopped, at most until `deadline`.
     pub(crate) fn wait(&mut self, barrier: &JobBarrier, deadline: Instant) {
-        let tracker = barrier.0.clone();
+        let tracker = barrier.unstopped.clone();
         let wait = async move { _ = timeout_at(deadline, tracker.wait()).await };
         // A peer that always has more input uses up each time slice. The deadline must still pass.
-        self.wait = Some(Box::pin(unconstrained(wait)));
+        self.stops = Some(Box::pin(unconstrained(wait)));
     }
 
     pub(crate) fn is_waiting(&self) -> bool {
-        self.wait.is_some()
+        self.stops.is_some()
     }
 
-    /// Whether the wait has just ended. If it continues, its end wakes the task.
-    pub(crate) fn take_release(&mut self, cx: &mut Context<'_>) -> bool {
-        self.wait
-            .take_if(|wait| wait.as_mut().poll(cx).is_ready())
-            .is_some()
+    /// Takes the next step after the connection has moved its bytes, and returns whether the gate may have new frames.
+    /// The end of a wait wakes the task.
+    #[cold]
+    pub(crate) fn advance(
+        &mut self,
+        barrier: &JobBarrier,
+        gate: &mut dyn Termination,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        self.unreported = None;
+        let mut is_over = |wait: &mut Wait| wait.as_mut().poll(cx).is_ready();
+        if self.reports.take_if(&mut is_over).is_some() {
+            gate.stop_sparing(&|queue| barrier.queues().get(&queue) > Some(&1));
+            return true;
+        }
+        let has_reports = self.reports.is_none();
+        self.unstopped
+            .take_if(|_| has_reports && !gate.may_get_jobs());
+        // A worker without jobs frees its exclusive queues and its JMS client id without waiting for the others.
+        let has_stopped = self.unstopped.is_none() || has_reports && gate.stops_in_silence();
+        let released = self
+            .stops
+            .take_if(|wait| has_stopped && !gate.may_return_jobs() || is_over(wait));
+        if released.is_some() {
+            gate.return_jobs();
+        }
+        released.is_some()
     }
 }

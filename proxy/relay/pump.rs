@@ -325,7 +325,8 @@ impl<S: Socket> Pump<S> {
                 if !self.closing.is_over() {
                     self.drain = Drain::begin(self.shared.lifecycle.drain_jobs());
                     if self.drain == Drain::WatchesForJobs {
-                        self.gate.watch_for_workers();
+                        self.barrier
+                            .report(self.shared.lifecycle.job_barrier(), &mut *self.gate);
                     }
                     let end = self.shared.lifecycle.end_of(&self.enrolment);
                     self.timers.set(Deadline::DrainReached, Some(end));
@@ -398,7 +399,12 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
-        if self.closing.is_draining() && (self.advance_drain() || self.return_jobs(cx)) {
+        if self.closing.is_draining()
+            && (self.advance_drain()
+                || self
+                    .barrier
+                    .advance(self.shared.lifecycle.job_barrier(), &mut *self.gate, cx))
+        {
             return true;
         }
         if self.closing.is_finishing_frames()
@@ -606,17 +612,6 @@ impl<S: Socket> Pump<S> {
         self.timers.set(Deadline::DrainReached, None);
         self.timers.set(Deadline::DrainTimedOut, Some(cut_at));
         self.handle(ClosingEvent::DrainReached);
-    }
-
-    /// Releases a worker's close once no connection can get its jobs; returns whether it has done so now.
-    #[cold]
-    fn return_jobs(&mut self, cx: &mut Context<'_>) -> bool {
-        self.barrier.arrive_if(|| !self.gate.may_get_jobs());
-        let is_released = self.barrier.take_release(cx);
-        if is_released {
-            self.gate.return_jobs();
-        }
-        is_released
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.

@@ -31,7 +31,7 @@ pub(crate) use notice::{BrokerLimit, LimitSign, Notice};
 #[doc(hidden)]
 pub use paced::{FrameKind, FrameRole, Outline, Paced, Standing};
 pub(crate) use recorder::Recorder;
-pub(crate) use relay_gate::{Drops, Facts, RelayGate, Steps, Termination, Timing};
+pub(crate) use relay_gate::{Drops, Facts, QueueId, RelayGate, Steps, Termination, Timing};
 pub use released::Gate;
 pub(crate) use released::adapt;
 #[allow(deprecated, reason = "it only passes the item on")]

@@ -3,6 +3,7 @@
 //! To follow a message, read only [`Steps`]. `walk/walker.rs` implements four of the groups once for all protocols. Each
 //! protocol implements [`Termination`] in its `ending.rs`, because each has its own way to close.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
 use super::{
@@ -117,6 +118,18 @@ pub trait Timing {
     fn client_stalled(&mut self) {}
 }
 
+/// A hash of a queue's name and its virtual host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct QueueId(u64);
+
+impl QueueId {
+    pub(crate) fn new(vhost: Option<&str>, queue: &[u8]) -> Self {
+        let mut hasher = DefaultHasher::new();
+        (vhost, queue).hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
 /// The end of the connection.
 ///
 /// A shutdown that returns jobs calls `watch_for_workers` first. For a worker, `withhold_jobs` and `drain` follow, and
@@ -134,7 +147,14 @@ pub trait Termination: Facts {
 
     /// From now on, a request for jobs of a lasting queue makes the client a worker, but does not reach the broker. It
     /// would fetch the jobs that other workers have just returned.
-    fn watch_for_workers(&mut self) {}
+    ///
+    /// Returns the queue of each consumer that is *spared*: it keeps running until [`Termination::stop_sparing`].
+    fn watch_for_workers(&mut self) -> Vec<QueueId> {
+        Vec::new()
+    }
+
+    /// Stops the spared consumers of the queues to which another consumer may return jobs.
+    fn stop_sparing(&mut self, _is_shared: &dyn Fn(QueueId) -> bool) {}
 
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
     fn is_worker(&self) -> bool {
@@ -153,6 +173,11 @@ pub trait Termination: Facts {
     /// Whether the broker may still deliver a job of a lasting queue to this connection.
     fn may_get_jobs(&self) -> bool {
         false
+    }
+
+    /// Whether the close that waits may return a job.
+    fn may_return_jobs(&self) -> bool {
+        true
     }
 
     /// Whether the broker is known to stop its deliveries without an answer.

@@ -44,6 +44,7 @@ pub(super) struct Connection {
     pub(super) watches_jobs: bool,
     /// Whether deliveries that need an acknowledgement are dropped, because the shutdown is about to close the connection.
     pub(super) skips_jobs: bool,
+    pub(super) has_skipped_job: bool,
     pub(super) job_supply: JobSupply,
     /// The close to the broker, while it waits for the other workers.
     pub(super) held_close: Option<Box<HeldClose>>,
@@ -142,6 +143,7 @@ impl Connection {
             answers_broker: false,
             watches_jobs: false,
             skips_jobs: false,
+            has_skipped_job: false,
             job_supply: JobSupply::Open,
             held_close: None,
             lost_confirms: BTreeSet::new(),

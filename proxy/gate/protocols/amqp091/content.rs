@@ -96,6 +96,7 @@ impl Connection {
             if matches!(method, ContentMethod::GetOk(_)) {
                 state.consumers.get_answered();
             }
+            self.has_skipped_job = true;
             return self.content_is_due(from, channel, Fate::Dropped(Box::default()), len);
         }
         let behind = input.get(len..).unwrap_or_default();

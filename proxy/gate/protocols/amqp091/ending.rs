@@ -2,12 +2,12 @@
 
 use parsers::amqp091::Malformed;
 
-use super::channel::Content;
+use super::channel::{Consumers, Content};
 use super::channels::Channels;
 use super::connection::{Connection, Layer, PendingClose};
-use super::stopping::{HeldClose, may_get_jobs};
+use super::stopping::{HeldClose, any_open};
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
-use crate::contract::{Ending, Meter, PerSide, Reason, SIDES, Side, Termination};
+use crate::contract::{Ending, Meter, PerSide, QueueId, Reason, SIDES, Side, Termination};
 use crate::guard::{Breach, JobSupply, StopScope};
 use crate::timer::Timer;
 use crate::walk::FrameHandler;
@@ -21,15 +21,27 @@ impl Termination for Connection {
         !self.guard.is_unread() && self.channels.iter().any(|(_, state)| state.has_open_jobs())
     }
 
-    fn watch_for_workers(&mut self) {
+    fn watch_for_workers(&mut self) -> Vec<QueueId> {
         self.job_supply = self.job_supply.max(JobSupply::Watched);
+        let mut queues = Vec::new();
+        self.change_consumers(|consumers| consumers.spare(&mut queues));
+        queues
+    }
+
+    fn stop_sparing(&mut self, is_shared: &dyn Fn(QueueId) -> bool) {
+        for channel in self.change_consumers(|consumers| consumers.stop_sparing(is_shared)) {
+            self.resume_stop(channel);
+        }
     }
 
     fn is_worker(&self) -> bool {
         let mut channels = self.channels.iter();
         let holds_jobs = !self.guard.is_unread()
             && channels.any(|(_, state)| state.has_open_jobs() && state.queues.may_last());
-        self.job_supply == JobSupply::Withheld || holds_jobs || self.may_get_jobs()
+        let expects_jobs = self.ending.is_none()
+            && self.knows_consumers()
+            && any_open(&self.channels, Consumers::expect_jobs);
+        self.job_supply == JobSupply::Withheld || holds_jobs || expects_jobs
     }
 
     fn is_client_within_message(&self) -> bool {
@@ -50,13 +62,19 @@ impl Termination for Connection {
 
     fn may_get_jobs(&self) -> bool {
         match (&self.held_close, self.ending) {
-            (Some(held), _) => may_get_jobs(&held.channels),
+            (Some(held), _) => any_open(&held.channels, Consumers::may_get_jobs),
             // Only the close can stop these consumers.
             (None, Some(_)) => {
                 self.job_supply == JobSupply::Withheld && self.sides.broker.owes_close_ok
             }
-            (None, None) => self.knows_consumers() && may_get_jobs(&self.channels),
+            (None, None) => {
+                self.knows_consumers() && any_open(&self.channels, Consumers::may_get_jobs)
+            }
         }
+    }
+
+    fn may_return_jobs(&self) -> bool {
+        self.has_skipped_job || self.held_close.as_ref().is_none_or(|held| held.has_jobs())
     }
 
     fn return_jobs(&mut self) {

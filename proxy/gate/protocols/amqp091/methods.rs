@@ -12,8 +12,9 @@ use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
-use crate::contract::{BrokerLimit, LimitSign, Recorder, Side, Termination};
-use crate::guard::{JobSupply, StopScope};
+use super::stopping::TX_COMMIT_OK;
+use crate::contract::{BrokerLimit, LimitSign, QueueId, Recorder, Side, Termination};
+use crate::guard::JobSupply;
 use crate::quirks::rabbitmq::exceeded_size;
 use crate::walk::MAX_TO_SEND;
 
@@ -107,6 +108,10 @@ impl Connection {
             }
             (Side::Client, M::TxSelect, mode @ Mode::Plain) => *mode = Mode::Tx(Box::default()),
             (Side::Client, M::TxCommit, Mode::Tx(transaction)) => transaction.commit(),
+            (Side::Broker, M::Other(TX_COMMIT_OK), Mode::Tx(transaction)) => {
+                transaction.commit_ok();
+                self.resume_stop(channel);
+            }
             // A rollback also undoes sizegate's own acknowledgements and rejects, so they are sent again.
             (Side::Client, M::TxRollback, Mode::Tx(transaction)) => {
                 let again = transaction.settled().to_vec();
@@ -218,7 +223,11 @@ impl Connection {
         {
             self.temporary.consume(&mut state.queues, queue);
             if !self.temporary.contains(&state.queues, queue) {
-                supply = Supply::LastingJobs;
+                let id = || QueueId::new(self.guard.identity().vhost, queue);
+                match method {
+                    Method::BasicGet(_) => state.consumers.poll(id),
+                    _ => supply = Supply::LastingJobs(id()),
+                }
                 if self.job_supply != JobSupply::Open {
                     self.withhold_jobs();
                     return Err(Halt::drop(header.frame_len()));
@@ -234,9 +243,7 @@ impl Connection {
             }
             (Side::Broker, Method::BasicConsumeOk(tag)) => {
                 consumers.consume_ok(tag);
-                if self.job_supply == JobSupply::Withheld {
-                    self.cancel_on(channel, StopScope::Jobs);
-                }
+                self.resume_stop(channel);
             }
             (Side::Client, Method::BasicCancel(it)) if it.no_wait => {
                 consumers.cancel(it.consumer_tag)

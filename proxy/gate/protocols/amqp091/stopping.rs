@@ -1,14 +1,22 @@
 //! Cancels a worker's consumers in a shutdown, so that the jobs that other workers return do not arrive here.
 //!
 //! A cancelled consumer keeps its open jobs. They return only with the close, which waits until the relay releases it.
+//!
+//! But a cancel lets the standby of a single active consumer take over, and later jobs then overtake the open ones. So a
+//! consumer is spared if no other one of this sizegate has had jobs from its queue.
 
-use parsers::amqp091::{Cancel, Channel, Method, encode};
+use parsers::amqp091::{Cancel, Channel, Method, MethodId, encode};
 
-use super::channel::ChannelState;
+use super::channel::{ChannelMode, ChannelState, Consumers};
 use super::channels::Channels;
 use super::connection::Connection;
 use crate::contract::{Side, Termination};
-use crate::guard::StopScope;
+use crate::guard::{JobSupply, StopScope};
+
+pub(super) const TX_COMMIT_OK: MethodId = MethodId {
+    class: 90,
+    method: 21,
+};
 
 /// A connection that has ended towards the client, and whose broker has not been sent the close.
 #[derive(Debug)]
@@ -16,6 +24,17 @@ pub(super) struct HeldClose {
     pub(super) frame: Vec<u8>,
     /// The channels at that end. Only their consumers are still followed.
     pub(super) channels: Channels,
+}
+
+impl HeldClose {
+    /// Whether the broker may count a delivery as open. An acknowledgement in a transaction can be undone.
+    pub(super) fn has_jobs(&self) -> bool {
+        self.channels.iter().any(|(_, state)| {
+            !state.jobs.is_empty()
+                || state.consumers.is_polling()
+                || matches!(state.mode, ChannelMode::Tx(_))
+        })
+    }
 }
 
 impl Connection {
@@ -33,11 +52,48 @@ impl Connection {
     }
 
     /// Cancels the consumers of one channel, after the message that the client is sending on it.
-    pub(super) fn cancel_on(&mut self, channel: Channel, scope: StopScope) {
+    fn cancel_on(&mut self, channel: Channel, scope: StopScope) {
         if let Some(state) = self.channels.get_mut(channel) {
             let frames = cancels(channel, state, scope);
             self.send(Side::Broker, channel, &frames);
         }
+    }
+
+    /// Sends the cancels of one channel that have had to wait.
+    pub(super) fn resume_stop(&mut self, channel: Channel) {
+        if let Some(held) = &mut self.held_close {
+            let Some(state) = held.channels.get_mut(channel) else {
+                return;
+            };
+            let frames = cancels(channel, state, StopScope::All);
+            match !frames.is_empty() && state.must_wait(Side::Broker) {
+                true => self.return_jobs(),
+                false => self.sides.broker.stream.to_send.extend(frames),
+            }
+        } else if self.job_supply == JobSupply::Withheld
+            && self.ending.is_none()
+            && self.knows_consumers()
+        {
+            self.cancel_on(channel, StopScope::Jobs);
+        }
+    }
+
+    /// Changes the consumers of each channel, and returns these channels.
+    pub(super) fn change_consumers(
+        &mut self,
+        mut change: impl FnMut(&mut Consumers),
+    ) -> Vec<Channel> {
+        let channels = self
+            .held_close
+            .as_mut()
+            .map_or(&mut self.channels, |held| &mut held.channels);
+        let numbers = Vec::from_iter(channels.iter().map(|(channel, _)| channel));
+        for channel in &numbers {
+            if let Some(state) = channels.get_mut(*channel) {
+                change(&mut state.consumers);
+            }
+        }
+        numbers
     }
 
     /// Cancels all consumers, and returns whether that was possible. If not, only the close can stop them.
@@ -58,30 +114,42 @@ impl Connection {
         match (method, held.channels.get_mut(channel)) {
             (Method::BasicCancelOk(tag), Some(state)) => state.consumers.end(tag),
             // The name of this consumer was not known before.
-            (Method::BasicConsumeOk(tag), Some(state)) if !state.must_wait(Side::Broker) => {
+            (Method::BasicConsumeOk(tag), Some(state)) => {
                 state.consumers.consume_ok(tag);
-                let frames = cancels(channel, state, StopScope::All);
-                self.sides.broker.stream.to_send.extend(frames);
+                self.resume_stop(channel);
             }
-            (Method::BasicConsumeOk(_) | Method::ConnectionClose(_), _) => self.return_jobs(),
+            (
+                Method::Other(TX_COMMIT_OK),
+                Some(ChannelState {
+                    mode: ChannelMode::Tx(transaction),
+                    ..
+                }),
+            ) => {
+                transaction.commit_ok();
+                self.resume_stop(channel);
+            }
+            (Method::BasicDeliver(_), _) => self.has_skipped_job = true,
+            (Method::ConnectionClose(_), _) => self.return_jobs(),
             (Method::ChannelClose(_), _) => held.channels.remove(channel),
             _ => {}
         }
     }
 }
 
-/// Whether the broker may deliver a job of a lasting queue on one of these channels.
-pub(super) fn may_get_jobs(channels: &Channels) -> bool {
+/// Whether something holds for the consumers of an open channel.
+pub(super) fn any_open(channels: &Channels, holds: fn(&Consumers) -> bool) -> bool {
     let mut open = channels
         .iter()
         .filter(|(_, state)| state.close_state.is_open());
-    open.any(|(_, state)| state.consumers.may_get_jobs())
+    open.any(|(_, state)| holds(&state.consumers))
 }
 
 /// A basic.cancel for each consumer that has not been sent one. No method may follow the close of a channel.
 fn cancels(channel: Channel, state: &mut ChannelState, scope: StopScope) -> Vec<u8> {
     let mut frames = Vec::new();
-    if state.close_state.is_open() {
+    // RabbitMQ ends the connection for any method that arrives during a commit.
+    let is_committing = matches!(&state.mode, ChannelMode::Tx(it) if it.is_committing());
+    if state.close_state.is_open() && !is_committing {
         state.consumers.stop(scope, |consumer_tag| {
             let cancel = Cancel {
                 consumer_tag,

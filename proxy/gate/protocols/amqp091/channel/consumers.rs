@@ -10,6 +10,7 @@ use parsers::amqp091::{Consume, ConsumerTag, Get};
 use parsers::internal::QosScope;
 
 use super::prefetch::{Delivered, Fill, Prefetch};
+use crate::contract::QueueId;
 use crate::guard::StopScope;
 use crate::protocols::amqp091::incoming::ContentMethod;
 
@@ -32,6 +33,8 @@ pub(crate) struct Consumers {
     /// Whether a consumer with no-ack was started without a name and with no-wait. Its name is unknown,
     /// so any delivery may belong to this consumer.
     any_may_be_no_ack: bool,
+    /// The first lasting queue from which the client has asked for a job with basic.get.
+    polled_queue: Option<QueueId>,
     /// Whether the client has asked for a job with basic.get, to which no prefetch applies.
     has_polled: bool,
     /// The prefetch count for consumers that start from now on, as in RabbitMQ.
@@ -50,15 +53,31 @@ struct Consumer {
     /// None if the connection had no memory to follow it.
     prefetch: Option<Prefetch>,
     supply: Supply,
-    /// Whether sizegate has cancelled it, and waits for the answer.
-    is_stopping: bool,
+    stage: Stage,
+}
+
+/// What a shutdown has to know of a consumer.
+///
+/// ```text
+///          a delivery          spare
+/// Unserved ----------> Served <------------> Spared
+///     |                  |     stop_sparing
+///     +------stop--------+--> Stopping
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Unserved,
+    Served,
+    Spared,
+    /// sizegate has cancelled it, and waits for the answer.
+    Stopping,
 }
 
 /// What a consumer receives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Supply {
     /// Deliveries that return to their queue when the connection ends.
-    LastingJobs,
+    LastingJobs(QueueId),
     /// Deliveries without acknowledgements, or from a temporary queue.
     Other,
 }
@@ -122,9 +141,46 @@ impl Consumers {
             }
     }
 
-    /// Whether the broker may deliver a job of a lasting queue to one of them.
+    /// Whether one of them consumes jobs of a lasting queue.
+    pub(crate) fn expect_jobs(&self) -> bool {
+        self.running().any(|it| it.supply != Supply::Other)
+    }
+
+    /// Whether one of them may get a job that another consumer returns.
     pub(crate) fn may_get_jobs(&self) -> bool {
-        self.running().any(|it| it.supply == Supply::LastingJobs)
+        self.running()
+            .any(|it| it.supply != Supply::Other && it.stage != Stage::Spared)
+    }
+
+    /// Spares those that have had a job, and adds the queues to which this channel may return jobs.
+    pub(crate) fn spare(&mut self, queues: &mut Vec<QueueId>) {
+        queues.extend(self.polled_queue);
+        for consumer in self.known.values_mut() {
+            if let (Supply::LastingJobs(queue), Stage::Served) = (consumer.supply, consumer.stage) {
+                consumer.stage = Stage::Spared;
+                queues.push(queue);
+            }
+        }
+    }
+
+    pub(crate) fn stop_sparing(&mut self, is_shared: &dyn Fn(QueueId) -> bool) {
+        for consumer in self.known.values_mut() {
+            if let (Supply::LastingJobs(queue), Stage::Spared) = (consumer.supply, consumer.stage)
+                && is_shared(queue)
+            {
+                consumer.stage = Stage::Served;
+            }
+        }
+    }
+
+    /// Whether a basic.get waits for its answer.
+    pub(crate) fn is_polling(&self) -> bool {
+        !self.gets.is_empty()
+    }
+
+    /// Records a basic.get for a job of a lasting queue.
+    pub(crate) fn poll(&mut self, queue: impl FnOnce() -> QueueId) {
+        self.polled_queue.get_or_insert_with(queue);
     }
 
     /// Whether one of them may lack acknowledgements, and has no name by which it could be cancelled.
@@ -135,9 +191,10 @@ impl Consumers {
     /// Passes the tags of those that are still to be cancelled to `cancel`.
     pub(crate) fn stop(&mut self, scope: StopScope, mut cancel: impl FnMut(ConsumerTag<'_>)) {
         for (tag, consumer) in &mut self.known {
-            let is_meant = scope == StopScope::All || consumer.supply == Supply::LastingJobs;
-            if is_meant && !consumer.is_stopping && !self.cancelled.contains(tag) {
-                consumer.is_stopping = true;
+            let is_meant = scope == StopScope::All || consumer.supply != Supply::Other;
+            let is_due = matches!(consumer.stage, Stage::Unserved | Stage::Served);
+            if is_meant && is_due && !self.cancelled.contains(tag) {
+                consumer.stage = Stage::Stopping;
                 cancel(tag);
             }
         }
@@ -145,7 +202,9 @@ impl Consumers {
 
     /// Whether the next basic.cancel-ok with this tag answers sizegate.
     pub(crate) fn is_stopping(&self, tag: ConsumerTag<'_>) -> bool {
-        self.known.get(tag).is_some_and(|it| it.is_stopping)
+        self.known
+            .get(tag)
+            .is_some_and(|it| it.stage == Stage::Stopping)
     }
 
     /// Counts a delivery to a consumer in the transaction with this number.
@@ -175,7 +234,7 @@ impl Consumers {
             queue,
             prefetch,
             supply,
-            is_stopping: false,
+            stage: Stage::Unserved,
         };
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => {
@@ -240,6 +299,17 @@ impl Consumers {
             }
             _ => {}
         }
+    }
+
+    /// Records a forwarded delivery, and returns whether the broker expects an answer.
+    pub(crate) fn serve(&mut self, tag: ConsumerTag<'_>) -> bool {
+        let no_ack = self.known.get_mut(tag).is_some_and(|consumer| {
+            if consumer.stage == Stage::Unserved {
+                consumer.stage = Stage::Served;
+            }
+            consumer.no_ack
+        });
+        !self.any_may_be_no_ack && !no_ack
     }
 
     /// Whether the sender of a message expects an answer.

@@ -131,12 +131,12 @@ impl ChannelState {
     /// Records a message that is forwarded to the client. It is a job if the broker expects an acknowledgement.
     #[inline]
     fn record_delivery(&mut self, method: &ContentMethod<'_>) {
-        let tag = match method {
-            ContentMethod::Deliver(deliver) => deliver.delivery_tag,
-            ContentMethod::GetOk(get_ok) => get_ok.delivery_tag,
+        let (tag, is_job) = match method {
+            ContentMethod::Deliver(it) => (it.delivery_tag, self.consumers.serve(it.consumer_tag)),
+            ContentMethod::GetOk(it) => (it.delivery_tag, self.consumers.is_answered(method)),
             ContentMethod::Publish(_) | ContentMethod::Return => return,
         };
-        if self.consumers.is_answered(method) {
+        if is_job {
             self.jobs.add(tag, ());
         }
     }

@@ -29,6 +29,8 @@ pub(crate) struct Transaction {
     /// Whether it may commit without such a reason, as a timer does. It has done so before, or it publishes, or
     /// the refused message has come back, perhaps because an earlier channel was closed before its timer.
     may_commit_by_itself: bool,
+    /// Whether the broker has not answered the last commit.
+    is_committing: bool,
     wait: CommitWait,
 }
 
@@ -63,9 +65,18 @@ impl Transaction {
     pub(crate) fn commit(&mut self) {
         *self = Self {
             number: self.number + 1,
+            is_committing: true,
             may_commit_by_itself: self.may_commit_by_itself || !self.has_work,
             ..Self::default()
         };
+    }
+
+    pub(crate) fn commit_ok(&mut self) {
+        self.is_committing = false;
+    }
+
+    pub(crate) fn is_committing(&self) -> bool {
+        self.is_committing
     }
 
     pub(crate) fn number(&self) -> u64 {

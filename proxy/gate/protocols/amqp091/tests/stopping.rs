@@ -121,3 +121,72 @@ fn a_broker_that_closes_the_connection_is_not_kept_waiting() {
     gate.drops(Broker, close(320, "shutdown"));
     gate.sends(Broker, last_close());
 }
+
+#[test]
+fn a_cancel_waits_for_the_answer_to_a_commit() {
+    let tx = |method| vec![1, 0, 1, 0, 0, 0, 4, 0, 90, 0, method, 0xCE];
+    let (select, commit, commit_ok) = (tx(10), tx(20), tx(21));
+    for has_ended in [false, true] {
+        let mut gate = opened(Terms::DEFAULT);
+        gate.forwards(
+            Client,
+            [consume(1, "c", false, true), select.clone(), commit.clone()].concat(),
+        );
+        gate.gate.withhold_jobs();
+        if has_ended {
+            gate.shut_down();
+        }
+        gate.run_steps();
+        gate.sends_nothing();
+        assert!(gate.gate.may_get_jobs() && gate.gate.may_return_jobs());
+        match has_ended {
+            true => gate.drops(Broker, commit_ok.clone()),
+            false => gate.forwards(Broker, commit_ok.clone()),
+        };
+        gate.sends(Broker, cancel(1, "c", false));
+    }
+}
+
+#[test]
+fn a_consumer_that_has_had_jobs_is_cancelled_only_if_another_has_had_jobs_from_its_queue() {
+    for is_shared in [false, true] {
+        let mut gate = opened(Terms::DEFAULT);
+        gate.forwards(
+            Client,
+            [
+                consume(1, "active", false, true),
+                consume(2, "standby", false, true),
+            ]
+            .concat(),
+        );
+        gate.forwards(Broker, Message::on(1, 10).delivered("active", 1));
+        assert_eq!(gate.gate.watch_for_workers().len(), 1);
+        end(&mut gate);
+        gate.sends(Broker, cancel(2, "standby", false));
+        gate.drops(Broker, cancel_ok(2, "standby"));
+        gate.gate.stop_sparing(&|_| is_shared);
+        gate.run_steps();
+        assert_eq!(
+            gate.sent_to(Broker),
+            cancel(1, "active", false).repeat(is_shared.into())
+        );
+        assert_eq!(gate.gate.may_get_jobs(), is_shared);
+        assert!(gate.gate.may_return_jobs());
+    }
+}
+
+#[test]
+fn an_idle_worker_returns_nothing_unless_a_job_crosses_its_cancel() {
+    let mut gate = worker();
+    end(&mut gate);
+    gate.sent_to(Broker);
+    assert!(!gate.gate.may_return_jobs());
+    gate.drops(Broker, deliver(10, "c", 1));
+    assert!(gate.gate.may_return_jobs());
+
+    let mut gate = worker();
+    gate.gate.withhold_jobs();
+    gate.drops(Broker, deliver(10, "c", 1));
+    gate.shut_down();
+    assert!(gate.gate.may_return_jobs());
+}

@@ -9,7 +9,7 @@ use super::super::Halt;
 use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
 use super::{Connection, Layer};
-use crate::contract::{Ceiling, Ending, Meter, Reason, Side, Step, Termination};
+use crate::contract::{Ceiling, Ending, Meter, QueueId, Reason, Side, Step, Termination};
 use crate::guard::{Breach, JobSupply, StopScope, size_exceeded};
 use crate::walk::{FrameHandler, Leftover, arrived};
 
@@ -32,9 +32,11 @@ impl Termination for Connection {
         self.any_session(Session::has_open_jobs)
     }
 
-    fn watch_for_workers(&mut self) {
+    /// No link is spared, because a single active consumer stays active without credit.
+    fn watch_for_workers(&mut self) -> Vec<QueueId> {
         self.shared.job_supply = self.shared.job_supply.max(JobSupply::Watched);
         self.mark_dynamic_links();
+        Vec::new()
     }
 
     fn is_worker(&self) -> bool {
@@ -53,6 +55,10 @@ impl Termination for Connection {
 
     fn may_get_jobs(&self) -> bool {
         self.sides.broker.layer != Layer::Closed && self.any_session(Session::may_get_jobs)
+    }
+
+    fn may_return_jobs(&self) -> bool {
+        !self.holds_close || self.has_skipped_job || self.any_session(Session::may_return_jobs)
     }
 
     fn stops_in_silence(&self) -> bool {
@@ -222,6 +228,9 @@ impl Connection {
                     {
                         self.sessions[at].follow_stop(&flow);
                     }
+                }
+                Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Transfer => {
+                    self.has_skipped_job = true
                 }
                 Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
                 Ok(Parsed::Value(_)) | Err(_) => {}

@@ -48,6 +48,8 @@ pub(super) struct Connection {
     client_has_left: bool,
     /// Whether the close to the broker waits for the other workers.
     holds_close: bool,
+    /// Whether the broker has sent a transfer after the end.
+    has_skipped_job: bool,
 }
 
 /// The state that all sessions of a connection share.
@@ -131,6 +133,7 @@ impl Connection {
             ending: None,
             client_has_left: false,
             holds_close: false,
+            has_skipped_job: false,
         }
     }
 

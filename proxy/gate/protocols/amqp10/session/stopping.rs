@@ -19,6 +19,11 @@ impl Session {
         self.jobs.is_any_surely_open()
     }
 
+    /// Whether the broker may count a delivery as open. An outcome in a transaction can be undone.
+    pub(in super::super) fn may_return_jobs(&self) -> bool {
+        !self.jobs.is_empty() || self.open_links().any(Link::is_control)
+    }
+
     /// Whether the client holds or expects jobs from a node that may outlast the connection.
     pub(in super::super) fn has_worker(&self) -> bool {
         let holds_jobs =

@@ -162,3 +162,13 @@ fn only_artemis_is_known_to_stop_in_silence() {
         assert_eq!(raw.gate.gate.stops_in_silence(), is_silent);
     }
 }
+
+#[test]
+fn an_idle_worker_returns_nothing_unless_a_job_crosses_its_stop() {
+    let mut raw = Raw::start(Start::USUAL);
+    call(&mut raw, |gate| gate.withhold_jobs());
+    call(&mut raw, |gate| gate.drain());
+    assert!(!raw.gate.gate.may_return_jobs());
+    raw.is_kept(Side::Broker, &job(first(0)));
+    assert!(raw.gate.gate.may_return_jobs());
+}
