@@ -4,7 +4,7 @@
 //! RabbitMQ 4 drops a job that returns too often. These workers are scripted, and never acknowledge.
 //! `pools.rs` has real ones.
 
-use std::io::Read;
+use std::io::{Read, Write};
 use std::thread;
 
 use crate::support::amqp091::{long, method, short};
@@ -100,6 +100,68 @@ fn a_worker_that_an_alarm_blocks_prevents_neither_the_exit_nor_the_return_of_oth
     assert_eq!(code, Some(1));
 }
 
+/// A cancel would activate the standby while the first job is still open.
+#[test]
+fn a_single_active_consumer_keeps_the_order_of_its_jobs() {
+    let broker = RabbitMq::shared(Release::V4);
+    for limits in LIMITS {
+        let mut sidecar = Sidecar::start(broker.address, &[limits, &[LONG_LINGER]].concat());
+        let mut queue = QuorumQueue::with_single_active_consumer(broker, DEFAULT_DELIVERY_LIMIT);
+        let mut active = Worker::consume(&sidecar, &queue, 1);
+        let drained_standby = Worker::consume(&sidecar, &queue, 1);
+        let direct = amqp091_client(broker.address, "standby");
+        let mut standby = Worker::consume_on(direct, &queue, 2);
+        queue.publish(2);
+        assert!(!active.next_job_is_redelivered());
+
+        let code = shut_down(&mut sidecar, vec![active, drained_standby]);
+        assert!(
+            standby.next_job_is_redelivered(),
+            "{limits:?}: the second job overtook the first"
+        );
+        assert!(!standby.next_job_is_redelivered(), "{limits:?}");
+        assert_eq!(code, Some(0), "{limits:?}");
+    }
+}
+
+/// RabbitMQ ends a connection with an error if a cancel arrives during a commit.
+#[test]
+fn transacted_workers_cause_no_broker_error() {
+    // The log of a shared broker would hold the errors of other tests.
+    let broker = RabbitMq::start(Release::V4, None);
+    // A commit to a quorum queue waits for the disk, so the signal finds most workers within a commit.
+    let results = QuorumQueue::declare(&broker, DEFAULT_DELIVERY_LIMIT);
+    let result = amqp091::publish(&results.name, b"result", 8_192);
+    let transaction = [result, method(1, COMMIT, &[])].concat();
+    for limits in LIMITS {
+        let mut sidecar = Sidecar::start(broker.address, &[limits, &[LONG_LINGER]].concat());
+        let mut queue = QuorumQueue::declare(&broker, LOW_LIMIT.delivery_limit);
+        let connect = |_| Worker::consume_on(transacted_client(&sidecar), &queue, 1);
+        let mut workers: Vec<_> = (0..LOW_LIMIT.jobs).map(connect).collect();
+        queue.publish(LOW_LIMIT.jobs);
+        for worker in &mut workers {
+            assert!(!worker.next_job_is_redelivered());
+        }
+
+        thread::scope(|scope| {
+            for mut worker in workers {
+                worker.peer.send(&transaction);
+                scope.spawn(|| worker.repeat_after_each_commit(&transaction));
+            }
+            sidecar.signal("TERM");
+        });
+        let code = sidecar.wait().code();
+        expect_one_return(&mut queue, LOW_LIMIT.jobs, &format!("{limits:?}"));
+        assert_eq!(code, Some(0), "{limits:?}");
+    }
+    // The broker writes its log in the background. A later line shows that the earlier ones are complete.
+    broker.control(&["eval", r#"logger:warning("drains ended")."#]);
+    let log = wait_for("the broker's log is complete", || {
+        Some(broker.log()).filter(|log| log.contains("drains ended"))
+    });
+    assert!(!log.contains("Error on AMQP connection"), "{log}");
+}
+
 /// Plays a scene in both protocols, with and without limits.
 fn play(scene: Scene, flags: &[&str]) {
     raise_descriptor_limit();
@@ -186,7 +248,10 @@ impl Worker {
     }
 
     fn consume(sidecar: &Sidecar, queue: &QuorumQueue, prefetch: u8) -> Self {
-        let mut peer = amqp091_client(sidecar.listen(), "worker");
+        Self::consume_on(amqp091_client(sidecar.listen(), "worker"), queue, prefetch)
+    }
+
+    fn consume_on(mut peer: Peer, queue: &QuorumQueue, prefetch: u8) -> Self {
         peer.send(method(1, QOS, &[&[0; 4], &[0, prefetch], &[0]]));
         amqp091::Frame::expect(&mut peer, QOS_OK);
         // The broker chooses the consumer tag. The real libraries of `pools.rs` choose their own.
@@ -206,6 +271,29 @@ impl Worker {
         amqp10::Frame::read_until(&mut peer, amqp10::FLOW);
         let protocol = Protocol::Amqp10;
         Self { peer, protocol }
+    }
+
+    /// Reads a job of AMQP 0-9-1, and returns its `redelivered` flag.
+    fn next_job_is_redelivered(&mut self) -> bool {
+        let deliver = amqp091::Frame::read(&mut self.peer).payload;
+        let _header = amqp091::Frame::read(&mut self.peer);
+        let _body = amqp091::Frame::read(&mut self.peer);
+        let fields = deliver.strip_prefix(&DELIVER).unwrap();
+        // The flag follows the consumer tag and the delivery tag.
+        let (tag_length, rest) = fields.split_first().unwrap();
+        rest[usize::from(*tag_length) + size_of::<u64>()] == 1
+    }
+
+    /// Answers each tx.commit-ok with another transaction, until the stream ends.
+    fn repeat_after_each_commit(mut self, transaction: &[u8]) {
+        let commit_ok = method(1, COMMIT_OK, &[]);
+        let mut answer = vec![0; commit_ok.len()];
+        while self.peer.read_exact(&mut answer).is_ok() {
+            assert_eq!(answer, commit_ok);
+            if self.peer.socket().write_all(transaction).is_err() {
+                break;
+            }
+        }
     }
 
     /// Reads to the end of the stream, which holds neither a close nor an answer to sizegate's own frames.
@@ -234,6 +322,18 @@ impl Worker {
             }
         }
     }
+}
+
+/// Connects and reopens channel 1, because a channel with confirms cannot use transactions.
+fn transacted_client(sidecar: &Sidecar) -> Peer {
+    let mut peer = amqp091_client(sidecar.listen(), "worker");
+    peer.send(method(1, CHANNEL_CLOSE, &[&[0, 200], &short(""), &[0; 4]]));
+    amqp091::Frame::expect(&mut peer, CHANNEL_CLOSE_OK);
+    peer.send(method(1, CHANNEL_OPEN, &[&short("")]));
+    amqp091::Frame::expect(&mut peer, CHANNEL_OPEN_OK);
+    peer.send(method(1, TX_SELECT, &[]));
+    amqp091::Frame::expect(&mut peer, TX_SELECT_OK);
+    peer
 }
 
 /// The first flow of link 0 (AMQP 1.0 §2.7.4). Its echo shows that the queue has the credit.
@@ -274,10 +374,18 @@ const LIMITS: [&[&str]; 2] = [&[], &["--max-message-size=1Mi", "--max-receive-si
 const LONG_LINGER: &str = "--linger=60s";
 const SHORT_DRAIN: [&str; 2] = ["--drain-timeout=0s", "--linger=1s"];
 
+const CHANNEL_OPEN: (u16, u16) = (20, 10);
+const CHANNEL_OPEN_OK: (u16, u16) = (20, 11);
+const CHANNEL_CLOSE: (u16, u16) = (20, 40);
+const CHANNEL_CLOSE_OK: (u16, u16) = (20, 41);
 const QOS: (u16, u16) = (60, 10);
 const QOS_OK: (u16, u16) = (60, 11);
 const CONSUME: (u16, u16) = (60, 20);
 const CONSUME_OK: (u16, u16) = (60, 21);
+const TX_SELECT: (u16, u16) = (90, 10);
+const TX_SELECT_OK: (u16, u16) = (90, 11);
+const COMMIT: (u16, u16) = (90, 20);
+const COMMIT_OK: (u16, u16) = (90, 21);
 const METHOD_FRAME: u8 = 1;
 const DELIVER: [u8; 4] = [0, 60, 0, 60];
 const CONFIRM: [u8; 4] = [0, 60, 0, 80];

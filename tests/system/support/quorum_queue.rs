@@ -19,6 +19,16 @@ pub struct QuorumQueue {
 impl QuorumQueue {
     /// Declares a queue to which a job may return this many times.
     pub fn declare(broker: &RabbitMq, delivery_limit: u32) -> Self {
+        Self::declare_with(broker, delivery_limit, Vec::new())
+    }
+
+    /// Declares a queue that delivers only to its oldest consumer.
+    pub fn with_single_active_consumer(broker: &RabbitMq, delivery_limit: u32) -> Self {
+        let argument = [&short("x-single-active-consumer")[..], b"t\x01"].concat();
+        Self::declare_with(broker, delivery_limit, argument)
+    }
+
+    fn declare_with(broker: &RabbitMq, delivery_limit: u32, more_arguments: Vec<u8>) -> Self {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("quorum-{}", NEXT.fetch_add(1, Ordering::Relaxed));
         let dead_letters = format!("{name}-dead");
@@ -30,6 +40,7 @@ impl QuorumQueue {
             number("x-delivery-limit", delivery_limit),
             text("x-dead-letter-exchange", ""),
             text("x-dead-letter-routing-key", &dead_letters),
+            more_arguments,
         ];
         let mut client = amqp091_client(broker.address, &name);
         declare(&mut client, &name, DURABLE, &arguments.concat());
