@@ -25,7 +25,9 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
         [name, ref rest @ ..] if is_command(name) => (name, rest),
         _ => return configure(argv).map(Some),
     };
-    match Command::from_args(&["sizegate", name], &for_argh(words)).map_err(EarlyExit::of_argh)? {
+    match Command::from_args(&["sizegate", name], &for_argh(name, words))
+        .map_err(EarlyExit::of_argh)?
+    {
         Command::Top(args) => tools::top::show(&args)?,
         Command::Suggest(args) => suggest(&args)?,
         Command::Verify(args) => return Err(tools::verify(&args)?),
@@ -45,7 +47,12 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
 fn suggest(args: &SuggestArgs) -> Result<(), EarlyExit> {
     refuse_address_beside_snapshots(args.listen.as_deref(), &args.from)?;
     let (file, remarks) = match (args.listen.as_deref(), &args.merge[..]) {
-        (listen, []) => live::ask_for_suggestion(listen, &args.from)?,
+        (listen, []) => live::ask_for_suggestion(listen, &args.from, args.since)?,
+        _ if args.since.is_some() => {
+            return Err(EarlyExit::usage([
+                "--merge reads limits files, which have no times; use --since with --from",
+            ]));
+        }
         _ if !args.from.is_empty() => {
             return Err(EarlyExit::usage([
                 "use either --from for snapshots, or --merge for limits files",

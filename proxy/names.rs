@@ -83,6 +83,12 @@ pub(crate) fn bounded(text: &str) -> Cow<'_, str> {
     cut(text, LONGEST)
 }
 
+/// Whether a [`bounded`] text may differ from the peer's own.
+pub(crate) fn is_altered(text: &str) -> bool {
+    (!text.is_ascii() && (text.contains(MARK) || text.contains(char::REPLACEMENT_CHARACTER)))
+        || text.contains("<U+")
+}
+
 /// A flag whose tokens look as they do in the names of clients, so that it still matches these.
 pub(crate) fn without_signatures(flag: &str) -> String {
     let mut flag = flag.to_owned();

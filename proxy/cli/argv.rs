@@ -9,6 +9,7 @@ use std::ffi::{OsStr, OsString};
 use std::net::SocketAddr;
 
 use super::flags::{DEFINITIONS, Flag, HELP, Scope, definition};
+use super::subcommands::subcommands;
 use super::{advice, values, without_password};
 
 /// A flag as it was typed.
@@ -196,6 +197,12 @@ fn no_flag(word: &str, scope: Scope) -> String {
     };
     let advice = match meant {
         Some(meant) => format!("did you mean {}?", meant.flag.name),
+        None if scope != Scope::LimitsFile && word.chars().all(char::is_alphabetic) => {
+            let names = Vec::from_iter(subcommands().iter().map(|it| it.name)).join(", ");
+            format!(
+                "expected flags only, such as {example}, and quotation marks around a value with spaces; or a command as the first word: {names}"
+            )
+        }
         None => format!(
             "expected flags only, such as {example}, and quotation marks around a value with spaces"
         ),

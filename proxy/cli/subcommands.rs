@@ -1,6 +1,7 @@
 //! The subcommands and their flags. [`crate::commands`] runs them.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use argh::{ArgsInfo, FromArgs};
 
@@ -49,6 +50,10 @@ pub(crate) struct SuggestArgs {
     #[argh(option, arg_name = "FILE")]
     pub(crate) from: Vec<PathBuf>,
 
+    /// count only the sizes that were seen in this time before now, such as 30d
+    #[argh(option, arg_name = "DURATION", from_str_fn(window))]
+    pub(crate) since: Option<Duration>,
+
     /// instead, print one file that permits what any of these files permits; needs no running sizegate. Repeatable
     #[argh(option, arg_name = "FILE")]
     pub(crate) merge: Vec<PathBuf>,
@@ -58,7 +63,7 @@ pub(crate) struct SuggestArgs {
     pub(crate) listen: Option<String>,
 }
 
-/// Print what a running sizegate has observed, with its limits, for top --from and suggest --from.
+/// Print what a running sizegate has observed, with its limits, for --from of top, suggest and plan.
 #[derive(Debug, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "snapshot", help_triggers("-h", "--help", "help"))]
 pub(crate) struct SnapshotArgs {
@@ -72,13 +77,24 @@ pub(crate) struct SnapshotArgs {
 #[argh(subcommand, name = "plan", help_triggers("-h", "--help", "help"))]
 #[argh(
     error_code(1, "No sizegate answers, or it has seen no message."),
-    error_code(2, "The file would refuse a message that passes today."),
+    error_code(
+        2,
+        "The file would refuse a message that passes today, or fails --strict."
+    ),
     error_code(78, "The file or a snapshot is faulty.")
 )]
 pub(crate) struct PlanArgs {
     /// try the limits on these files of sizegate snapshot; needs no running sizegate. Takes several files
     #[argh(option, arg_name = "FILE")]
     pub(crate) from: Vec<PathBuf>,
+
+    /// count only the sizes that were seen in this time before now, such as 30d
+    #[argh(option, arg_name = "DURATION", from_str_fn(window))]
+    pub(crate) since: Option<Duration>,
+
+    /// also exit with 2 if plan cannot tell, if the file removes or suspends the default limit, or if it is empty
+    #[argh(switch)]
+    pub(crate) strict: bool,
 
     /// print all rows as JSON
     #[argh(switch)]
@@ -114,6 +130,13 @@ pub(crate) struct VerifyArgs {
     pub(crate) listen: Option<String>,
 }
 
+fn window(word: &str) -> Result<Duration, String> {
+    let time = humantime::parse_duration(word)
+        .ok()
+        .filter(|it| !it.is_zero());
+    time.ok_or_else(|| "expected a duration with a unit, such as 12h or 30d".to_owned())
+}
+
 fn port(word: &str) -> Result<u16, String> {
     let port = word.parse().ok().filter(|port| *port > 0);
     port.ok_or_else(|| {
@@ -123,11 +146,12 @@ fn port(word: &str) -> Result<u16, String> {
 
 /// The words of a subcommand as argh needs them. It knows neither `--flag=value`, nor a flag with several values, which
 /// is what a shell makes of `--from *.json`.
-pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
+pub(crate) fn for_argh<'a>(command: &str, typed: &[&'a str]) -> Vec<&'a str> {
     let mut words = Vec::new();
     let mut lists_snapshots = false;
     // argh takes `-` for a flag, unless it follows `--`. So it and the arguments after it move to the end.
     let mut last = Vec::new();
+    let (mut has_argument, mut last_listed) = (false, None);
     for &word in typed {
         let is_value = words.last().is_some_and(|flag| WITH_VALUE.contains(flag));
         if word.starts_with('-') && word != "-" {
@@ -140,12 +164,19 @@ pub(crate) fn for_argh<'a>(typed: &[&'a str]) -> Vec<&'a str> {
                 None => words.push(word),
             }
         } else if lists_snapshots && words.last() != Some(&FROM) {
+            last_listed = Some(words.len());
             words.extend([FROM, word]);
         } else if !is_value && (word == "-" || !last.is_empty()) {
             last.push(word);
         } else {
+            has_argument |= !is_value;
             words.push(word);
         }
+    }
+    // In `plan --from a.json b.json limits`, the last file is the limits file.
+    if let Some(at) = last_listed.filter(|_| command == "plan" && !has_argument && last.is_empty())
+    {
+        last.extend(words.drain(at..at + 2).skip(1));
     }
     if !last.is_empty() && !words.contains(&"--") {
         words.push("--");
@@ -167,7 +198,7 @@ pub(crate) fn refuse_address_beside_snapshots(
 }
 
 const FROM: &str = "--from";
-const WITH_VALUE: [&str; 3] = ["--merge", "--allow-port", FROM];
+const WITH_VALUE: [&str; 4] = ["--merge", "--since", "--allow-port", FROM];
 
 /// A subcommand, as a shell completes it.
 #[derive(Debug)]

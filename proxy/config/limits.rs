@@ -43,7 +43,8 @@ pub(super) fn read(line: &CommandLine, problems: &mut Vec<Problem>) -> Rules {
     }
 }
 
-fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
+/// The size rules and the groups.
+pub(crate) fn policy_spec(line: &CommandLine, problems: &mut Vec<Problem>) -> PolicySpec {
     let args = &line.args;
     let send = Limit::new(args.max_message_size, "--max-message-size");
     let receive = Limit::new(args.max_receive_size, "--max-receive-size");

@@ -163,7 +163,7 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
-        self.record.add_turn(&mut meter, carried, &*self.gate);
+        self.record.add_turn(&mut meter, carried, &mut *self.gate);
         self.record.log_notice(&mut *self.gate);
         if self.record.is_followed() {
             self.follow(cx);
@@ -207,7 +207,7 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         self.gate
             .finish(&mut Recorder::new(&mut meter, &mut self.record));
-        self.record.add_turn(&mut meter, [0; 2], &*self.gate);
+        self.record.add_turn(&mut meter, [0; 2], &mut *self.gate);
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_answer(&PerSide { client, broker }, ending, &*self.gate);

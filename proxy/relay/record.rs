@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
-use gate::internal::{Facts, Hints, JudgedMessage, Observer, is_debugged};
+use gate::internal::{
+    Facts, Hints, JudgedMessage, LimitSign, Observer, is_debugged, is_management,
+};
 use gate::{
     Direction, Ending, Limits, Meter, OwnChanges, PerSide, Reason, Refusal, Report, Side,
     VerdictKind,
@@ -179,13 +181,16 @@ impl ConnectionRecord {
     }
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and reports.
-    pub(super) fn add_turn(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &dyn Facts) {
+    pub(super) fn add_turn(&mut self, meter: &mut Meter, carried: [u64; 2], gate: &mut dyn Facts) {
         self.details.is_accepted = self.details.is_accepted || gate.is_accepted();
         if !self.has_login_outcome
             && let Some(outcome) = gate.login_outcome()
         {
             self.record_login(outcome, gate);
         }
+        // The samples of this turn need the broker's limit.
+        self.record_broker_limits(gate);
+        let gate = &*gate;
         self.protocol.add_turn(meter);
         let fields = || self.details.fields(Some(gate));
         if !self.follower.is_off() {
@@ -217,14 +222,24 @@ impl ConnectionRecord {
         }
     }
 
-    /// Logs the gate's notice, and records what it has seen of the broker's own limit.
+    /// Logs the gate's notice.
     #[inline(always)]
     pub(super) fn log_notice(&self, gate: &mut dyn Facts) {
         if let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
         }
+    }
+
+    /// Records what the gate has seen of the broker's own limit.
+    #[inline(always)]
+    fn record_broker_limits(&mut self, gate: &mut dyn Facts) {
         for shown in gate.take_broker_limits() {
             if let (BrokerAnswer::Accepted(broker), Some(limits)) = (&self.answer, gate.limits()) {
+                let address = shown.address.as_deref().unwrap_or_default();
+                if shown.sign == LimitSign::Advertised && !is_management(limits, address.as_bytes())
+                {
+                    self.traffic.broker_has_named(shown.size);
+                }
                 let fields = self.details.fields(Some(gate));
                 self.metrics
                     .brokers()

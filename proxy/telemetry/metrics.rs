@@ -4,7 +4,7 @@
 //! the first event as an increase; only a large configuration leaves some out. For an allowed message,
 //! counting neither locks nor allocates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -24,6 +24,7 @@ use super::sizes::SizeHistograms;
 use super::{RefusalLog, labels, process};
 use crate::brokers::BrokerStates;
 use crate::memory::Budget;
+use crate::traffic::RuleSizes;
 use crate::traffic::{Sums, Traffic};
 
 /// All metrics of one sizegate.
@@ -195,6 +196,12 @@ impl Metrics {
     /// Collects the sizes that the rules have allowed, and forgets those of more than an hour ago.
     pub(super) fn update_rules(&self) {
         self.rules.update(self.traffic.uptime());
+    }
+
+    /// The sizes that have passed under each rule, by its name.
+    pub(crate) fn dated_sizes(&self) -> HashMap<String, RuleSizes> {
+        self.update_rules();
+        self.rules.dated_sizes()
     }
 
     /// The log of refusals, shared by all connections.

@@ -2,23 +2,24 @@
 //!
 //! A series is named by the selectors of its rule, so it survives a change of the size. The sizes come from the counts
 //! in the policy, which `top` reads too. Those know no time, so this file collects them once a minute and at each scrape, and keeps the
-//! largest of each period.
+//! largest of each period. It also dates them for `top`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use gate::internal::{provenance, take_largest};
+use gate::internal::{RuleName, provenance, take_largest};
 use gate::policy::{Direction, Mode, Policy};
 use gate::protocols::Settings;
 use gate::{Refusal, VerdictKind};
 use prometheus::{IntCounterVec, IntGaugeVec};
+use tokio::time::Instant;
 
 use super::metrics::OTHER;
 use crate::lock::lock;
 use crate::names::bounded;
-use crate::traffic::RULE_PERIOD;
 use crate::traffic::replay::{AssignedNote, Reassignment};
+use crate::traffic::{DatedSize, RULE_PERIOD, RuleSizes};
 
 /// The series of the rules in force.
 #[derive(Debug)]
@@ -45,6 +46,10 @@ struct RuleTable {
     sizes: BTreeMap<SeriesKey, [u64; PERIODS]>,
     /// The number of the current period.
     period: u64,
+    /// By the name of the rule; at most [`MAX_DATED`].
+    dated: HashMap<String, RuleSizes>,
+    /// When the sizes were last collected.
+    collected: Option<Instant>,
 }
 
 type SeriesKey = [String; 2];
@@ -72,7 +77,10 @@ impl RuleMetrics {
     #[cold]
     pub(super) fn count(&self, refusal: &Refusal) {
         // The lock is held, so that a reload does not remove the series in between.
-        let table = self.current_table();
+        let mut table = self.current_table();
+        if refusal.verdict == VerdictKind::WouldDeny {
+            table.date(&refusal.rule, refusal.size, Instant::now());
+        }
         let [label, direction] = table.key_of(&refusal.rule, refusal.direction);
         let labels = [&label, &direction, refusal.verdict.as_str()];
         self.vecs.oversize.with_label_values(&labels).inc();
@@ -92,14 +100,26 @@ impl RuleMetrics {
         }
     }
 
+    /// The dated sizes of the rules by their names, as of the last update.
+    pub(super) fn dated_sizes(&self) -> HashMap<String, RuleSizes> {
+        self.current_table().dated.clone()
+    }
+
     /// Moves the sizes to the rules that they belong to after a reload. Each keeps its age.
     pub(super) fn reassign(&self, reassignment: &Reassignment, uptime: Duration) {
         let mut table = self.current_table();
         for (direction, rule) in &reassignment.vacated {
             let key = table.key_of(rule, *direction);
             table.sizes.entry(key).and_modify(|sizes| sizes.fill(0));
+            table.dated.remove(&RuleName::of(rule).to_string());
         }
         for AssignedNote { note, rule, size } in &reassignment.assigned {
+            let passed = if note.verdict == VerdictKind::WouldDeny {
+                note.size
+            } else {
+                *size
+            };
+            table.date(rule, passed, note.at);
             let period =
                 uptime.saturating_sub(note.at.elapsed()).as_secs() / u64::from(RULE_PERIOD);
             let (key, age) = (
@@ -136,6 +156,13 @@ impl RuleMetrics {
     #[cold]
     fn replace_rules(&self, table: &mut RuleTable, policy: &Arc<Policy>) {
         table.collect_sizes();
+        let mut dated = std::mem::take(&mut table.dated);
+        let names = policy
+            .usage()
+            .map(|it| RuleName::of(&it.limit.rule).to_string());
+        table
+            .dated
+            .extend(names.filter_map(|name| dated.remove_entry(&name)));
         let mut earlier = std::mem::take(&mut table.sizes);
         for direction in Direction::ALL {
             let mut rules = Vec::from_iter(policy.usage().filter(|it| it.direction == direction));
@@ -206,12 +233,28 @@ impl RuleTable {
         }
     }
 
+    fn date(&mut self, rule: &str, size: u64, at: Instant) {
+        let name = RuleName::of(rule).to_string();
+        if size > 0 && (self.dated.len() < MAX_DATED || self.dated.contains_key(&name)) {
+            self.dated
+                .entry(name)
+                .or_default()
+                .add(DatedSize { size, at });
+        }
+    }
+
     fn collect_sizes(&mut self) {
+        // If the process was suspended in between, these messages came before that.
+        let since = self
+            .collected
+            .replace(Instant::now())
+            .unwrap_or_else(Instant::now);
         let Some(policy) = self.policy.clone() else {
             return;
         };
         for direction in Direction::ALL {
             for (limit, size) in take_largest(&policy, direction).filter(|(_, size)| *size > 0) {
+                self.date(&limit.rule, size, since);
                 let key = self.key_of(&limit.rule, direction);
                 if let Some([current, ..]) = self.sizes.get_mut(&key) {
                     *current = size.max(*current);
@@ -236,18 +279,10 @@ fn key(label: &str, direction: Direction) -> SeriesKey {
 
 /// The label for the text of a rule: `user:cam` for `--limit user:cam=8Mi`.
 fn label(rule: &str) -> String {
-    match rule.split_once(' ') {
-        None if ["--max-message-size", "--max-receive-size"].contains(&rule) => {
-            "default".to_owned()
-        }
-        Some(("--limit" | "--receive-limit", value)) => {
-            let selectors = value
-                .rsplit_once('=')
-                .map_or(value, |(selectors, _)| selectors);
-            bounded(selectors).into_owned()
-        }
-        // For example the maximum that a receiver has announced.
-        _ => OTHER.to_owned(),
+    match RuleName::of(rule) {
+        RuleName::Default(_) => "default".to_owned(),
+        RuleName::Rule { selectors, .. } => bounded(selectors).into_owned(),
+        RuleName::Other(_) => OTHER.to_owned(),
     }
 }
 
@@ -258,5 +293,7 @@ fn clamped(size: u64) -> i64 {
 const VERDICTS: [VerdictKind; 2] = [VerdictKind::Denied, VerdictKind::WouldDeny];
 /// The rules of one direction that get series of their own. Each has four.
 const MAX_RULES: usize = 256;
+/// Twice as many as `top` lists. The marks of further rules do not end.
+const MAX_DATED: usize = 4_000;
 /// An hour, and the period that has begun.
 const PERIODS: usize = 1 + 3_600 / RULE_PERIOD as usize;

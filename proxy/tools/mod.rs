@@ -20,6 +20,8 @@ mod plan;
 mod shared;
 mod snapshot;
 mod suggest;
+#[cfg(test)]
+mod tests;
 pub mod top;
 mod verify;
 

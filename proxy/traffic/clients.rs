@@ -20,7 +20,7 @@ use gate::{Direction, Meter};
 use super::histogram::{SizeHistogram, plausible};
 use super::history::{History, Period, Sums};
 use super::pace::{Busiest, Pace};
-use super::{Note, Peaks, lock};
+use super::{Note, Peaks, Sighting, lock};
 use crate::names::ClientKey;
 use crate::names::ConnectionFields;
 
@@ -192,7 +192,7 @@ impl ListedClients {
             known = self.known(listed.index);
         }
         if let Some(counters) = self.own(known) {
-            lock(&counters.peaks).add(note);
+            lock(&counters.peaks).add(&Sighting::of(note));
         }
     }
 
@@ -350,4 +350,4 @@ impl ListedClients {
 /// The most clients with counters. Their histories take 2.4 MiB.
 pub(crate) const MOST_CLIENTS: usize = 512;
 /// The part of its weight that a client loses in each period: half of it in seven hours.
-const FORGOTTEN: i64 = 32;
+pub(super) const FORGOTTEN: i64 = 32;

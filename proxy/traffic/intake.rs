@@ -82,7 +82,10 @@ impl Traffic {
     ) {
         let (direction, size) = (sample.direction, sample.size);
         let is_under_default = sample.set_by == SetBy::Default;
-        let note = Arc::new(Note::new(sample, fields, connection.reloads));
+        let note = Arc::new(Note {
+            broker_limit: connection.broker_limit(),
+            ..Note::new(sample, fields, connection.reloads)
+        });
         let novelty = self.add_note(connection, fields, &note);
         if note.verdict == VerdictKind::Allowed {
             // A new address is offered even if it is small: it may displace a user that crowds the list.
@@ -118,6 +121,7 @@ impl Traffic {
         match note.direction {
             Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
             Direction::ToClient => {
+                lock(&self.deliveries).add(note, fields.connection);
                 if let Some(copy) = note.copy_of_job() {
                     lock(&self.copies).add(&Arc::new(copy), fields.connection);
                 }
@@ -136,7 +140,9 @@ impl Traffic {
     ) {
         connection.sampler.begin_anew(&self.sampling);
         for mut note in std::mem::take(&mut connection.early) {
-            Arc::make_mut(&mut note).message.client = ClientKey::new(fields);
+            let confirmed = Arc::make_mut(&mut note);
+            confirmed.message.client = ClientKey::new(fields);
+            confirmed.broker_limit = connection.broker_limit();
             self.add_note(connection, fields, &note);
         }
     }

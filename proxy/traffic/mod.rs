@@ -10,11 +10,12 @@
 //! | --- | --- | --- |
 //! | [`totals`] | the counts of all messages | the view of sizes, and what another default would refuse |
 //! | [`clients`] | the clients with the most bytes | the view of clients |
-//! | [`users`] | the users with the largest messages | the view of users |
+//! | [`users`] | the users with the largest messages, and those with the most bytes | the view of users |
 //! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | [`problems`] | events that are not messages | the view of problems |
 
+mod class;
 mod classes;
 mod clients;
 mod figures;
@@ -24,14 +25,17 @@ mod intake;
 mod latest;
 mod note;
 mod pace;
+mod peaks;
 mod problems;
 mod repeats;
 pub(crate) mod replay;
+mod rule_sizes;
 mod sampler;
 pub(crate) mod shape;
 #[cfg(test)]
 pub(crate) mod tests;
 mod totals;
+mod user_counters;
 mod users;
 
 use std::cell::LazyCell;
@@ -44,7 +48,10 @@ use gate::policy::Policy;
 use gate::{Direction, Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
-pub(crate) use classes::{MIN_SUGGESTED, SizeClass, unite, with_room, with_room_below_floor};
+pub(crate) use class::SizeClass;
+pub(crate) use classes::{
+    MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
+};
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
 pub(crate) use figures::{ByDirection, BySpan, Figures, Tally};
@@ -52,10 +59,12 @@ pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
-pub(crate) use note::{COPY_FACTOR, Note, Peak, Peaks};
+pub(crate) use note::{COPY_FACTOR, Note};
 pub(crate) use pace::Busiest;
+pub(crate) use peaks::{Peak, Peaks, Sighting};
 pub(crate) use problems::{LIMITS_NOT_RELOADED, ProblemReport, REMOTE_GUEST};
-pub(crate) use sampler::RULE_PERIOD;
+pub(crate) use rule_sizes::{DatedSize, RuleSizes};
+pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use users::UserSums;
 
 use classes::SizeClasses;
@@ -67,7 +76,8 @@ use problems::ProblemList;
 use replay::Reassignment;
 use sampler::{Sampler, SharedSampling};
 use totals::Totals;
-use users::{ListedUsers, UserCounters};
+use user_counters::UserCounters;
+use users::ListedUsers;
 
 use crate::lock::lock;
 use crate::names::ConnectionFields;
@@ -79,6 +89,8 @@ pub struct Traffic {
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     classes: Mutex<SizeClasses>,
+    /// The classes of the messages that clients receive.
+    deliveries: Mutex<SizeClasses>,
     /// The copies of failed jobs that AMQP consumers may send.
     copies: Mutex<SizeClasses>,
     noted: Mutex<NotedMessages>,
@@ -105,6 +117,22 @@ pub struct ConnectionTraffic {
     early: Vec<Arc<Note>>,
     /// The reloads of the limits before its latest turn.
     reloads: u32,
+    /// The highest limit that the broker has named to it; 0 before it could name one, and the maximum for no limit.
+    broker_limit: u32,
+}
+
+impl ConnectionTraffic {
+    /// Records the limit in a CONNACK, or in the attach of one link.
+    pub(crate) fn broker_has_named(&mut self, limit: Option<u64>) {
+        let limit = limit.and_then(|it| it.try_into().ok()).unwrap_or(u32::MAX);
+        self.broker_limit = self.broker_limit.max(limit);
+    }
+
+    fn broker_limit(&self) -> Option<u64> {
+        (1..u32::MAX)
+            .contains(&self.broker_limit)
+            .then_some(self.broker_limit.into())
+    }
 }
 
 impl Traffic {
@@ -115,6 +143,7 @@ impl Traffic {
             clients: ListedClients::default(),
             users: Mutex::default(),
             classes: Mutex::default(),
+            deliveries: Mutex::default(),
             copies: Mutex::default(),
             noted: Mutex::default(),
             problems: ProblemList::default(),
@@ -159,18 +188,19 @@ impl Traffic {
     ) {
         let fields = LazyCell::new(fields);
         // A message is judged by its head but counted with its last byte, and its sample needs a row before that.
-        let has_samples = !connection.samples.is_empty() && fields.is_accepted;
+        let has_samples =
+            !(connection.samples.is_empty() && connection.early.is_empty()) && fields.is_accepted;
         let has_messages = meter.messages.as_flattened().iter().any(|&count| count > 0);
         if has_messages || has_samples {
             let sampled = connection.samples.iter().map(|it| it.size).max();
             let row = self
                 .clients
                 .add(&mut connection.counters, meter, sampled, || *fields);
-            if row == Row::Found {
-                // The row may lack the earlier messages of this connection, so it needs a sample.
+            let may_need_row = connection.user.add(meter);
+            if row == Row::Found || may_need_row {
+                // A new row may lack the earlier messages of this connection, so it needs a sample.
                 connection.sampler.begin_anew(&self.sampling);
             }
-            connection.user.add(meter);
         }
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
@@ -271,7 +301,7 @@ impl Traffic {
         self.clients.latest()
     }
 
-    /// The users with the largest messages, in no order.
+    /// The listed users, in no order.
     pub(crate) fn users(&self) -> Vec<UserSums> {
         lock(&self.users).latest()
     }
@@ -279,6 +309,11 @@ impl Traffic {
     /// The largest sizes by user and address.
     pub(crate) fn size_classes(&self) -> Vec<SizeClass> {
         lock(&self.classes).seen()
+    }
+
+    /// The largest sizes that clients have received, by user and address.
+    pub(crate) fn deliveries(&self) -> Vec<SizeClass> {
+        lock(&self.deliveries).seen()
     }
 
     /// Assigns the noted messages to the rules of a new policy.

@@ -3,13 +3,13 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use gate::internal::{JudgedMessage, SetBy, has_client_id};
+use gate::internal::{HiddenNames, JudgedMessage, SetBy, has_client_id};
 use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
 use gate::{Direction, LargeMessage, Limits, VerdictKind};
 
 use super::NotedMessage;
 use crate::names::ConnectionFields;
-use crate::names::{LONGEST, MARK};
+use crate::names::{LONGEST, is_altered};
 
 /// A message with the gate's verdict on it.
 #[derive(Debug)]
@@ -77,6 +77,10 @@ pub(crate) struct Note {
     pub(crate) has_own_id: bool,
     /// The reloads of the limits before the verdict.
     pub(crate) reloads: u32,
+    /// The limit that the broker has named to its client.
+    pub(crate) broker_limit: Option<u64>,
+    /// See [`Note::copy_of_job`].
+    pub(crate) is_job_copy: bool,
 }
 
 impl Note {
@@ -90,6 +94,8 @@ impl Note {
             is_verified: sample.is_verified,
             has_own_id: sample.has_own_id,
             reloads,
+            broker_limit: None,
+            is_job_copy: false,
         }
     }
 
@@ -117,6 +123,7 @@ impl Note {
             copy.message.size = self.size.saturating_mul(COPY_FACTOR);
             copy.message.address = String::new();
             copy.verdict = VerdictKind::Allowed;
+            copy.is_job_copy = true;
             copy
         })
     }
@@ -131,9 +138,31 @@ impl Note {
         self.client.client.as_deref().filter(|_| self.has_own_id)
     }
 
+    /// The names of its client that rules see as its own.
+    pub(crate) fn identity(&self) -> Identity<'_> {
+        Identity {
+            peer: Some(self.peer),
+            vhost: self.client.vhost.as_deref(),
+            user: self.user(),
+            client: self.client_id(),
+        }
+    }
+
+    /// The names that rules have seen otherwise than they are noted.
+    pub(crate) fn hidden_names(&self) -> HiddenNames {
+        let who = self.identity();
+        HiddenNames {
+            vhost: who.vhost.is_some_and(is_altered),
+            user: who.user.is_some_and(is_altered),
+            client: who.client.is_some_and(is_altered),
+            peer: false,
+            aliases: !self.is_verified || gate::internal::split_user(&who, self.syntax).is_some(),
+        }
+    }
+
     /// Whether rules have seen more than its address: the end of a very long one, or the queue of an AMQP 0-9-1 delivery.
     pub(crate) fn lacks_address(&self) -> bool {
-        self.address.ends_with(MARK)
+        is_altered(&self.address)
             || self.direction == Direction::ToClient && self.syntax == AddressSyntax::Name
     }
 
@@ -160,12 +189,7 @@ impl Note {
 
     /// The limits of its client under another policy.
     pub(crate) fn limits(&self, policy: &Arc<Policy>) -> Limits {
-        let mut who = Identity {
-            peer: Some(self.peer),
-            vhost: self.client.vhost.as_deref(),
-            user: self.user(),
-            client: self.client_id(),
-        };
+        let mut who = self.identity();
         let limits = policy.identify(&who, self.syntax);
         match gate::internal::split_user(&who, self.syntax) {
             Some(split) => who = split,
@@ -181,59 +205,5 @@ impl Deref for Note {
 
     fn deref(&self) -> &NotedMessage {
         &self.message
-    }
-}
-
-/// The largest messages of a user or a client, by direction.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Peaks([Option<Peak>; 2]);
-
-/// The largest messages of a user or a client in one direction.
-#[derive(Clone, Debug)]
-pub(crate) struct Peak {
-    /// Since it was listed.
-    pub(crate) largest: Arc<Note>,
-    /// Under the latest limits that it has met.
-    pub(crate) recent: Arc<Note>,
-}
-
-impl Peaks {
-    pub(crate) fn add(&mut self, note: &Arc<Note>) {
-        let [sent, received] = &mut self.0;
-        let peak = match note.direction {
-            Direction::ToBroker => sent,
-            Direction::ToClient => received,
-        };
-        let peak = peak.get_or_insert_with(|| Peak {
-            largest: Arc::clone(note),
-            recent: Arc::clone(note),
-        });
-        if (note.size, note.reloads) > (peak.largest.size, peak.largest.reloads) {
-            peak.largest = Arc::clone(note);
-        }
-        if (note.reloads, note.size) > (peak.recent.reloads, peak.recent.size) {
-            peak.recent = Arc::clone(note);
-        }
-    }
-
-    /// The notes from which [`Peaks::add`] makes these peaks again.
-    pub(crate) fn notes(&self) -> impl Iterator<Item = &Arc<Note>> {
-        self.0
-            .iter()
-            .flatten()
-            .flat_map(|Peak { largest, recent }| {
-                let other = (!Arc::ptr_eq(largest, recent)).then_some(recent);
-                [largest].into_iter().chain(other)
-            })
-    }
-
-    /// None until a message in this direction has been noted.
-    pub(crate) fn of(&self, direction: Direction) -> Option<&Peak> {
-        self.0.get(direction as usize)?.as_ref()
-    }
-
-    /// The largest sizes, by direction.
-    pub(super) fn sizes(&self) -> [u64; 2] {
-        Direction::ALL.map(|direction| self.of(direction).map_or(0, |peak| peak.largest.size))
     }
 }

@@ -1,6 +1,6 @@
 //! Recognizes messages that add nothing to an earlier sample, without an allocation or a lock.
 //!
-//! A message is a *repeat* if its connection has had one that is at least as large, to the same address and in the
+//! A message is a *repeat* if its connection has had a similar one that is at least as large, to the same address and in the
 //! same second. All connections share one table, because a table in each would cost more than the connection. An
 //! entry may be overwritten at any time, which only costs a further sample.
 //!
@@ -13,8 +13,9 @@ use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use gate::Meter;
 use gate::internal::JudgedMessage;
+
+use super::smallest_similar;
 
 pub(super) struct RepeatFilter {
     /// The upper half of a hash, and below it the largest size. One word, so that no thread reads a mix of two.
@@ -39,8 +40,8 @@ impl RepeatFilter {
         let Ok(size) = u32::try_from(message.size) else {
             return false;
         };
-        // The size classes keep small and large messages apart, and those under different rules too.
-        let class = (message.size > Meter::MAX_UNNOTED, message.set_by);
+        // The size classes keep dissimilar sizes apart, and those under different rules too.
+        let class = (smallest_similar(message.size), message.set_by);
         let hash = self
             .hasher
             .hash_one((scope, message.direction, class, message.address));

@@ -6,11 +6,11 @@ use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use gate::internal::restate_usage;
-use gate::policy::{Limit, Policy};
+use gate::internal::{RuleName, restate_usage};
+use gate::policy::{Limit, Mode, Policy};
 use gate::{Direction, VerdictKind};
 
-use super::{ClientRow, Note, SizeClass, UserSums};
+use super::{ClientRow, Note, Peaks, SizeClass, UserSums};
 
 /// The notes of all tables: the largest message of each class, client and user. A note may occur several times.
 pub(crate) fn notes<'a>(
@@ -25,14 +25,14 @@ pub(crate) fn notes<'a>(
     let of_classes = classes
         .iter()
         .flat_map(|it| [&it.largest].into_iter().chain(&it.recent));
-    of_classes.chain(peaks.flat_map(|it| it.notes()))
+    of_classes.chain(peaks.flat_map(Peaks::sightings).map(|it| &it.note))
 }
 
 /// Finds the limits of notes under one policy.
 pub(crate) struct Judge {
     policy: Arc<Policy>,
-    /// The rules by [`without_size`]. Only an incomplete note needs them.
-    rules: OnceCell<HashMap<Box<str>, Limit>>,
+    /// The rules by their names. Only an incomplete note needs them.
+    rules: OnceCell<HashMap<String, Limit>>,
 }
 
 impl Judge {
@@ -43,19 +43,21 @@ impl Judge {
         }
     }
 
-    pub(crate) fn policy(&self) -> &Policy {
+    pub(crate) fn policy(&self) -> &Arc<Policy> {
         &self.policy
     }
 
     pub(crate) fn limit(&self, note: &Note) -> Limit {
         let found = note.limit_under(&self.policy);
         // A rule that has matched something that the note lacks still matches it.
-        let lacks_address = note.lacks_address() && has_selector(&note.rule, "address");
-        if (lacks_address || !note.is_verified) && rank(&note.rule) > rank(&found.rule) {
+        let applied = RuleName::of(&note.rule);
+        let lacks_address = note.lacks_address() && applied.has_address();
+        if (lacks_address || !note.is_verified) && applied.rank() > RuleName::of(&found.rule).rank()
+        {
             // The subject of a token is not noted. Its rule can only lower the limit.
             let is_lower = |rule: &Limit| rule.size.0 > 0 && found.allows(rule.size.0);
             if let Some(rule) = self
-                .rule_like(&note.rule)
+                .rule_like(applied)
                 .filter(|rule| lacks_address || is_lower(rule))
             {
                 return rule.clone();
@@ -65,17 +67,17 @@ impl Judge {
     }
 
     /// The first rule with the same selectors.
-    fn rule_like(&self, text: &str) -> Option<&Limit> {
+    fn rule_like(&self, name: RuleName<'_>) -> Option<&Limit> {
         let rules = self.rules.get_or_init(|| {
             let mut rules = HashMap::new();
             for rule in self.policy.usage() {
                 rules
-                    .entry(without_size(&rule.limit.rule).into())
+                    .entry(RuleName::of(&rule.limit.rule).to_string())
                     .or_insert_with(|| rule.limit.clone());
             }
             rules
         });
-        rules.get(without_size(text))
+        rules.get(&name.to_string())
     }
 }
 
@@ -93,8 +95,8 @@ pub(crate) struct Reassignment {
 pub(crate) struct AssignedNote {
     pub(crate) note: Arc<Note>,
     pub(crate) rule: Arc<str>,
-    /// What it adds to the rule's largest size. That exceeds the limit if the rule would refuse a message that was
-    /// permitted so far, which is what the operator most needs to learn.
+    /// What it adds to the rule's largest size. That exceeds the limit if the rule would refuse a message that has
+    /// passed, even in a dry run, which is what the operator most needs to learn.
     pub(crate) size: u64,
 }
 
@@ -104,11 +106,12 @@ impl Reassignment {
         old: &Arc<Policy>,
         new: &Arc<Policy>,
     ) -> Self {
+        let is_enforced = new.mode() == Mode::Enforce;
         let (old, new) = (Judge::new(old), Judge::new(new));
         let judged = Vec::from_iter(notes.map(|note| (note, old.limit(note), new.limit(note))));
         let moved = judged
             .iter()
-            .filter(|(_, old, new)| without_size(&old.rule) != without_size(&new.rule));
+            .filter(|(_, old, new)| RuleName::of(&old.rule) != RuleName::of(&new.rule));
         let vacated =
             HashSet::from_iter(moved.map(|(note, old, _)| (note.direction, Arc::clone(&old.rule))));
         let assigned = judged.into_iter().filter_map(|(note, old, new)| {
@@ -117,7 +120,7 @@ impl Reassignment {
                     return None;
                 }
                 VerdictKind::Allowed => note.counted_size(),
-                VerdictKind::WouldDeny if new.allows(note.size) => note.size,
+                VerdictKind::WouldDeny if is_enforced || new.allows(note.size) => note.size,
                 VerdictKind::WouldDeny | VerdictKind::Denied => 0,
             };
             Some(AssignedNote {
@@ -139,41 +142,19 @@ impl Reassignment {
             let text = &rule.limit.rule;
             let is_kept = !self.vacated.contains(&(rule.direction, Arc::clone(text)));
             largest.insert(
-                without_size(text),
+                RuleName::of(text),
                 is_kept.then(|| old.largest_passed(rule.direction, text)),
             );
         }
         for AssignedNote { rule, size, .. } in &self.assigned {
-            let known = largest.entry(without_size(rule)).or_default();
+            let known = largest.entry(RuleName::of(rule)).or_default();
             *known = Some(known.unwrap_or(0).max(*size));
         }
         for rule in new.usage() {
             // Of two rules with the same selectors, the first one applies.
-            if let Some(size) = largest.remove(without_size(&rule.limit.rule)) {
+            if let Some(size) = largest.remove(&RuleName::of(&rule.limit.rule)) {
                 restate_usage(new, rule.direction, &rule.limit.rule, size);
             }
         }
     }
-}
-
-/// What a rule keeps when its size changes: `--limit user:cam` of `--limit user:cam=8Mi`.
-pub(crate) fn without_size(rule: &str) -> &str {
-    rule.rsplit_once('=').map_or(rule, |(start, _)| start)
-}
-
-/// The highest [rank](gate::policy::Selector::rank) among the selectors in the text of a rule; 0 for a default.
-fn rank(rule: &str) -> usize {
-    let kinds = ["vhost", "group", "user", "client", "address", "peer"];
-    kinds
-        .iter()
-        .rposition(|kind| has_selector(rule, kind))
-        .map_or(0, |at| at + 1)
-}
-
-/// Whether the text of a rule has a selector of this kind.
-pub(crate) fn has_selector(rule: &str, kind: &str) -> bool {
-    let mut kinds = rule
-        .split([' ', ','])
-        .filter_map(|selector| selector.split_once(':'));
-    kinds.any(|(found, _)| found.eq_ignore_ascii_case(kind))
 }

@@ -5,8 +5,8 @@
 //!
 //! | need | the messages that it takes |
 //! | --- | --- |
-//! | `suggest` must know each large message | all sent ones over [`Meter::MAX_UNNOTED`] |
-//! | the largest size of each client is exact | each that is the largest of its connection so far |
+//! | `suggest` must know each large message | all over [`MAX_UNSAMPLED`] |
+//! | the largest size of each client is exact, and known to be recent | each other one that is the largest of its connection in this hour |
 //! | the list of the largest messages | [`MAX_FOR_LIST`] a second that are large enough for it |
 //! | the addresses of small messages | [`MAX_SMALL`] sent ones a second, while the [`SampleBudget`] lasts |
 //! | whether each rule has applied, and how close it is to its limit | up to [`MAX_SMALL`] a second that may show that, and all that may be near the limit of an address rule. They are counted, but not kept |
@@ -25,6 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
 use gate::{Direction, Meter};
 
+use super::ByDirection;
 use super::repeats::{RepeatFilter, Scope};
 
 /// The state of one connection.
@@ -41,7 +42,7 @@ pub(super) struct Sampler {
 /// What the sampler has seen in one direction.
 #[derive(Clone, Copy, Debug, Default)]
 struct Progress {
-    /// The largest size so far. For sent messages `largest <= Meter::MAX_UNNOTED`, because larger ones do not count.
+    /// The largest size so far. At most [`MAX_UNSAMPLED`], because larger ones do not count.
     largest: u64,
     /// The messages that the gate has shown in this second.
     shown: u8,
@@ -69,6 +70,9 @@ impl Sampler {
         if second != self.second {
             if second / RULE_PERIOD != self.second / RULE_PERIOD {
                 self.show_rules_again();
+            }
+            if second / RENEWAL != self.second / RENEWAL {
+                self.begin_anew(shared);
             }
             self.second = second;
             self.scope = shared.repeats.new_scope();
@@ -182,7 +186,7 @@ impl Sampler {
     }
 
     fn raise(&mut self, direction: Direction, size: u64) {
-        if direction == Direction::ToClient || size <= Meter::MAX_UNNOTED {
+        if size <= *MAX_UNSAMPLED.of(direction) {
             let progress = self.progress_mut(direction);
             progress.largest = progress.largest.max(size).max(1);
         }
@@ -250,6 +254,13 @@ impl SampleBudget {
     }
 }
 
+/// Each larger message is a sample or a repeat. One message may have thousands of deliveries, so these must be larger.
+pub(crate) const MAX_UNSAMPLED: ByDirection<u64> = ByDirection {
+    sent: Meter::MAX_UNNOTED,
+    received: 512 << 10,
+};
+/// The seconds after which the tables see the smaller sizes of a connection again, so that these do not look old.
+pub(super) const RENEWAL: u32 = 3_600;
 /// The seconds after which the rules see the sizes of a connection again.
 pub(crate) const RULE_PERIOD: u32 = 600;
 /// One connection must not keep the lock of the list of the largest messages busy.

@@ -112,7 +112,8 @@ fn the_busiest_second_lasts_as_long_as_its_messages_count() {
 #[test]
 fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second() {
     let traffic = Traffic::new(Instant::now());
-    let others = (0..users::MAX_USERS).map(|at| message(format!("u{at}"), "a", 9_000));
+    let others = (0..users::MAX_LARGEST + users::MAX_HEAVIEST)
+        .map(|at| message(format!("u{at}"), "a", 9_000));
     watch(&traffic, &Vec::from_iter(others));
     let connection = &mut ConnectionTraffic::default();
     for size in [100, 100, 100, 20_000] {
@@ -544,7 +545,7 @@ fn users_and_classes_have_a_ceiling_and_keep_the_largest() {
     });
     watch(&traffic, &Vec::from_iter(messages));
     let (users, classes) = (traffic.users(), traffic.size_classes());
-    assert_eq!(users.len(), users::MAX_USERS);
+    assert_eq!(users.len(), users::MAX_LARGEST + users::MAX_HEAVIEST);
     assert!(users.iter().any(|it| it.name == "3999"));
     assert_eq!(
         classes.len(),

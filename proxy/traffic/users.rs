@@ -1,77 +1,44 @@
-//! The messages of each user, however many client ids it has, for the users with the largest messages.
+//! The messages of each user, however many client ids it has.
+//!
+//! [`MAX_LARGEST`] rows belong to the users with the largest messages, and [`MAX_HEAVIEST`] to those with the most bytes
+//! among the others. An unlisted user gets one of the latter as a client does in [`clients`](super::clients): when its
+//! bytes complete the weight of the lightest row.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use gate::{Direction, Meter};
+use gate::Direction;
 
+use super::clients::FORGOTTEN;
 use super::histogram::plausible;
 use super::history::{History, Period};
 use super::pace::{Busiest, Pace};
-use super::{ByDirection, Figures, Note, Peaks, Tally};
-
-type Counts<T = u64> = ByDirection<Tally<T>>;
-
-/// Where a connection counts the messages of its user.
-#[derive(Debug)]
-pub(super) enum UserCounters {
-    /// The user is not confirmed yet. None before the first message.
-    Own(Option<Box<Counts<AtomicU64>>>),
-    /// The list had no room for the user, so these messages may be old.
-    Unlisted(Box<Counts<AtomicU64>>),
-    Shared(Arc<Counts<AtomicU64>>),
-}
-
-impl Default for UserCounters {
-    fn default() -> Self {
-        Self::Own(None)
-    }
-}
-
-impl UserCounters {
-    /// Adds the messages of one turn.
-    #[inline]
-    pub(super) fn add(&mut self, meter: &Meter) {
-        let counters = match self {
-            Self::Own(counters) => &**counters.get_or_insert_default(),
-            Self::Unlisted(counters) => &**counters,
-            Self::Shared(counters) => &**counters,
-        };
-        let seen = meter.messages.iter().zip(&meter.sizes);
-        for (
-            Tally {
-                messages,
-                bytes,
-                over_limit,
-            },
-            (&[allowed, denied, would_deny], sizes),
-        ) in [&counters.sent, &counters.received].into_iter().zip(seen)
-        {
-            let over = denied.wrapping_add(would_deny);
-            if allowed | over != 0 {
-                messages.fetch_add(allowed.wrapping_add(over), Relaxed);
-                bytes.fetch_add(plausible(sizes.sum), Relaxed);
-                if over != 0 {
-                    over_limit.fetch_add(over, Relaxed);
-                }
-            }
-        }
-    }
-}
+use super::user_counters::{Counters, Counts, UserCounters};
+use super::{Figures, Note, Peaks, Sighting, Tally};
 
 /// The listed users. Clients without a user name share the empty name.
 #[derive(Debug, Default)]
 pub(super) struct ListedUsers {
-    list: HashMap<Box<str>, Box<ListedUser>>,
-    /// No listed user of a full list has smaller messages.
+    largest: Rows,
+    heaviest: Rows,
+    /// No user in a full `largest` has smaller messages.
     smallest: [u64; 2],
+    /// No user in a full `heaviest` weighed less at the last search.
+    lightest: i64,
+    /// The bytes of unlisted users since one of them got a row.
+    unlisted: i64,
+    /// The parts of an hour that have begun.
+    periods: u64,
 }
 
-#[derive(Debug, Default)]
+type Rows = HashMap<Box<str>, Box<ListedUser>>;
+
+#[derive(Debug)]
 struct ListedUser {
-    counters: Arc<Counts<AtomicU64>>,
+    counters: Arc<Counters>,
+    /// Its weight minus its counted bytes: an estimate of its bytes before it was listed, without those of long ago.
+    handicap: i64,
     peaks: Peaks,
     history: History<Counts>,
     pace: Pace,
@@ -87,25 +54,27 @@ pub(crate) struct UserSums {
 }
 
 impl ListedUser {
-    fn counts(&self) -> Counts {
-        Counts::new(|direction| read(self.counters.of(direction)))
+    fn new(handicap: i64) -> Box<Self> {
+        Box::new(Self {
+            counters: Counters::of_row(),
+            handicap,
+            peaks: Peaks::default(),
+            history: History::default(),
+            pace: Pace::default(),
+        })
+    }
+
+    fn weight(&self) -> i64 {
+        self.handicap.saturating_add_unsigned(self.counters.bytes())
     }
 
     fn latest(&self) -> Figures<Tally> {
-        let (now, earliest) = (self.counts(), self.history.earliest());
+        let (now, earliest) = (self.counters.read(), self.history.earliest());
         Figures::new(|direction| {
             earliest
                 .map(|earlier| since(*earlier.of(direction), *now.of(direction)))
                 .into()
         })
-    }
-}
-
-fn read(counters: &Tally<AtomicU64>) -> Tally {
-    Tally {
-        messages: counters.messages.load(Relaxed),
-        bytes: counters.bytes.load(Relaxed),
-        over_limit: counters.over_limit.load(Relaxed),
     }
 }
 
@@ -117,82 +86,137 @@ fn since(earlier: Tally, now: Tally) -> Tally {
     }
 }
 
-/// The numbers of messages, by direction.
-fn messages(counters: &Counts<AtomicU64>) -> [u64; 2] {
-    Direction::ALL.map(|direction| counters.of(direction).messages.load(Relaxed))
-}
-
 impl ListedUsers {
     /// Records a message of a connection, and lets it share the counters of its user.
     pub(super) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) {
         let name = note.client.user.as_deref().unwrap_or_default();
-        let largest = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
-        if !self.list.contains_key(name) && self.make_room(largest) {
-            self.list.insert(name.into(), Box::default());
+        let (own, period) = (counters.0.get_or_insert_default(), self.periods + 1);
+        let has_waited = own.has_waited();
+        let is_shared = self
+            .row(name)
+            .is_some_and(|user| Arc::ptr_eq(&user.counters, own));
+        let further = if is_shared { 0 } else { own.offer(period) };
+        if !self.largest.contains_key(name) {
+            let sizes = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
+            // A message is counted with its last byte, which may come after its sample.
+            self.find_row(name, sizes, further.max(plausible(note.size)));
         }
-        let Some(user) = self.list.get_mut(name) else {
-            if let UserCounters::Own(own) = counters {
-                *counters = UserCounters::Unlisted(own.take().unwrap_or_default());
-            }
+        let Some(user) = self.row(name) else {
             return;
         };
-        user.peaks.add(note);
-        let shared = UserCounters::Shared(Arc::clone(&user.counters));
-        let earlier = std::mem::replace(counters, shared);
-        if let UserCounters::Unlisted(own) = &earlier {
-            user.pace.skip(messages(own));
-        }
-        if let UserCounters::Own(Some(own)) | UserCounters::Unlisted(own) = earlier {
-            for direction in Direction::ALL {
-                let (sum, own) = (user.counters.of(direction), read(own.of(direction)));
-                sum.messages.fetch_add(own.messages, Relaxed);
-                sum.bytes.fetch_add(own.bytes, Relaxed);
-                sum.over_limit.fetch_add(own.over_limit, Relaxed);
+        user.peaks.add(&Sighting::of(note));
+        if !is_shared {
+            if has_waited {
+                user.pace.skip(own.messages());
             }
+            own.move_into(&user.counters, period);
+            *own = Arc::clone(&user.counters);
         }
     }
 
-    /// Removes a user with smaller messages from a full list. Returns whether there is room.
-    fn make_room(&mut self, largest: [u64; 2]) -> bool {
-        if self.list.len() >= MAX_USERS
-            && largest > self.smallest
-            && let Some((name, user)) = self.list.iter().min_by_key(|(_, it)| it.peaks.sizes())
-        {
-            self.smallest = user.peaks.sizes();
-            if largest > user.peaks.sizes() {
-                self.list.remove(&name.clone());
+    fn row(&mut self, name: &str) -> Option<&mut Box<ListedUser>> {
+        self.largest
+            .get_mut(name)
+            .or_else(|| self.heaviest.get_mut(name))
+    }
+
+    /// Lists a user that is not among the largest, if these sizes or further bytes earn it a row.
+    fn find_row(&mut self, name: &str, sizes: [u64; 2], bytes: u64) {
+        let displaced = self.remove_smaller(sizes);
+        if self.largest.len() < MAX_LARGEST {
+            let user = self
+                .heaviest
+                .remove(name)
+                .unwrap_or_else(|| ListedUser::new(0));
+            self.largest.insert(name.into(), user);
+        } else if !self.heaviest.contains_key(name) {
+            self.unlisted = self.unlisted.saturating_add_unsigned(bytes);
+            if self.make_room_for(self.unlisted) {
+                let handicap = std::mem::take(&mut self.unlisted)
+                    .min(self.lightest)
+                    .saturating_add(self.lightest);
+                self.heaviest.insert(name.into(), ListedUser::new(handicap));
             }
         }
-        self.list.len() < MAX_USERS
+        match displaced {
+            Some((name, user)) if self.make_room_for(user.weight()) => {
+                _ = self.heaviest.insert(name, user)
+            }
+            Some((_, user)) => user.counters.unlist(self.periods + 1),
+            None => {}
+        }
+    }
+
+    /// Removes a user with smaller messages from the largest, if these are full.
+    fn remove_smaller(&mut self, sizes: [u64; 2]) -> Option<(Box<str>, Box<ListedUser>)> {
+        if self.largest.len() < MAX_LARGEST || sizes <= self.smallest {
+            return None;
+        }
+        let (name, user) = self
+            .largest
+            .iter()
+            .min_by_key(|(name, it)| (it.peaks.sizes(), *name))?;
+        self.smallest = user.peaks.sizes();
+        let name = (sizes > self.smallest).then(|| name.clone())?;
+        self.largest.remove_entry(&name)
+    }
+
+    /// Removes a lighter user from the heaviest, if these are full. Returns whether there is room.
+    fn make_room_for(&mut self, weight: i64) -> bool {
+        if self.heaviest.len() >= MAX_HEAVIEST
+            && weight > self.lightest
+            && let Some((name, user)) = self
+                .heaviest
+                .iter()
+                .min_by_key(|(name, it)| (it.weight(), *name))
+        {
+            self.lightest = user.weight();
+            if weight > self.lightest {
+                user.counters.unlist(self.periods + 1);
+                self.heaviest.remove(&name.clone());
+            }
+        }
+        self.heaviest.len() < MAX_HEAVIEST
     }
 
     /// Records the messages of the second that has ended.
     pub(super) fn end_second(&mut self, lasted: Duration) {
-        for user in self.list.values_mut() {
-            user.pace.end_second(messages(&user.counters), lasted);
+        for user in self.largest.values_mut().chain(self.heaviest.values_mut()) {
+            user.pace.end_second(user.counters.messages(), lasted);
         }
     }
 
     /// Keeps the sums at the beginning of a period, and forgets users that left a day ago.
     pub(super) fn begin(&mut self, period: Period) {
         self.smallest = [0; 2];
-        self.list.retain(|_, user| {
-            user.history.begin(period, user.counts());
-            user.pace.begin(period);
-            Arc::strong_count(&user.counters) > 1 || user.latest() != Figures::default()
-        });
+        self.lightest = 0;
+        self.periods += u64::from(period == Period::Hour);
+        for rows in [&mut self.largest, &mut self.heaviest] {
+            rows.retain(|_, user| {
+                user.history.begin(period, user.counters.read());
+                user.pace.begin(period);
+                if period == Period::Hour {
+                    user.handicap -= user.weight() / FORGOTTEN;
+                }
+                Arc::strong_count(&user.counters) > 1 || user.latest() != Figures::default()
+            });
+        }
     }
 
     pub(super) fn latest(&self) -> Vec<UserSums> {
-        let users = self.list.iter().map(|(name, user)| UserSums {
-            name: name.to_string(),
-            peaks: user.peaks.clone(),
-            counts: user.latest(),
-            busiest: user.pace.busiest(messages(&user.counters)),
-        });
+        let users = self
+            .largest
+            .iter()
+            .chain(&self.heaviest)
+            .map(|(name, user)| UserSums {
+                name: name.to_string(),
+                peaks: user.peaks.clone(),
+                counts: user.latest(),
+                busiest: user.pace.busiest(user.counters.messages()),
+            });
         users.collect()
     }
 }
 
-/// The most listed users.
-pub(super) const MAX_USERS: usize = 256;
+pub(super) const MAX_LARGEST: usize = 256;
+pub(super) const MAX_HEAVIEST: usize = 64;

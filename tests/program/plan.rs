@@ -99,3 +99,48 @@ fn each_node_is_judged_by_its_own_limits_of_today() {
         ["lenient"]
     );
 }
+
+#[test]
+fn strict_also_stops_a_file_that_is_doubtful_empty_or_without_a_default() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, default) = (folder.path(), "--max-message-size 1Mi\n");
+    fs::write(folder.join("limits"), default).unwrap();
+    let node = Conversation::start(&[&format!(
+        "--limits-file={}",
+        folder.join("limits").display()
+    )]);
+    send(&node, "cam", 500);
+    save_snapshot(&node, &folder.join("node"));
+    for (file, verdict, strict) in [
+        (default.to_owned(), "pass", 0),
+        (format!("{default}--limit address:other=100"), "pass", 0),
+        (format!("{default}--mqtt-size payload"), "unknown", 2),
+        (format!("{default}--dry-run"), "pass", 2),
+        ("--limit user:a=1Mi".to_owned(), "pass", 2),
+        (String::new(), "pass", 2),
+    ] {
+        fs::write(folder.join("new"), &file).unwrap();
+        let report: Value = serde_json::from_str(&printed(
+            folder,
+            &["plan", "--from", "node", "new", "--json"],
+        ))
+        .unwrap();
+        assert_eq!(report["verdict"], verdict, "{file}");
+        assert_eq!(report["changes"][0].is_null(), file == default);
+        let output = run(
+            folder,
+            &[
+                "plan",
+                "--since=30d",
+                "--strict",
+                "--from",
+                "node",
+                "node",
+                "new",
+            ],
+        );
+        assert_eq!(output.status.code(), Some(strict), "{file}");
+    }
+    let misspelt = run(folder, &["paln"]).stderr;
+    assert!(String::from_utf8_lossy(&misspelt).contains("snapshot, plan, verify"));
+}

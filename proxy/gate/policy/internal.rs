@@ -1,9 +1,9 @@
 //! What the program needs from the policy beyond its public interface.
 
 pub use super::analysis::{
-    Choice, Difference, Effect, KeeperRule, Origin, Relevance, RuleList, RulesInForce, Surplus,
-    UnitedRule, differences, explain_action, explain_quotas, lifted_quotas, mistake,
-    shadowed_client_rules, shadowed_ids, united,
+    Choice, Comparison, Difference, Effect, HiddenNames, KeeperRule, Lowering, Origin, PartlyKnown,
+    Relevance, RuleList, RuleReach, RulesInForce, Surplus, UnitedRule, differences, explain_action,
+    explain_quotas, lifted_quotas, mistake, shadowed_client_rules, shadowed_ids, united,
 };
 use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
@@ -17,6 +17,7 @@ pub use super::matcher::precedence::tie_key;
 pub use super::matcher::rule_set::RuleId;
 pub use super::options::{ClientRules, PolicyOptions, Provenance};
 pub use super::rules::limit_spec::{clients_spec, selectors};
+pub use super::rules::name::RuleName;
 pub use super::rules::rule::AnyRule;
 pub use super::rules::subject::{AmqpSize, split_user};
 use super::{AddressSyntax, Direction, Identity, Limit, Limits, Policy, PolicySpec};

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::facts::Question;
 #[cfg(not(all(target_os = "linux", not(portable))))]
@@ -11,8 +12,9 @@ use super::no_socket as socket;
 use super::socket;
 use crate::cli::{EarlyExit, listen_address};
 use crate::tools::shared::collect::Suggestion;
+use crate::tools::shared::marks::with_marks;
 use crate::tools::shared::report::FullReport;
-use crate::tools::snapshot;
+use crate::tools::snapshot::{self, Snapshots};
 
 /// A running sizegate.
 #[derive(Debug)]
@@ -37,6 +39,18 @@ pub(crate) fn ask_for_snapshot(
     Ok((json, warning))
 }
 
+/// The snapshots in some files, or else that of a running sizegate.
+pub(crate) fn read_or_ask(
+    command: &str,
+    listen: Option<&str>,
+    files: &[PathBuf],
+) -> Result<Snapshots, EarlyExit> {
+    match files {
+        [] => Snapshots::of_answer(&ask_for_snapshot(command, listen)?.0),
+        _ => Snapshots::read(files),
+    }
+}
+
 /// Asks a running sizegate for its part of `sizegate verify`, as JSON.
 pub(crate) fn ask_for_checks(listen: Option<&str>) -> Result<String, EarlyExit> {
     Instance::find("verify", listen)?.json(Question::Checks)
@@ -46,10 +60,11 @@ pub(crate) fn ask_for_checks(listen: Option<&str>) -> Result<String, EarlyExit> 
 pub(crate) fn ask_for_suggestion(
     listen: Option<&str>,
     snapshots: &[PathBuf],
+    since: Option<Duration>,
 ) -> Result<(String, Vec<String>), EarlyExit> {
-    let report = match snapshots {
-        [] => Instance::find("suggest", listen)?.report(Suggestion::Included)?,
-        files => snapshot::report(files, Suggestion::Included)?,
+    let report = match (snapshots, since) {
+        ([], None) => Instance::find("suggest", listen)?.report(Suggestion::Included)?,
+        _ => read_or_ask("suggest", listen, snapshots)?.report(Suggestion::Included, since)?,
     };
     let remarks = [report.suggestion_summary, report.suggestion_warnings].concat();
     Ok((report.suggestion, remarks))
@@ -76,9 +91,12 @@ impl Instance {
     }
 
     pub(crate) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
-        serde_json::from_str(&self.json(Question::Report(suggestion))?).map_err(|error| {
-            EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
-        })
+        // An older version sends no marks.
+        serde_json::from_str(&self.json(Question::Report(suggestion))?)
+            .map(with_marks)
+            .map_err(|error| {
+                EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
+            })
     }
 
     pub(crate) fn json(&self, question: Question) -> Result<String, EarlyExit> {

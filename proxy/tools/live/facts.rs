@@ -1,8 +1,8 @@
 //! Reads the counters and the tables of a running sizegate, and answers the questions of `top` and of the page.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use gate::internal::RuleName;
 use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
@@ -96,6 +96,9 @@ impl LiveFacts {
             clients: traffic.clients_with_largest(),
             users: traffic.users(),
             classes,
+            deliveries: traffic.deliveries(),
+            window: None,
+            has_only_peaks: false,
             job_copies: traffic.job_copies(),
             oversized: oversized.collect(),
             largest: traffic.largest(),
@@ -128,17 +131,22 @@ impl LiveFacts {
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
     fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
         let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
+        let dated = self.metrics.dated_sizes();
         let size_rule = |it: RuleUsage<'_>| RuleReport {
             rule: it.limit.rule.to_string(),
             kind: "size".to_owned(),
             direction: it.direction.as_str().to_owned(),
             limit: it.limit.size.0,
-            amount: None,
             has_applied: it.has_applied,
             largest: policy.largest_passed(it.direction, &it.limit.rule),
             refused: volume(it.refused),
             would_refuse: volume(it.would_refuse),
-            throttled: BTreeMap::new(),
+            sizes: dated
+                .get(&RuleName::of(&it.limit.rule).to_string())
+                .filter(|_| it.has_applied)
+                .cloned()
+                .unwrap_or_default(),
+            ..RuleReport::default()
         };
         let quota_rule = |quota: &Quota, has_applied, throttled| RuleReport {
             rule: quota.rule.to_string(),

@@ -53,7 +53,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
         && let Some(line) = draft.line(SendLimit::Default)
     {
         // The first line stays, because the comments above it may be the head of the file.
-        line.set_largest(largest.largest);
+        line.set_largest(largest.largest, None);
         line.resize(first.size, largest.size);
     }
     let (rules, comments) = rule_lines(&files);
@@ -197,7 +197,7 @@ impl LimitLine {
     /// The line with its size in the merged file.
     fn finish(mut self, size: u64) -> Line {
         if self.largest != self.line.largest() {
-            self.line.set_largest(self.largest);
+            self.line.set_largest(self.largest, None);
         }
         for comment in self.proposals.into_iter().chain(self.too_small) {
             if !self.line.above.contains(&comment) {

@@ -1,33 +1,127 @@
-//! What a forecast has not judged, and where the notes leave it unsure.
+//! What a forecast has not judged, and what the change does besides refusing observed messages.
 
-use gate::{Direction, Meter};
+use std::collections::HashSet;
 
-use super::change::{Change, CompiledLimits};
+use gate::Direction;
+use gate::internal::applicable_limits;
+use gate::policy::{AddressSyntax, Limit};
+
+use super::change::Change;
 use crate::telemetry::Incident;
+use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
+use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::Observed;
-use crate::tools::shared::text::bytes;
-use crate::traffic::MOST_CLIENTS;
-use crate::traffic::replay::has_selector;
+use crate::tools::shared::text::{bytes, last_seen};
+use crate::traffic::{Note, SizeClass};
 
 /// The notes on a change, for the nodes that have made these observations.
 pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {
-    let warnings = change.then.warnings.iter().map(ToString::to_string);
-    let about_flags = about_flags(change, observed).map(str::to_owned);
-    about_flags
-        .chain(about_tables(&change.then, observed))
-        .chain(warnings)
-        .collect()
+    let mut notes = Vec::from_iter(about_flags(change, observed).map(str::to_owned));
+    for observed in observed {
+        notes.extend(about_broker(change, observed));
+        notes.extend(about_workers(change, observed));
+    }
+    notes.extend(change.then.warnings.iter().map(ToString::to_string));
+    notes
 }
 
-fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = &'static str> {
-    let (now, then) = (&change.now.line, &change.then.line);
-    let [counts_now, counts_then] = [now, then].map(|it| {
+/// The signs that the file is not the intended one. `--strict` fails on each.
+pub(super) fn warnings(Change { now, then, .. }: &Change) -> impl Iterator<Item = &'static str> {
+    let [had_default, has_default] = [now, then].map(|it| it.line.args.max_message_size.0 > 0);
+    let warnings = [
+        (
+            then.line.typed.iter().all(|it| it.line.is_none()),
+            "The file is empty. With kubectl exec or docker exec, standard input needs -i.",
+        ),
+        (
+            had_default && !has_default,
+            "This file removes the default limit.",
+        ),
+        (
+            had_default && has_default && then.is_dry_run() && !now.is_dry_run(),
+            "This file suspends the default limit and all rules with --dry-run.",
+        ),
+    ];
+    warnings
+        .into_iter()
+        .filter_map(|(applies, text)| applies.then_some(text))
+}
+
+/// The doubt about a file that counts sizes or reads names otherwise than the notes do.
+pub(super) fn about_counting(change: &Change) -> Option<&'static str> {
+    let [now, then] = [&change.now.line, &change.then.line].map(|it| {
         (
             it.args.mqtt_size,
             it.extra_args().amqp_size,
             it.args.mqtt_vhost,
         )
     });
+    (now != then).then_some("the file changes --mqtt-size, --amqp-size or --mqtt-vhost, but sizes and names were recorded as they are read today.")
+}
+
+/// A sentence about a delivered message whose publish was not seen, if the new limits would refuse that.
+pub(super) fn about_delivery(change: &Change, class: &SizeClass) -> Option<String> {
+    let (note, limit) = (&class.largest, change.then.send_limit(&class.largest));
+    (!limit.allows(note.size)).then(|| {
+        let (size, topic, seen) = (bytes(note.size), &note.address, last_seen(class.last_seen.elapsed()));
+        format!("{size} were delivered on {topic}{seen}. Their sender was not seen, and could not send them again under {}.", limit.rule)
+    })
+}
+
+/// The new limit for sending the message of a note, if it is too low for that and lower than today.
+pub(super) fn lowered_send_limit(Change { now, then, .. }: &Change, note: &Note) -> Option<Limit> {
+    let limit = then.send_limit(note);
+    let is_lower = now.is_dry_run() && !then.is_dry_run()
+        || now.send_limit(note).allows(limit.size.0.saturating_add(1));
+    (is_lower && !limit.allows(note.size)).then_some(limit)
+}
+
+fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
+    let mut named = HashSet::new();
+    Vec::from_iter(observed.job_copies.iter().filter_map(|class| {
+        let (note, limit) = (&class.largest, lowered_send_limit(change, &class.largest)?);
+        let name = note.client.user.clone().or_else(|| note.client.client.clone()).unwrap_or_else(|| note.peer.to_string());
+        let (job, limit) = (bytes(class.seen_size()), size_text(limit.size.0));
+        named.insert(name.clone()).then(|| {
+            format!("The worker {name} has received {job}, and may newly send only {limit}. It may be unable to retry or copy such a job.")
+        })
+    }))
+}
+
+fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
+    let (mut notes, mut named) = (Vec::new(), HashSet::new());
+    let subscribers = observed
+        .deliveries
+        .iter()
+        .filter(|it| it.largest.syntax == AddressSyntax::Topic && it.broker_limit.is_some());
+    for class in observed.classes.iter().chain(subscribers) {
+        let (note, own) = (&class.largest, change.then.send_limit(&class.largest));
+        let Some(size) = class.broker_limit else {
+            notes.extend(needs_reminder(class, own.size.0).then(|| REMINDER.to_owned()));
+            continue;
+        };
+        // MQTT names one limit for all topics, and AMQP 1.0 one for each link.
+        let limits = note.limits(change.then.judge.policy());
+        let others = applicable_limits(&limits, Direction::ToBroker)
+            .take_while(|_| note.syntax == AddressSyntax::Topic);
+        for Limit { rule, .. } in [&own]
+            .into_iter()
+            .chain(others)
+            .filter(|it| it.size.0 > size)
+            .take(MAX_ABOVE_BROKER)
+        {
+            if named.insert(rule.clone()) {
+                notes.push(format!(
+                    "{rule} permits more than the broker's own limit of {size} bytes."
+                ));
+            }
+        }
+    }
+    notes
+}
+
+fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = &'static str> {
+    let (now, then) = (&change.now.line, &change.then.line);
     let has_problem = |kind| {
         observed
             .iter()
@@ -36,8 +130,10 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
     };
     let notes = [
         (
-            then.typed.iter().all(|it| it.line.is_none()),
-            "The file is empty. With kubectl exec or docker exec, standard input needs -i.",
+            observed
+                .iter()
+                .any(|it| it.has_only_peaks && it.window.is_some()),
+            "Before 0.1.8, sizegate did not date its sizes, so they all count as seen at the time of the snapshot.",
         ),
         (
             change.replaces_flags,
@@ -56,10 +152,6 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
             "Not judged: rates and connection limits (--rate, --connections).",
         ),
         (
-            counts_now != counts_then,
-            "Not judged: the change of --mqtt-size, --amqp-size or --mqtt-vhost. Sizes and names are read as they are today.",
-        ),
-        (
             now.args.max_control_size != then.args.max_control_size
                 || has_problem(Incident::CONTROL_OVERSIZE),
             "Not judged: packets that are not messages, for which any limit enforces --max-control-size.",
@@ -75,82 +167,5 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
         .filter_map(|(applies, note)| applies.then_some(note))
 }
 
-/// The tables keep the largest message of each group. A smaller one is hidden behind it, but may have a lower limit.
-fn about_tables(then: &CompiledLimits, observed: &[&Observed]) -> Vec<String> {
-    let limits = |direction| {
-        let rules = then
-            .judge
-            .policy()
-            .usage()
-            .filter(move |it| it.direction == direction);
-        rules.map(|it| it.limit)
-    };
-    let names = |kind| limits(Direction::ToBroker).any(|it| has_selector(&it.rule, kind));
-    let lowest = limits(Direction::ToBroker)
-        .map(|it| it.size.0)
-        .filter(|size| *size > 0)
-        .min()
-        .unwrap_or(u64::MAX);
-    let classes = || {
-        observed
-            .iter()
-            .flat_map(|it| &it.classes)
-            .filter(|it| it.largest.size > lowest)
-    };
-    let lacks_clients = observed.iter().any(|it| it.clients.len() >= MOST_CLIENTS);
-    let mut notes = Vec::new();
-    if let Some(size) = classes()
-        .filter(|it| it.is_shared())
-        .map(|it| it.largest.size)
-        .max()
-    {
-        notes.push(format!(
-            "Unsure: a table was full, so some senders and addresses of messages up to {} are unknown.",
-            bytes(size)
-        ));
-    }
-    let needs_each_client = names("client") && (names("address") || lacks_clients);
-    if needs_each_client && classes().any(|it| it.senders.len() > 1) {
-        let cause = if lacks_clients {
-            "the table of clients was full"
-        } else {
-            "several clients share a user and an address"
-        };
-        notes.push(format!(
-            "Unsure: {cause}, so a rule for a client may refuse more."
-        ));
-    }
-    let sent = || classes().map(|it| &it.largest);
-    let unnoted = [
-        (
-            names("peer") && sent().next().is_some(),
-            "a client's further IP addresses",
-        ),
-        (
-            (names("user") || names("group")) && sent().any(|it| !it.is_verified),
-            "the subjects of tokens",
-        ),
-        (
-            names("address") && sent().any(|it| it.lacks_address()),
-            "the ends of very long addresses",
-        ),
-    ];
-    for (_, what) in unnoted.iter().filter(|(applies, _)| *applies) {
-        notes.push(format!(
-            "Unsure: {what} are not recorded, so a rule for one may refuse more."
-        ));
-    }
-    if lowest < Meter::MAX_UNNOTED && names("address") {
-        notes.push(format!(
-            "Unsure: the addresses of small messages up to {} are only sampled, so a lower limit may refuse more.",
-            bytes(Meter::MAX_UNNOTED)
-        ));
-    }
-    if limits(Direction::ToClient).any(|it| it.size.0 > 0) {
-        notes.push("Unsure: receive limits are tried only on the largest delivery of each listed client, without its queue.".to_owned());
-    }
-    notes
-}
-
-pub(super) const UNRECORDED: &str = "Unsure: some limits of today depend on what is not recorded, such as a token or a very long name.";
-pub(super) const HIDDEN: &str = "Unsure: before an earlier reload, larger messages have passed, which hide the smaller ones of their senders.";
+/// An operator who has mended these learns of the others then.
+const MAX_ABOVE_BROKER: usize = 8;

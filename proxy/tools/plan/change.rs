@@ -3,13 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use gate::Direction;
+use gate::policy::{Limit, Rule};
+
 use crate::cli::{self, CommandLine, EarlyExit};
-use crate::config::limits::SEND_LIMITS;
+use crate::config::limits::{SEND_LIMITS, policy_spec};
 use crate::config::{Problems, Warning, limits_file};
 use crate::names::without_signatures;
 use crate::tools::shared::draft::REPLACES_FLAGS;
 use crate::tools::snapshot::{NodeLimits, Process};
 use crate::traffic::replay::Judge;
+use crate::traffic::{ByDirection, Note};
 
 /// The file to try.
 pub(super) struct NewFile<'a> {
@@ -29,6 +33,8 @@ pub(super) struct CompiledLimits {
     /// With the flags of the file.
     pub(super) line: CommandLine,
     pub(super) judge: Judge,
+    /// The size rules, and after them the default as a rule without selectors.
+    pub(super) rules: ByDirection<Vec<Rule>>,
     pub(super) warnings: Vec<Warning>,
 }
 
@@ -76,10 +82,36 @@ impl Change {
 }
 
 impl CompiledLimits {
+    /// No limits at all.
+    pub(super) fn none() -> Self {
+        Self::new(&cli::read(std::iter::empty()).0, &Ok(Arc::default()))
+            .expect("an empty file is valid")
+    }
+
+    /// The limit for a message that the client of a note sends to its address.
+    pub(super) fn send_limit(&self, note: &Note) -> Limit {
+        note.limits(self.judge.policy())
+            .limit(Direction::ToBroker, note.address.as_bytes())
+            .clone()
+    }
+
+    pub(super) fn is_dry_run(&self) -> bool {
+        self.line.args.dry_run
+    }
+
     fn new(line: &CommandLine, text: &Result<Arc<str>, String>) -> Result<Self, Problems> {
         let (line, problems) = limits_file::merge(line, text);
         let (settings, warnings) = limits_file::make(&line, None, problems)?;
+        let spec = policy_spec(&line, &mut Vec::new());
+        let with_default = |mut rules: Vec<Rule>, default: Limit| {
+            rules.push(Rule::new(default.size, default.rule));
+            rules
+        };
         Ok(Self {
+            rules: ByDirection {
+                sent: with_default(spec.send_rules, spec.send),
+                received: with_default(spec.receive_rules, spec.receive),
+            },
             line,
             judge: Judge::new(&settings.policy),
             warnings,

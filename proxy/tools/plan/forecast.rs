@@ -3,26 +3,34 @@
 //! Snapshots are not united for this: a union would drop names, and one node may be in a dry run while another is not.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use gate::VerdictKind;
-use gate::policy::Limit;
+use gate::Direction;
+use gate::internal::RuleName;
+use gate::policy::{Limit, Rule, Selector};
 use serde::Serialize;
+use tokio::time::Instant;
 
 use super::caveats;
 use super::change::{Change, NewFile};
+use super::edits::{Edit, edits};
+use super::hidden::{Doubts, HiddenMessages, Reach, compare};
 use crate::cli::EarlyExit;
+use crate::tools::shared::broker_side::only_delivered;
+use crate::tools::shared::marks::are_several;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::text::is_near;
 use crate::tools::snapshot::Process;
-use crate::traffic::Note;
-use crate::traffic::replay::{has_selector, without_size};
+use crate::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
 
 /// The result. The fields are the keys of `--json`, and each list of rows has the largest first.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Forecast<'a> {
+    pub(super) changes: BTreeSet<Edit>,
+    pub(super) verdict: Verdict,
     pub(super) nodes: usize,
     /// The time that the node with the longest observation has watched.
     pub(super) watched_seconds: u64,
@@ -31,13 +39,45 @@ pub(super) struct Forecast<'a> {
     pub(super) near_limit: Vec<Row<'a>>,
     pub(super) newly_permitted: Vec<Row<'a>>,
     pub(super) unmatched_rules: BTreeSet<String>,
+    /// Each with the rule that outranks it.
+    pub(super) outranked_rules: BTreeMap<String, String>,
+    /// The new rules that match no listed message, but may match a hidden one.
+    pub(super) unknown_rules: BTreeSet<String>,
+    /// Why further messages may be refused.
+    pub(super) doubts: BTreeSet<String>,
+    /// Those of the notes on which `--strict` fails.
+    pub(super) warnings: BTreeSet<&'static str>,
     pub(super) notes: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) window: Option<Duration>,
+    #[serde(skip)]
+    pub(super) has_users: bool,
+    #[serde(skip)]
+    pub(super) has_vhosts: bool,
+}
+
+/// What happens to the observed messages that pass today.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Verdict {
+    Pass,
+    Refused,
+    #[default]
+    Unknown,
+}
+
+/// The processes that have the same limits today.
+struct NodeGroup<'a> {
+    change: Change,
+    observed: Vec<&'a Observed>,
 }
 
 /// The largest message of one sender or receiver, for one address and one rule.
 #[derive(Debug, Serialize)]
 pub(super) struct Row<'a> {
     pub(super) largest: u64,
+    /// The time since a message of about that size was last seen.
+    pub(super) age_seconds: u64,
     /// The limit that is enforced today; 0 is none, as in a dry run.
     pub(super) now: u64,
     pub(super) then: u64,
@@ -65,23 +105,51 @@ impl<'a> Forecast<'a> {
                 None => by_limits.push((process, vec![&process.observed])),
             }
         }
+        let groups = by_limits.into_iter().map(|(first, observed)| {
+            Ok(NodeGroup {
+                change: Change::new(first, file)?,
+                observed,
+            })
+        });
+        let groups = groups.collect::<Result<Vec<_>, EarlyExit>>()?;
+        let clients = || {
+            processes
+                .iter()
+                .flat_map(|it| it.observed.notes())
+                .map(|it| &it.client)
+        };
         let mut forecast = Self {
             nodes: watched.len(),
             watched_seconds: watched.into_values().max().unwrap_or(0),
+            window: processes.first().and_then(|it| it.observed.window),
+            has_users: clients().any(|it| it.user.is_some()),
+            has_vhosts: are_several(clients().map(|it| it.vhost.as_deref())),
             ..Self::default()
         };
+        let matched = forecast.judge_listed(&groups);
+        forecast.judge_hidden(&groups, &matched);
+        let sent = Vec::from_iter(processes.iter().flat_map(|it| &it.observed.classes));
+        for group in &groups {
+            forecast.describe(group, &sent);
+        }
+        forecast.has_traffic = !matched.is_empty();
+        if !forecast.newly_refused.is_empty() {
+            forecast.verdict = Verdict::Refused;
+        } else if forecast.has_traffic && forecast.doubts.is_empty() {
+            forecast.verdict = Verdict::Pass;
+        }
+        Ok(forecast)
+    }
+
+    /// Makes the rows, and returns the new rules that decide on a listed message.
+    fn judge_listed(&mut self, groups: &[NodeGroup<'a>]) -> HashSet<Arc<str>> {
         let mut matched = HashSet::new();
-        for (first, observed) in by_limits {
-            let change = Change::new(first, file)?;
-            forecast.notes.extend(caveats::of(&change, &observed));
-            forecast
-                .unmatched_rules
-                .extend(new_rules(&change, &observed));
+        for NodeGroup { change, observed } in groups {
             for observed in observed {
                 // The tables of one process share many notes.
                 let mut seen = HashSet::new();
-                let notes = observed.notes().filter(|it| {
-                    seen.insert((
+                for (it, last_seen) in listed(observed) {
+                    if seen.insert((
                         it.size,
                         &it.client,
                         &it.address,
@@ -89,53 +157,119 @@ impl<'a> Forecast<'a> {
                         &it.rule,
                         it.syntax,
                         it.verdict,
-                    ))
-                });
-                matched.extend(notes.map(|note| forecast.judge(note, observed.reloads, &change)));
+                    )) {
+                        matched.insert(self.judge(it, last_seen, observed.reloads, change));
+                    }
+                }
             }
         }
-        forecast.has_traffic = !matched.is_empty();
-        forecast
-            .unmatched_rules
-            .retain(|rule| !matched.contains(&**rule));
         for rows in [
-            &mut forecast.newly_refused,
-            &mut forecast.near_limit,
-            &mut forecast.newly_permitted,
+            &mut self.newly_refused,
+            &mut self.near_limit,
+            &mut self.newly_permitted,
         ] {
-            rows.sort_by_key(|row| (Reverse(row.largest), row.user, row.address, row.client));
+            rows.sort_by_key(|row| {
+                (
+                    Reverse(row.largest),
+                    row.user,
+                    row.address,
+                    row.client,
+                    row.age_seconds,
+                )
+            });
             let mut seen = HashSet::new();
-            rows.retain(|row| seen.insert((row.names(), row.vhost, row.address, row.rule.clone())));
+            rows.retain(|row| {
+                seen.insert((
+                    row.user,
+                    row.names(),
+                    row.vhost,
+                    row.address,
+                    row.rule.clone(),
+                ))
+            });
         }
-        Ok(forecast)
+        matched
+    }
+
+    fn judge_hidden(&mut self, groups: &[NodeGroup<'_>], matched: &HashSet<Arc<str>>) {
+        let refusing = HashSet::<&str>::from_iter(self.newly_refused.iter().map(|row| &*row.rule));
+        let (mut doubts, mut reaches) = (Doubts::new(), BTreeMap::<_, Vec<_>>::new());
+        for group @ NodeGroup { change, observed } in groups {
+            for direction in Direction::ALL {
+                let comparison = compare(&change.now, &change.then, direction);
+                self.changes
+                    .extend(comparison.is_reordered().then(Edit::of_order));
+                let mut rules = new_rules(group, direction);
+                rules.retain(|it| !matched.contains(&it.limit().rule));
+                for observed in observed {
+                    let hidden = HiddenMessages::new(observed, direction, change);
+                    hidden.doubt(&comparison, |it| !refusing.contains(&*it.rule), &mut doubts);
+                    for (rule, reach) in rules.iter().zip(hidden.reach(&comparison, &rules)) {
+                        reaches
+                            .entry(rule.limit().rule.to_string())
+                            .or_default()
+                            .push(reach);
+                    }
+                }
+            }
+        }
+        self.doubts.extend(doubts.into_values());
+        for (rule, reaches) in reaches {
+            match reaches.into_iter().max() {
+                Some(Reach::Outranked(winner)) => {
+                    _ = self.outranked_rules.insert(rule, winner.to_string())
+                }
+                Some(Reach::Unmatched) => _ = self.unmatched_rules.insert(rule),
+                Some(Reach::Unknown) | None => _ = self.unknown_rules.insert(rule),
+            }
+        }
+    }
+
+    /// Adds the changes and the notes. `sent` has the classes of all nodes.
+    fn describe(&mut self, NodeGroup { change, observed }: &NodeGroup<'_>, sent: &[&SizeClass]) {
+        self.changes.extend(edits(change));
+        self.warnings.extend(caveats::warnings(change));
+        self.notes
+            .extend(caveats::warnings(change).map(String::from));
+        self.notes.extend(caveats::of(change, observed));
+        self.doubts
+            .extend(caveats::about_counting(change).map(String::from));
+        for class in observed
+            .iter()
+            .flat_map(|it| only_delivered(&it.deliveries, sent))
+        {
+            let rule = change.then.send_limit(&class.largest).rule;
+            self.unmatched_rules.remove(&*rule);
+            let text = caveats::about_delivery(change, &class);
+            if caveats::lowered_send_limit(change, &class.largest).is_some() {
+                self.doubts.extend(text.clone());
+            }
+            self.notes.extend(text);
+        }
     }
 
     /// Adds the rows of a note, and returns its new rule. `reloads` marks the notes that today's limits have judged.
-    fn judge(&mut self, note: &'a Note, reloads: u32, change: &Change) -> Arc<str> {
+    fn judge(
+        &mut self,
+        note: &'a Note,
+        last_seen: Instant,
+        reloads: u32,
+        change: &Change,
+    ) -> Arc<str> {
         let (size, then) = (note.counted_size(), change.then.judge.limit(note));
         // Most notes have passed, and are far below their new limit.
         let is_current = note.reloads == reloads;
         if is_current && note.applied().allows(size) && !is_near(size, then.size.0) {
             return then.rule;
         }
-        let now = change.now.judge.limit(note);
-        if is_current && now.size.0 != note.limit {
-            self.notes.insert(caveats::UNRECORDED.to_owned());
-        }
-        let now = (!change.now.line.args.dry_run).then_some(now);
-        let row = || Row::new(note, now.as_ref(), &then);
+        let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
+        let row = || Row::new(note, last_seen, now.as_ref(), &then);
         match (
             now.as_ref().is_none_or(|it| it.allows(size)),
             then.allows(size),
         ) {
             (true, false) => self.newly_refused.push(row()),
             (false, true) => self.newly_permitted.push(row()),
-            (false, false)
-                if note.verdict != VerdictKind::Denied
-                    && now.as_ref().is_some_and(|it| it.size.0 > then.size.0) =>
-            {
-                self.notes.insert(caveats::HIDDEN.to_owned());
-            }
             (true, true) | (false, false) => {}
         }
         if then.allows(size) && is_near(size, then.size.0) {
@@ -146,9 +280,10 @@ impl<'a> Forecast<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn new(note: &'a Note, now: Option<&Limit>, then: &Limit) -> Self {
+    fn new(note: &'a Note, last_seen: Instant, now: Option<&Limit>, then: &Limit) -> Self {
         Self {
             largest: note.size,
+            age_seconds: last_seen.elapsed().as_secs(),
             now: now.map_or(0, |it| it.size.0),
             then: then.size.0,
             rule: then.rule.to_string(),
@@ -163,27 +298,67 @@ impl<'a> Row<'a> {
 
     /// The user. The client id or the IP address is added if there is no user, or if the rule names it.
     pub(super) fn names(&self) -> String {
-        let client = self
-            .client
-            .filter(|_| self.user.is_none() || has_selector(&self.rule, "client"));
-        let peer = (self.user.or(client).is_none() || has_selector(&self.rule, "peer"))
-            .then(|| self.peer.to_string());
+        let selectors = RuleName::of(&self.rule).selectors();
+        let client = self.client.filter(|_| {
+            self.user.is_none() || selectors.iter().any(|it| matches!(it, Selector::Client(_)))
+        });
+        let peer = (self.user.or(client).is_none()
+            || selectors.iter().any(|it| matches!(it, Selector::Peer(_))))
+        .then(|| self.peer.to_string());
         Vec::from_iter([self.user, client, peer.as_deref()].into_iter().flatten()).join(" ")
     }
 }
 
 /// The size rules that the file adds. A rule that has applied and only gets another size is not new.
-fn new_rules(change: &Change, observed: &[&Observed]) -> Vec<String> {
-    let in_force =
-        HashSet::<&str>::from_iter(change.now.judge.policy().usage().map(|it| &*it.limit.rule));
+fn new_rules<'g>(
+    NodeGroup { change, observed }: &'g NodeGroup<'_>,
+    direction: Direction,
+) -> Vec<&'g Rule> {
+    let in_force = HashSet::<&str>::from_iter(
+        change
+            .now
+            .rules
+            .of(direction)
+            .iter()
+            .map(|it| &*it.limit().rule),
+    );
     let applied = observed
         .iter()
         .flat_map(|it| &it.rules)
         .filter(|it| it.has_applied);
-    let applied = HashSet::<&str>::from_iter(applied.map(|it| without_size(&it.rule)));
-    let rules = change.then.judge.policy().usage().map(|it| &*it.limit.rule);
-    rules
-        .filter(|it| !in_force.contains(it) && !applied.contains(without_size(it)))
-        .map(str::to_owned)
-        .collect()
+    let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|it| RuleName::of(&it.rule)));
+    let is_new = |text: &str| !in_force.contains(text) && !applied.contains(&RuleName::of(text));
+    Vec::from_iter(
+        change
+            .then
+            .rules
+            .of(direction)
+            .iter()
+            .filter(|it| is_new(&it.limit().rule)),
+    )
+}
+
+/// The messages that the tables list by name, each with the time at which such a size was last seen.
+fn listed(observed: &Observed) -> impl Iterator<Item = (&Note, Instant)> {
+    // A peak is renewed by a similar size to any address, so it also needs a recent class for its own.
+    let is_recent = |peak @ Sighting { note, .. }: &&Sighting| {
+        let holds = |it: &SizeClass| {
+            smallest_similar(it.largest.size) == smallest_similar(note.size)
+                && it.may_have_address(&note.address)
+        };
+        observed.window.is_none_or(|time| {
+            peak.is_within(time) && observed.classes_of(note.direction).iter().any(holds)
+        })
+    };
+    let peaks = observed
+        .clients
+        .iter()
+        .map(|it| &it.peaks)
+        .chain(observed.users.iter().map(|it| &it.peaks));
+    let peaks = peaks
+        .flat_map(Peaks::sightings)
+        .filter(is_recent)
+        .map(|it| (&*it.note, it.last_seen));
+    let classes = observed.classes.iter().chain(&observed.deliveries);
+    classes.map(|it| (&*it.largest, it.last_seen)).chain(peaks)
 }

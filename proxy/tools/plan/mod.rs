@@ -3,23 +3,26 @@
 //! | module | job |
 //! | --- | --- |
 //! | `change` | compiles a node's limits of today, and those with the new file |
-//! | `forecast` | judges each noted message by both |
-//! | `caveats` | says what the notes cannot show |
+//! | `edits` | lists the flags that differ between these |
+//! | `forecast` | judges each noted message by both, and reaches the verdict |
+//! | `hidden` | finds what the change may do to the messages that the notes only stand for |
+//! | `caveats` | says what else the operator should know |
 //! | `output` | prints the result |
 
 mod caveats;
 mod change;
+mod edits;
 mod forecast;
+mod hidden;
 mod output;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::path::Path;
 
 use self::change::NewFile;
-use self::forecast::Forecast;
-use super::live::ask_for_snapshot;
-use super::snapshot;
+use self::forecast::{Forecast, Verdict};
+use super::live::ask::read_or_ask;
 use crate::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
 use crate::cli::{EarlyExit, FAILED};
 use crate::config::limits_file::{read_text, read_text_from};
@@ -41,23 +44,21 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
         path: &args.file,
         text,
     };
-    let processes = match &args.from[..] {
-        [] => snapshot::processes_of_answer(&ask_for_snapshot("plan", args.listen.as_deref())?.0)?,
-        paths => snapshot::processes(paths)?,
-    };
+    let processes = read_or_ask("plan", args.listen.as_deref(), &args.from)?.processes(args.since);
     let forecast = Forecast::new(&file, &processes)?;
     let text = match args.json {
         true => json_text(&forecast),
         false => output::text(&forecast),
     };
+    let is_risky = forecast.verdict == Verdict::Unknown || !forecast.warnings.is_empty();
     Ok(if !forecast.has_traffic {
         EarlyExit {
             code: FAILED,
             ..EarlyExit::done(text)
         }
-    } else if forecast.newly_refused.is_empty() {
-        EarlyExit::done(text)
-    } else {
+    } else if forecast.verdict == Verdict::Refused || args.strict && is_risky {
         EarlyExit::finding(text)
+    } else {
+        EarlyExit::done(text)
     })
 }

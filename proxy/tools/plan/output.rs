@@ -1,72 +1,203 @@
 //! A forecast as text for a terminal.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
-use super::forecast::{Forecast, Row};
+use unicode_width::UnicodeWidthStr;
+
+use super::forecast::{Forecast, Row, Verdict};
 use crate::cli::counted;
 use crate::tools::shared::draft::size_text;
-use crate::tools::shared::text::{Fit, TitledTable, bytes, printable};
+use crate::tools::shared::marks::NO_USER;
+use crate::tools::shared::text::{
+    Fit, Heading, TitledTable, age, bytes, padded, printable, window_text,
+};
 
+/// The changes come first, and the verdict last.
 pub(super) fn text(forecast: &Forecast<'_>) -> String {
+    let mut parts = vec![changes(forecast), watched(forecast)];
+    if forecast.has_traffic {
+        let rules = |title, rules: &mut dyn Iterator<Item = &String>| {
+            lines(&TitledTable::new(
+                title,
+                [RULE],
+                rules.map(|it| [it.clone()]),
+            ))
+        };
+        let outranked = forecast
+            .outranked_rules
+            .iter()
+            .map(|(rule, winner)| [rule.clone(), format!("outranked by {winner}")]);
+        let notes = forecast.notes.iter().filter(|it| {
+            !forecast.warnings.contains(it.as_str()) && !forecast.doubts.contains(*it)
+        });
+        parts.extend([
+            rows(forecast, "NEWLY REFUSED", &forecast.newly_refused),
+            rows(
+                forecast,
+                "NEAR THE LIMIT, at 80 % or more",
+                &forecast.near_limit,
+            ),
+            rows(forecast, "NEWLY PERMITTED", &forecast.newly_permitted),
+            rules(
+                "NEW RULES THAT MATCH NOTHING SEEN",
+                &mut forecast.unmatched_rules.iter(),
+            ),
+            lines(&TitledTable::new(
+                "NEW RULES THAT MATCH, BUT DO NOT APPLY",
+                [RULE, Heading::text("Reason")],
+                outranked,
+            )),
+            rules(
+                "NEW RULES WHOSE MESSAGES ARE UNKNOWN",
+                &mut forecast.unknown_rules.iter(),
+            ),
+            at_most(MAX_ROWS, notes.cloned()),
+        ]);
+    }
+    parts.push(verdict(forecast));
+    parts.retain(|lines| !lines.is_empty());
+    Vec::from_iter(
+        parts
+            .join(&String::new())
+            .iter()
+            .map(|line| printable(line)),
+    )
+    .join("\n")
+}
+
+fn changes(forecast: &Forecast<'_>) -> Vec<String> {
+    let width = forecast
+        .changes
+        .iter()
+        .take(MAX_ROWS)
+        .map(|it| it.flag.width())
+        .max();
+    let lines = forecast
+        .changes
+        .iter()
+        .map(|it| format!("{}  {}", padded(&it.flag, width.unwrap_or(0)), it.text()));
+    let none = width.is_none().then(|| "none".to_owned());
+    [
+        vec!["CHANGES".to_owned()],
+        at_most(MAX_ROWS, lines.chain(none)),
+    ]
+    .concat()
+}
+
+fn watched(forecast: &Forecast<'_>) -> Vec<String> {
     let verb = if forecast.nodes == 1 { "has" } else { "have" };
-    let mut lines = vec![format!(
+    let nodes = format!(
         "{} {verb} watched for {}.",
         counted(forecast.nodes, "node"),
         time(forecast.watched_seconds)
-    )];
-    if !forecast.has_traffic {
-        lines.push("No messages were seen, so the file could not be tried. Let sizegate watch the traffic first.".to_owned());
-        return lines.join("\n");
-    }
-    if forecast.newly_refused.is_empty() {
-        lines.push("Each observed message that passes today would still pass.".to_owned());
-    }
-    let rules = forecast.unmatched_rules.iter().map(|rule| [rule.clone()]);
-    let tables = [
-        table("NEWLY REFUSED", &forecast.newly_refused),
-        table("NEAR THE LIMIT, at 80 % or more", &forecast.near_limit),
-        table("NEWLY PERMITTED", &forecast.newly_permitted),
-        TitledTable::new("NEW RULES THAT MATCH NOTHING SEEN", "RULE", rules),
-    ];
-    for table in tables.iter().filter(|table| table.len() > 0) {
-        lines.push(String::new());
-        lines.extend(
-            table
-                .lines(0, MAX_ROWS, usize::MAX, Fit::Shorten)
-                .into_iter()
-                .map(|it| it.text),
-        );
-        lines.extend(omitted(table.len()));
-    }
-    if !forecast.notes.is_empty() {
-        lines.push(String::new());
-        lines.extend(forecast.notes.iter().take(MAX_ROWS).cloned());
-        lines.extend(omitted(forecast.notes.len()));
-    }
-    Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n")
+    );
+    [nodes]
+        .into_iter()
+        .chain(forecast.window.map(window_text))
+        .collect()
 }
 
-fn table(title: &str, rows: &[Row<'_>]) -> TitledTable {
-    // In a table that is cut, the many addresses of one user must not hide the other users.
-    let mut users = HashSet::new();
-    let (first, further): (Vec<_>, Vec<_>) = rows
-        .iter()
-        .partition(|row| rows.len() <= MAX_ROWS || users.insert(row.user));
-    let cells = first.into_iter().chain(further).map(|row| {
+fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
+    let doubts = |start| {
+        at_most(
+            MAX_EXAMPLES,
+            forecast.doubts.iter().map(|it| format!("{start}: {it}")),
+        )
+    };
+    let mut lines = match forecast.verdict {
+        Verdict::Pass => {
+            vec!["Each observed message that passes today would still pass.".to_owned()]
+        }
+        Verdict::Refused => [
+            doubts("Unsure"),
+            vec!["Some messages that pass today would be refused.".to_owned()],
+        ]
+        .concat(),
+        Verdict::Unknown if forecast.has_traffic => doubts("Cannot tell"),
+        Verdict::Unknown => vec![NO_TRAFFIC.to_owned()],
+    };
+    lines.extend(forecast.warnings.iter().copied().map(String::from));
+    lines
+}
+
+/// A table of messages. Many under one rule are a few examples and a count.
+fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
+    let mut by_rule = BTreeMap::<_, Vec<_>>::new();
+    for (position, row) in rows.iter().enumerate() {
+        by_rule.entry(&row.rule).or_default().push((position, row));
+    }
+    let (mut shown, mut counts) = (BTreeMap::new(), Vec::new());
+    for (rule, mut rows) in by_rule {
+        if rows.len() > MAX_FOR_RULE {
+            // The many addresses of one user must not hide the other users.
+            let mut users = HashSet::new();
+            rows.sort_by_cached_key(|(_, row)| !users.insert(row.user));
+            let clients = HashSet::<_>::from_iter(
+                rows.iter()
+                    .map(|(_, row)| (row.vhost, row.user, row.client, row.peer)),
+            );
+            let (more, clients) = (rows.len() - MAX_EXAMPLES, counted(clients.len(), "client"));
+            counts.push(format!(
+                "and {more} more under {rule}, which --json lists: at least {clients} in all"
+            ));
+            rows.truncate(MAX_EXAMPLES);
+        }
+        shown.extend(rows);
+    }
+    let cells = shown.values().map(|row| {
+        let names = match row.user {
+            None if forecast.has_users => format!("{NO_USER} {}", row.names()),
+            _ => row.names(),
+        };
         [
             bytes(row.largest),
             size_text(row.now),
             size_text(row.then),
-            row.names(),
+            names,
             row.address.to_owned(),
             row.rule.clone(),
+            age(row.age_seconds),
         ]
     });
-    TitledTable::new(title, "LARGEST,NOW,THEN|USER,ADDRESS,RULE", cells)
+    let [largest, now, then] = ["Largest", "Now", "Then"].map(Heading::number);
+    let [user, address, ago] = [
+        if forecast.has_users { "User" } else { "Name" },
+        "Address",
+        "Ago",
+    ]
+    .map(Heading::text);
+    let vhosts = shown
+        .values()
+        .take_while(|_| forecast.has_vhosts)
+        .map(|row| row.vhost.unwrap_or_default().to_owned());
+    let table = TitledTable::new(title, [largest, now, then, user, address, RULE, ago], cells);
+    [
+        lines(&table.with_column(Heading::text("Vhost"), vhosts)),
+        at_most(MAX_ROWS, counts.into_iter()),
+    ]
+    .concat()
 }
 
-fn omitted(all: usize) -> Option<String> {
-    (all > MAX_ROWS).then(|| format!("and {} more, which --json lists", all - MAX_ROWS))
+/// None for a table without rows.
+fn lines(table: &TitledTable) -> Vec<String> {
+    let lines = table
+        .lines(0, MAX_ROWS, usize::MAX, Fit::Shorten)
+        .into_iter()
+        .map(|it| it.text);
+    lines
+        .take_while(|_| table.len() > 0)
+        .chain(omitted(table.len().saturating_sub(MAX_ROWS)))
+        .collect()
+}
+
+fn at_most(most: usize, mut lines: impl Iterator<Item = String>) -> Vec<String> {
+    let mut shown = Vec::from_iter(lines.by_ref().take(most));
+    shown.extend(omitted(lines.count()));
+    shown
+}
+
+fn omitted(count: usize) -> Option<String> {
+    (count > 0).then(|| format!("and {count} more, which --json lists"))
 }
 
 fn time(seconds: u64) -> String {
@@ -80,3 +211,8 @@ fn time(seconds: u64) -> String {
 
 /// A table has to fit on a screen or two.
 const MAX_ROWS: usize = 40;
+const MAX_FOR_RULE: usize = 12;
+const MAX_EXAMPLES: usize = 5;
+const RULE: Heading = Heading::text("Rule");
+const NO_TRAFFIC: &str =
+    "No messages were seen, so the file could not be tried. Let sizegate watch the traffic first.";

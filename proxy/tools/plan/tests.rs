@@ -6,14 +6,26 @@ use proptest::prelude::*;
 use super::*;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::snapshot::tests::Node;
+use crate::tools::snapshot::{Process, Snapshots};
 
 fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
-    let processes = snapshot::processes_of_answer(&node.0.snapshot()).unwrap();
+    let processes = Snapshots::of_answer(&node.0.snapshot())
+        .unwrap()
+        .processes(None);
     let file = NewFile {
         path: Path::new("new"),
         text: Ok(file.into()),
     };
     read(&Forecast::new(&file, &processes).unwrap())
+}
+
+/// The output of `plan` as text.
+pub(crate) fn planned(processes: &[Process], file: &str) -> String {
+    let file = NewFile {
+        path: Path::new("new"),
+        text: Ok(file.into()),
+    };
+    output::text(&Forecast::new(&file, processes).unwrap())
 }
 
 /// The user and the address of the messages that a node has found over their limit, each with its rule and its size.
@@ -150,18 +162,16 @@ fn each_gap_in_the_observations_has_its_note() {
         ("", "The file is empty"),
         ("--dry-run", "as if they were enforced"),
         ("--rate 5msg/s", "Not judged: rates"),
-        ("--mqtt-size payload", "Not judged: the change of"),
+        ("--mqtt-size payload", "the file changes --mqtt-size"),
         ("--max-control-size 1Ki", "Not judged: packets"),
-        ("--max-receive-size 1Mi", "receive limits"),
-        ("--limit address:cam/199=100Ki", "a table was full"),
-        ("--limit peer:192.0.2.9=100Ki", "further IP addresses"),
-        ("--limit address:alarm=1Ki", "only sampled"),
+        ("--max-receive-size 1Mi", "auto-ack"),
         (
-            "--limit client:c199,address:cam/#=100Ki",
-            "several clients share",
+            "--limit address:cam/new=100Ki",
+            "addresses that a full table has merged",
         ),
+        ("--limit address:alarm=1Ki", ""),
     ] {
-        let notes = with_forecast(&node, file, |it| String::from_iter(it.notes.clone()));
+        let notes = with_forecast(&node, file, |it| String::from_iter(&it.notes | &it.doubts));
         assert!(
             notes.contains(expected) && notes.is_empty() == expected.is_empty(),
             "{file}: {notes}"
@@ -188,7 +198,7 @@ fn a_message_from_before_a_lowered_default_hides_no_later_one() {
     node.reload("--max-message-size 500Ki");
     let refused = || {
         with_forecast(&node, "--max-message-size 300Ki", |it| {
-            assert!(it.notes.contains(caveats::HIDDEN));
+            assert_ne!(it.verdict, Verdict::Pass);
             Vec::from_iter(it.newly_refused.iter().map(|row| row.largest))
         })
     };
@@ -207,11 +217,6 @@ fn a_very_long_address_keeps_the_rule_that_has_matched_its_end() {
     for (size, refused) in [("2Mi", 0), ("200Ki", 1)] {
         with_forecast(&node, &file(size), |it| {
             assert_eq!(it.newly_refused.len(), refused, "{it:?}");
-            assert!(
-                it.notes
-                    .iter()
-                    .any(|note| note.contains("very long addresses"))
-            );
         });
     }
 }

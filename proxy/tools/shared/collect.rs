@@ -1,7 +1,7 @@
 //! Builds the report from observations and the limits in force.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,19 +10,21 @@ use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
 
+use super::marks::{NO_USER, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
     AddressReport, ClientDirection, ClientName, ClientReport, Count, DirectionReport, FullReport,
     GroupDirection, GroupReport, Latest, LiveReport, MessageReport, OtherLimit, OtherRefusal,
     OtherRefusals, OversizedReport, RemoteGuestReport,
 };
+use super::text::window_text;
 use crate::cli::counted;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
     Busiest, ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
-    ProblemReport, REMOTE_GUEST, SizeClass, Tally,
+    ProblemReport, REMOTE_GUEST, SizeClass, Tally, smallest_similar,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -43,6 +45,15 @@ pub(crate) fn full_report(
         let bytes = row.sums.sums.iter().map(|[_, day]| u128::from(day.bytes));
         Reverse(bytes.sum::<u128>())
     });
+    for rule in observed
+        .rules
+        .iter_mut()
+        .filter(|it| it.sizes.iter().next().is_some())
+    {
+        rule.recent_largest = Some(rule.sizes.largest_recent());
+        let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
+        rule.largest_age_seconds = age.map(|it| it.as_secs());
+    }
     let now = Reporter {
         policy,
         judge: Judge::new(policy),
@@ -62,7 +73,9 @@ pub(crate) fn full_report(
     let mut limits = policy
         .usage()
         .filter(|it| it.direction == Direction::ToBroker);
-    FullReport {
+    with_marks(FullReport {
+        has_users: false,
+        has_vhosts: false,
         report: LiveReport {
             version: observed.version.clone(),
             listen: observed.listen.clone(),
@@ -99,7 +112,7 @@ pub(crate) fn full_report(
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,
         sources: observed.sources,
-    }
+    })
 }
 
 struct Reporter<'a> {
@@ -129,10 +142,11 @@ impl Reporter<'_> {
         });
         let watched = Watched {
             classes: &observed.classes,
+            deliveries: &observed.deliveries,
             job_copies: &observed.job_copies,
             clients: &Vec::from_iter(observed.clients.iter().map(|row| row.sums.clone())),
             problems: &observed.problems,
-            sources: &Vec::from_iter(heads),
+            sources: &Vec::from_iter(heads.chain(observed.window.map(window_text))),
             warnings: &observed.warnings,
         };
         suggest(&watched, self.policy)
@@ -164,7 +178,8 @@ impl Reporter<'_> {
     }
 
     /// The limit of the largest message of a user or client. Once it has sent under newer limits, those are shown.
-    fn peak_limit(&self, Peak { largest, recent }: &Peak) -> Limit {
+    fn peak_limit(&self, peak: &Peak) -> Limit {
+        let (largest, recent) = (&peak.largest.note, &peak.recent.note);
         // The gate's own verdict is better than a second lookup, because the gate also knew the token.
         if (&largest.client, &largest.address) == (&recent.client, &recent.address) {
             self.limit(recent)
@@ -176,8 +191,8 @@ impl Reporter<'_> {
     /// The limit for messages without an address, and whether it applies to all others too.
     fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
         let any = Direction::ALL.into_iter().find_map(|it| peaks.of(it))?;
-        let limits = any.recent.limits(self.policy);
-        Some(match peaks.of(direction).map(|it| &it.recent) {
+        let limits = any.recent.note.limits(self.policy);
+        Some(match peaks.of(direction).map(|it| &it.recent.note) {
             Some(it)
                 if it.reloads == self.observed.reloads && !limits.heeds_addresses(direction) =>
             {
@@ -205,8 +220,11 @@ impl Reporter<'_> {
                 None => self.general(peaks, direction)?.0,
             };
             Some(GroupDirection {
-                largest: peak.map_or(0, |it| it.largest.size),
-                largest_was_over: peak.is_some_and(|it| it.largest.verdict != VerdictKind::Allowed),
+                largest: peak.map_or(0, |it| it.largest.note.size),
+                largest_age_seconds: peak.map(|it| it.largest.last_seen.elapsed().as_secs()),
+                largest_is_earlier: None,
+                largest_was_over: peak
+                    .is_some_and(|it| it.largest.note.verdict != VerdictKind::Allowed),
                 peak_messages_per_second: Some(Latest::of(*busiest.of(direction), |most| most)),
                 traffic: with_limit(&limit, *counts.of(direction)),
             })
@@ -214,6 +232,11 @@ impl Reporter<'_> {
         Some(GroupReport {
             name: name.to_owned(),
             from,
+            is_anonymous: false,
+            vhosts: peaks
+                .sightings()
+                .filter_map(|it| it.note.client.vhost.clone())
+                .collect(),
             sent: way(Direction::ToBroker)?,
             received: way(Direction::ToClient)?,
         })
@@ -231,6 +254,10 @@ impl Reporter<'_> {
         let client = name(sums.client.clone(), sums.peer);
         let counts = ByDirection::new(|it| Latest::of(sums.latest(it), count));
         let group = self.group(&client.name, sums.peer.to_string(), peaks, counts, *busiest)?;
+        let group = GroupReport {
+            is_anonymous: client.user.is_none(),
+            ..group
+        };
         let way = |it| Some(with_limit(&self.general(peaks, it)?.0, *counts.of(it)));
         let report = ClientReport {
             client,
@@ -241,18 +268,19 @@ impl Reporter<'_> {
     }
 
     fn users(&self) -> Vec<GroupReport> {
-        let mut peers = HashMap::<_, Vec<_>>::new();
+        let mut by_user = HashMap::<_, Vec<_>>::new();
         for ClientRow { sums, .. } in &self.observed.clients {
-            peers
+            by_user
                 .entry(sums.client.user.as_deref())
                 .or_default()
-                .push(sums.peer);
+                .push(sums);
         }
         Vec::from_iter(self.observed.users.iter().filter_map(|sums| {
             let user = Some(&*sums.name).filter(|it| !it.is_empty());
-            let from = match peers.get(&user).map_or(&[][..], Vec::as_slice) {
+            let clients = by_user.get(&user).map_or(&[][..], Vec::as_slice);
+            let from = match clients {
                 [] => String::new(),
-                [one] => one.to_string(),
+                [one] => one.peer.to_string(),
                 all => counted(all.len(), "client"),
             };
             let count = |it: Tally| Count {
@@ -261,13 +289,17 @@ impl Reporter<'_> {
                 refused: it.over_limit,
             };
             let counts = ByDirection::new(|it| Latest::of(*sums.counts.of(it), count));
-            self.group(
+            let mut group = self.group(
                 user.unwrap_or(NO_USER),
                 from,
                 &sums.peaks,
                 counts,
                 sums.busiest,
-            )
+            )?;
+            group
+                .vhosts
+                .extend(clients.iter().filter_map(|it| it.client.vhost.clone()));
+            Some(group)
         }))
     }
 
@@ -284,6 +316,8 @@ impl Reporter<'_> {
                 .or_insert_with(|| AddressReport {
                     address,
                     users: Vec::new(),
+                    vhosts: BTreeSet::new(),
+                    largest_age_seconds: None,
                     largest: largest.size,
                     limit: self.limit(largest).size.0,
                     over_limit: 0,
@@ -293,6 +327,12 @@ impl Reporter<'_> {
                 Some(_) => largest.user().unwrap_or("(unverified user)"),
                 None => NO_USER,
             });
+            if smallest_similar(largest.size) == smallest_similar(row.largest) {
+                let age = class.last_seen.elapsed().as_secs();
+                row.largest_age_seconds =
+                    Some(row.largest_age_seconds.map_or(age, |it| it.min(age)));
+            }
+            row.vhosts.extend(largest.client.vhost.clone());
             row.over_limit += class.over_limit;
             row.users
                 .extend((!row.users.contains(&user)).then_some(user));
@@ -474,7 +514,6 @@ fn time_text(time: Duration) -> String {
     humantime::format_duration(Duration::from_secs(rounded)).to_string()
 }
 
-const NO_USER: &str = "(no user)";
 /// Messages in a row with the same size that may be one message.
 const REPEATED: u64 = 10;
 /// The most clients that are named for each other limit.

@@ -1,11 +1,13 @@
 //! A limits file that is being edited. All other lines and comments stay as their author wrote them.
 
 use std::fmt;
+use std::time::Duration;
 
 use certs::text::clean;
 use gate::internal::RuleId;
 use gate::policy::{Group, Rule, Selector, group_spec, limit_spec};
 
+use super::text::last_seen;
 use crate::cli::{self, TypedFlag};
 
 /// A limits file without errors.
@@ -173,13 +175,14 @@ impl Line {
         sizes.max()
     }
 
-    /// Replaces that comment.
-    pub(crate) fn set_largest(&mut self, size: Option<u64>) {
+    /// Replaces that comment. `ago` is the time since such a size was last seen.
+    pub(crate) fn set_largest(&mut self, size: Option<u64>, ago: Option<Duration>) {
         let [start, _] = EVIDENCE;
         self.above
             .retain(|it| !EVIDENCE.iter().any(|start| it.starts_with(start)));
+        let seen = ago.map(last_seen).unwrap_or_default();
         self.above
-            .extend(size.map(|it| format!("{start}{it} bytes.")));
+            .extend(size.map(|it| format!("{start}{it} bytes{seen}.")));
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gate::VerdictKind;
+use gate::{Direction, VerdictKind};
 
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
@@ -34,6 +34,12 @@ pub(crate) struct Observed {
     pub(crate) users: Vec<UserSums>,
     /// The largest first.
     pub(crate) classes: Vec<SizeClass>,
+    pub(crate) deliveries: Vec<SizeClass>,
+    /// Whether they are from before 0.1.8. Of each client, only the largest delivery is then known, and a refusal hides
+    /// its largest permitted message.
+    pub(crate) has_only_peaks: bool,
+    /// The value of `--since`.
+    pub(crate) window: Option<Duration>,
     pub(crate) job_copies: Vec<SizeClass>,
     /// The newest first.
     pub(crate) oversized: Vec<Oversized>,
@@ -46,6 +52,26 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
+    /// Drops the classes without a message in this time before now. A class that stays keeps its largest message, however
+    /// old, because that stands for the recent ones.
+    pub(crate) fn keep_since(&mut self, window: Option<Duration>) {
+        self.window = window;
+        for classes in [
+            &mut self.classes,
+            &mut self.deliveries,
+            &mut self.job_copies,
+        ] {
+            classes.retain(|class| window.is_none_or(|time| class.is_within(time)));
+        }
+    }
+
+    pub(crate) fn classes_of(&self, direction: Direction) -> &[SizeClass] {
+        match direction {
+            Direction::ToBroker => &self.classes,
+            Direction::ToClient => &self.deliveries,
+        }
+    }
+
     /// See [`replay::notes`].
     pub(crate) fn notes(&self) -> impl Iterator<Item = &Arc<Note>> {
         replay::notes(&self.classes, &self.clients, &self.users)

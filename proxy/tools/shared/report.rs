@@ -1,12 +1,14 @@
 //! The facts of the live page and of `sizegate top`, as they are sent in JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
 pub use crate::tools::live::facts::LiveFacts;
 use crate::tools::shared::text::json_text;
+use crate::traffic::RuleSizes;
 use crate::traffic::{BySpan, ProblemReport};
 
 /// What an operator wants to know.
@@ -192,6 +194,12 @@ pub(crate) struct FullReport {
     /// At least this many further ones are missing there, because the list is full.
     #[serde(default)]
     pub(crate) unlisted_oversized: u64,
+    /// Whether any client has a user name, so that the others are marked.
+    #[serde(default)]
+    pub(crate) has_users: bool,
+    /// Whether the clients are in several vhosts, so that the rows name these.
+    #[serde(default)]
+    pub(crate) has_vhosts: bool,
     pub(crate) by_user: Vec<GroupReport>,
     pub(crate) by_address: Vec<AddressReport>,
     pub(crate) by_client: Vec<GroupReport>,
@@ -252,6 +260,12 @@ pub(crate) struct GroupReport {
     pub(crate) name: String,
     /// The IP address of a client, or the number of listed clients of a user.
     pub(crate) from: String,
+    /// Whether it is a client without a user name.
+    #[serde(default)]
+    pub(crate) is_anonymous: bool,
+    /// Its vhosts, as far as they are known.
+    #[serde(default)]
+    pub(crate) vhosts: BTreeSet<String>,
     pub(crate) sent: GroupDirection,
     pub(crate) received: GroupDirection,
 }
@@ -260,6 +274,12 @@ pub(crate) struct GroupReport {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct GroupDirection {
     pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
+    /// Whether it was refused before each span, so that the row does not show it.
+    #[serde(default)]
+    pub(crate) largest_is_earlier: Option<Latest<bool>>,
     /// Whether that message was over the limit that was in force then.
     #[serde(default)]
     pub(crate) largest_was_over: bool,
@@ -277,7 +297,12 @@ pub(crate) struct AddressReport {
     pub(crate) address: String,
     /// The sender of the largest message comes first.
     pub(crate) users: Vec<String>,
+    #[serde(default)]
+    pub(crate) vhosts: BTreeSet<String>,
     pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
     /// The limit of that message; 0 is no limit.
     pub(crate) limit: u64,
     pub(crate) over_limit: u64,
@@ -296,11 +321,43 @@ pub(crate) struct RuleReport {
     pub(crate) has_applied: bool,
     /// The largest message within its limit.
     pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
+    /// The largest message that it has forwarded in the last 35 days, also in a dry run.
+    #[serde(default)]
+    pub(crate) recent_largest: Option<u64>,
+    /// The source of these two fields.
+    #[serde(skip)]
+    pub(crate) sizes: RuleSizes,
+    #[serde(default)]
+    pub(crate) mark: Option<Mark>,
+    /// `has_applied` in words.
+    #[serde(default)]
+    pub(crate) applied: String,
+    /// Whether an earlier row would look the same.
+    #[serde(default)]
+    pub(crate) is_duplicate: bool,
     pub(crate) refused: VolumeReport,
     /// The messages over its limit in a dry run.
     pub(crate) would_refuse: VolumeReport,
     /// The events of a quota, as in `sizegate_throttled_total`.
     pub(crate) throttled: BTreeMap<String, u64>,
+}
+
+/// How a rule compares with the recent messages that it has forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Mark {
+    #[serde(rename = "near")]
+    Near,
+    #[serde(rename = "too low")]
+    TooLow,
+}
+
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]

@@ -1,8 +1,10 @@
 //! Numbers and tables as text for a terminal.
 
 use std::iter::repeat;
+use std::time::Duration;
 
 use serde::Serialize;
+use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::names::is_deceptive;
 
@@ -17,6 +19,29 @@ pub(crate) struct TitledTable {
     title_style: Style,
     /// The styles of the first rows. Further rows are plain.
     row_styles: Vec<Style>,
+}
+
+/// The heading of a column. A terminal writes it in capitals.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Heading {
+    pub(crate) name: &'static str,
+    is_number: bool,
+}
+
+impl Heading {
+    pub(crate) const fn number(name: &'static str) -> Self {
+        Self {
+            name,
+            is_number: true,
+        }
+    }
+
+    pub(crate) const fn text(name: &'static str) -> Self {
+        Self {
+            name,
+            is_number: false,
+        }
+    }
 }
 
 /// A line for a terminal. Its text has no escape sequences yet, so that it can be measured and cut.
@@ -68,37 +93,38 @@ impl Style {
 }
 
 impl TitledTable {
-    /// Commas separate the headings, and a bar follows the last one for numbers.
+    /// The headings of numbers come first.
     pub(crate) fn new<const N: usize>(
         title: impl Into<String>,
-        headings: &str,
+        headings: [Heading; N],
         rows: impl Iterator<Item = [String; N]>,
     ) -> Self {
         Self {
             title: title.into(),
-            numbers: headings
-                .split_once('|')
-                .map_or(0, |it| it.0.split(',').count()),
-            headings: headings.split([',', '|']).map(str::to_owned).collect(),
-            rows: rows.map(Vec::from).collect(),
+            numbers: headings.iter().take_while(|it| it.is_number).count(),
+            headings: headings.map(|it| it.name.to_uppercase()).into(),
+            rows: rows
+                .map(|row| row.map(|cell| printable(&cell)).into())
+                .collect(),
             title_style: Style::Title,
             row_styles: Vec::new(),
         }
     }
 
-    /// Adds a column to the numbers, so that it is never shortened, unless there are no cells for it.
+    /// Adds a column after the numbers, unless there are no cells for it.
     pub(crate) fn with_column(
         mut self,
-        heading: &str,
+        heading: Heading,
         cells: impl Iterator<Item = String>,
     ) -> Self {
         let mut cells = cells.peekable();
         if cells.peek().is_some() {
-            self.headings.insert(self.numbers, heading.to_owned());
-            self.rows
-                .iter_mut()
-                .for_each(|row| row.insert(self.numbers, cells.next().unwrap_or_default()));
-            self.numbers += 1;
+            self.headings
+                .insert(self.numbers, heading.name.to_uppercase());
+            for row in &mut self.rows {
+                row.insert(self.numbers, printable(&cells.next().unwrap_or_default()));
+            }
+            self.numbers += usize::from(heading.is_number);
         }
         self
     }
@@ -137,7 +163,7 @@ impl TitledTable {
         let mut widths = vec![0; self.headings.len()];
         for row in all() {
             for (width, cell) in widths.iter_mut().zip(row) {
-                *width = cell.chars().count().max(*width);
+                *width = cell.width().max(*width);
             }
         }
         let layout = match fit {
@@ -198,12 +224,13 @@ impl TitledTable {
                 lines.push(line.trim_end().to_owned());
                 line = INDENT.to_owned();
             }
-            line += &match cell.chars().count() {
-                _ if at < self.numbers => format!("{cell:>width$}"),
-                len if len > width => {
-                    cut(cell, width, self.rows.iter().filter_map(|row| row.get(at)))
-                }
-                _ => format!("{cell:<width$}"),
+            line += &match cell.width() {
+                len if at < self.numbers => " ".repeat(width.saturating_sub(len)) + cell,
+                len if len > width => padded(
+                    &cut(cell, width, self.rows.iter().filter_map(|row| row.get(at))),
+                    width,
+                ),
+                _ => padded(cell, width),
             };
             line += GAP;
         }
@@ -226,8 +253,9 @@ fn cut<'a>(cell: &str, width: usize, column: impl Iterator<Item = &'a String>) -
         .map(shared)
         .max()
         .unwrap_or(0);
-    if differs_at < width - 1 {
-        return format!("{cell:.*}…", width - 1);
+    let start = excerpt(cell, 0, width - 1);
+    if differs_at < start.chars().count() {
+        return start + "…";
     }
     let tail = width / 2;
     let rest_of_word = cell
@@ -238,8 +266,35 @@ fn cut<'a>(cell: &str, width: usize, column: impl Iterator<Item = &'a String>) -
         .chars()
         .count()
         .min(differs_at + 1 + rest_of_word.take(tail / 2).count());
-    let ending = String::from_iter(cell.chars().take(end).skip(end - tail));
-    format!("{cell:.*}…{ending}", width - 1 - tail)
+    let distinct = String::from_iter(cell.chars().take(end));
+    let ending = excerpt(&distinct, distinct.width().saturating_sub(tail), tail);
+    format!("{}…{ending}", excerpt(cell, 0, width - 1 - tail))
+}
+
+/// The part of a text in `width` cells of a terminal, from the cell `first` on. A wide character takes two cells.
+pub(crate) fn excerpt(text: &str, first: usize, width: usize) -> String {
+    let (mut part, mut end) = (String::new(), 0);
+    for character in text.chars() {
+        let start = end;
+        end += character.width().unwrap_or(0);
+        if end > first.saturating_add(width) {
+            break;
+        } else if start >= first {
+            part.push(character);
+        } else if end > first {
+            part.push(' ');
+        }
+    }
+    // An emoji of several characters can be wider than their sum.
+    while part.width() > width {
+        part.pop();
+    }
+    part
+}
+
+/// A text with spaces up to a width.
+pub(crate) fn padded(text: &str, width: usize) -> String {
+    text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
 }
 
 /// These columns in one line. The widest ones shrink to fit, except for the first `numbers`.
@@ -303,6 +358,24 @@ pub(crate) fn age(seconds: u64) -> String {
     }
 }
 
+/// The age of a size. That of the last hour goes without saying.
+pub(crate) fn notable_age(seconds: u64) -> Option<String> {
+    (seconds >= 3_600).then(|| age(seconds))
+}
+
+/// The age of a size as the end of a sentence.
+pub(crate) fn last_seen(ago: Duration) -> String {
+    notable_age(ago.as_secs()).map_or_else(String::new, |it| format!(", last seen {it} ago"))
+}
+
+/// The sentence about `--since`.
+pub(crate) fn window_text(window: Duration) -> String {
+    format!(
+        "Only sizes that were seen in the last {} count.",
+        age(window.as_secs())
+    )
+}
+
 /// A size, rounded up: as a limit, the text allows the size.
 pub(crate) fn bytes(size: u64) -> String {
     scaled(size, 1024, &["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"])
@@ -349,4 +422,22 @@ fn a_shortened_name_keeps_what_tells_it_from_the_others() {
         shown,
         ["sens…-1 10", "sens…oom-9", "sens…om-12", "gateway i…"]
     );
+}
+
+#[cfg(test)]
+#[test]
+fn wide_characters_keep_the_columns_in_line() {
+    let rows = [
+        "工場/カメラ一号/画像",
+        "工場/カメラ二号/画像",
+        "site/image",
+        "cafe\u{301}",
+    ]
+    .map(|it| [it, "|"].map(String::from));
+    let table = TitledTable::new("", ["Address", "|"].map(Heading::text), rows.into_iter());
+    for width in 11..=23 {
+        for line in &table.lines(0, 9, width, Fit::Shorten)[1..] {
+            assert_eq!(line.text.width(), width, "{}", line.text);
+        }
+    }
 }

@@ -34,6 +34,9 @@ pub(super) struct Snapshot {
     pub(super) classes: Vec<Class>,
     /// What AMQP consumers may send if a job fails.
     pub(super) job_copies: Vec<Class>,
+    /// What clients have received; none before 0.1.8.
+    #[serde(default)]
+    pub(super) deliveries: Option<Vec<Class>>,
     pub(super) clients: Vec<Client>,
     pub(super) users: Vec<User>,
     pub(super) oversized: Vec<Oversized>,
@@ -137,6 +140,9 @@ pub(super) struct Note {
     pub(super) own_id: bool,
     /// Whether it was judged by the limits of the snapshot.
     pub(super) current: bool,
+    /// The age of the latest message that it stands for. Without it, that counts as seen when the snapshot was taken.
+    #[serde(default)]
+    pub(super) last_age: u32,
 }
 
 /// The messages of similar size from one user to one address, or from several if a table was full.
@@ -151,6 +157,26 @@ pub(super) struct Class {
     pub(super) senders: Vec<String>,
     pub(super) over_limit: u64,
     pub(super) samples: u64,
+    /// None before 0.1.8.
+    #[serde(default)]
+    pub(super) spread: Option<Spread>,
+    /// The highest limit that the broker has named to its clients, if it has named one to each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) broker_limit: Option<u64>,
+}
+
+/// How the messages of a class may differ from its largest.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Spread {
+    pub(super) smallest: u64,
+    /// Whether other limits than those of the snapshot have judged some.
+    pub(super) limits: bool,
+    pub(super) vhost: bool,
+    pub(super) user: bool,
+    pub(super) id: bool,
+    pub(super) peer: bool,
+    /// Whether rules have seen further names, such as the subject of a token.
+    pub(super) aliases: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -208,6 +234,15 @@ pub(super) struct Rule {
     pub(super) refused: Volume,
     pub(super) would_refuse: Volume,
     pub(super) throttled: BTreeMap<String, u64>,
+    /// The sizes that no later message has reached. Without any, `largest` counts as seen when the snapshot was taken.
+    #[serde(default)]
+    pub(super) sizes: Vec<DatedSize>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct DatedSize {
+    pub(super) size: u64,
+    pub(super) age: u32,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

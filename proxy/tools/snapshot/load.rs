@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gate::internal::HiddenNames;
 use gate::policy::AddressSyntax;
 use gate::{Direction, VerdictKind};
 use tokio::time::Instant;
@@ -18,7 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, Figures, Note, Peaks, ProblemReport, SizeClass, Tally, UserSums,
+    Busiest, BySpan, ClientRow, DatedSize, Figures, Note, Peaks, ProblemReport, RuleSizes,
+    Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -42,7 +44,17 @@ impl Loader<'_> {
             verdict: verdict(it.verdict),
             node: Some(self.node.to_owned()),
         });
+        let clients = Vec::from_iter(snapshot.clients.into_iter().map(|it| self.client(it)));
+        let mut job_copies: Vec<SizeClass> = classes(snapshot.job_copies);
+        for copy in &mut job_copies {
+            Arc::make_mut(&mut copy.largest).is_job_copy = true;
+        }
         Observed {
+            window: None,
+            has_only_peaks: snapshot.deliveries.is_none(),
+            deliveries: snapshot
+                .deliveries
+                .map_or_else(|| largest_deliveries(&clients), classes),
             sources: Vec::new(),
             warnings: Vec::new(),
             version: text(&source.sizegate),
@@ -56,14 +68,10 @@ impl Loader<'_> {
             since_reload: source.reload_age.map(|age| self.age + seconds(age)),
             all: sums(snapshot.all),
             over_default: sums(snapshot.over_default),
-            clients: snapshot
-                .clients
-                .into_iter()
-                .map(|it| self.client(it))
-                .collect(),
+            clients,
             users: snapshot.users.into_iter().map(|it| self.user(it)).collect(),
             classes: classes(snapshot.classes),
-            job_copies: classes(snapshot.job_copies),
+            job_copies,
             oversized: oversized.collect(),
             largest: snapshot
                 .largest
@@ -75,7 +83,7 @@ impl Loader<'_> {
                 .iter()
                 .map(|it| self.problem(it))
                 .collect(),
-            rules: snapshot.rules.into_iter().map(rule).collect(),
+            rules: snapshot.rules.into_iter().map(|it| self.rule(it)).collect(),
             unlisted_rules: snapshot.unlisted_rules as usize,
         }
     }
@@ -119,9 +127,12 @@ impl Loader<'_> {
 
     fn peaks(&self, notes: Vec<format::Note>) -> Peaks {
         let mut peaks = Peaks::default();
-        notes
-            .into_iter()
-            .for_each(|note| peaks.add(&self.note(note)));
+        for note in notes {
+            peaks.add(&Sighting {
+                last_seen: self.time(note.last_age),
+                note: self.note(note),
+            });
+        }
         peaks
     }
 
@@ -135,8 +146,32 @@ impl Loader<'_> {
         senders.dedup();
         // Each class has a sender.
         senders.resize(senders.len().max(1), 0);
+        let last_seen = self.time(class.largest.last_age);
+        let largest = self.note(class.largest);
+        let is_shared = class.several_users || class.prefix.is_some();
+        // An older snapshot does not say how its messages differ, so this assumes the most.
+        let spread = class.spread.unwrap_or(format::Spread {
+            smallest: 0,
+            limits: true,
+            vhost: is_shared,
+            user: class.several_users,
+            id: senders.len() > 1,
+            peer: class.samples > 1,
+            aliases: false,
+        });
         SizeClass {
-            largest: self.note(class.largest),
+            last_seen,
+            smallest: spread.smallest.min(largest.size),
+            first_reloads: if spread.limits { 0 } else { largest.reloads },
+            broker_limit: class.broker_limit.filter(|it| *it > 0),
+            hidden: largest.hidden_names().or(HiddenNames {
+                vhost: spread.vhost,
+                user: spread.user,
+                client: spread.id,
+                peer: spread.peer,
+                aliases: spread.aliases,
+            }),
+            largest,
             recent: None,
             prefix: class.prefix.as_deref().map(text),
             has_several_shapes: class.several_shapes,
@@ -159,6 +194,8 @@ impl Loader<'_> {
             has_rule: note.has_rule,
             is_verified: note.verified_user,
             has_own_id: note.own_id,
+            broker_limit: None,
+            is_job_copy: false,
             reloads: if note.current && self.has_newest_limits {
                 CURRENT
             } else {
@@ -169,7 +206,6 @@ impl Loader<'_> {
 
     fn message(&self, message: format::Message) -> NotedMessage {
         let (client, peer) = names(&message.client);
-        let now = Instant::now();
         NotedMessage {
             client,
             peer,
@@ -183,9 +219,44 @@ impl Loader<'_> {
             rule: message.rule.into(),
             messages: count(message.messages),
             same_size: count(message.same_size),
-            at: now
-                .checked_sub(self.age + seconds(message.age))
-                .unwrap_or(now),
+            at: self.time(message.age),
+        }
+    }
+
+    fn time(&self, age: u32) -> Instant {
+        let now = Instant::now();
+        now.checked_sub(self.age + seconds(age)).unwrap_or(now)
+    }
+
+    fn rule(&self, rule: format::Rule) -> RuleReport {
+        let volume = |it: format::Volume| VolumeReport {
+            messages: count(it.messages),
+            bytes: it.bytes,
+        };
+        let undated = (rule.sizes.is_empty() && rule.largest > 0).then_some(format::DatedSize {
+            size: rule.largest,
+            age: 0,
+        });
+        let mut sizes = RuleSizes::default();
+        for dated in rule.sizes.into_iter().chain(undated) {
+            sizes.add(DatedSize {
+                size: dated.size,
+                at: self.time(dated.age),
+            });
+        }
+        RuleReport {
+            rule: rule.text,
+            kind: rule.kind,
+            direction: rule.direction,
+            limit: rule.limit,
+            amount: rule.amount,
+            has_applied: rule.applied,
+            largest: rule.largest,
+            refused: volume(rule.refused),
+            would_refuse: volume(rule.would_refuse),
+            throttled: rule.throttled,
+            sizes,
+            ..RuleReport::default()
         }
     }
 
@@ -228,23 +299,25 @@ fn verdict(verdict: format::Verdict) -> VerdictKind {
     }
 }
 
-fn rule(rule: format::Rule) -> RuleReport {
-    let volume = |it: format::Volume| VolumeReport {
-        messages: count(it.messages),
-        bytes: it.bytes,
-    };
-    RuleReport {
-        rule: rule.text,
-        kind: rule.kind,
-        direction: rule.direction,
-        limit: rule.limit,
-        amount: rule.amount,
-        has_applied: rule.applied,
-        largest: rule.largest,
-        refused: volume(rule.refused),
-        would_refuse: volume(rule.would_refuse),
-        throttled: rule.throttled,
-    }
+/// What an older snapshot knows of the deliveries: the largest of each listed client, which stands for any address.
+fn largest_deliveries(clients: &[ClientRow]) -> Vec<SizeClass> {
+    let peaks = clients
+        .iter()
+        .filter_map(|row| row.peaks.of(Direction::ToClient));
+    Vec::from_iter(peaks.map(|peak| {
+        let Sighting { note, last_seen } = &peak.largest;
+        let hidden = HiddenNames {
+            peer: true,
+            ..note.hidden_names()
+        };
+        SizeClass {
+            last_seen: *last_seen,
+            smallest: 0,
+            first_reloads: 0,
+            hidden,
+            ..SizeClass::of(note, 0)
+        }
+    }))
 }
 
 pub(super) fn text(text: &str) -> String {

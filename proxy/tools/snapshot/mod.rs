@@ -19,6 +19,7 @@ mod union;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde_json::error::Category;
 
@@ -37,24 +38,41 @@ struct SnapshotFile {
     snapshot: Snapshot,
 }
 
-/// The report on some files of snapshots; at least one.
-pub(crate) fn report(paths: &[PathBuf], suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
-    let (observed, settings) =
-        union::unite(read_all(paths)?).map_err(|fault| unusable(&[fault]))?;
-    Ok(full_report(observed, &settings, suggestion))
-}
+/// At least one snapshot.
+pub(crate) struct Snapshots(Vec<SnapshotFile>);
 
-/// The observations of each process in some files.
-pub(crate) fn processes(paths: &[PathBuf]) -> Result<Vec<Process>, EarlyExit> {
-    Ok(union::apart(read_all(paths)?))
-}
+impl Snapshots {
+    pub(crate) fn read(paths: &[PathBuf]) -> Result<Self, EarlyExit> {
+        read_all(paths).map(Self)
+    }
 
-/// The observations in the answer of a running sizegate.
-pub(crate) fn processes_of_answer(json: &str) -> Result<Vec<Process>, EarlyExit> {
-    let name = "the running sizegate".to_owned();
-    let snapshot = parse(json.as_bytes())
-        .map_err(|fault| EarlyExit::failed(format!("the snapshot of {name} {fault}")))?;
-    Ok(union::apart(vec![SnapshotFile { name, snapshot }]))
+    /// The answer of a running sizegate.
+    pub(crate) fn of_answer(json: &str) -> Result<Self, EarlyExit> {
+        let name = "the running sizegate".to_owned();
+        let snapshot = parse(json.as_bytes())
+            .map_err(|fault| EarlyExit::failed(format!("the snapshot of {name} {fault}")))?;
+        Ok(Self(vec![SnapshotFile { name, snapshot }]))
+    }
+
+    /// The report on all of them together. `since` is the value of `--since`.
+    pub(crate) fn report(
+        self,
+        suggestion: Suggestion,
+        since: Option<Duration>,
+    ) -> Result<FullReport, EarlyExit> {
+        let (observed, settings) =
+            union::unite(self.0, since).map_err(|fault| unusable(&[fault]))?;
+        Ok(full_report(observed, &settings, suggestion))
+    }
+
+    /// The observations of each process.
+    pub(crate) fn processes(self, since: Option<Duration>) -> Vec<Process> {
+        let mut processes = union::apart(self.0);
+        processes
+            .iter_mut()
+            .for_each(|it| it.observed.keep_since(since));
+        processes
+    }
 }
 
 fn read_all(paths: &[PathBuf]) -> Result<Vec<SnapshotFile>, EarlyExit> {

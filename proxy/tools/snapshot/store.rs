@@ -8,6 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use gate::internal::provenance;
 use gate::policy::{AddressSyntax, Mode, Policy};
 use gate::{Direction, VerdictKind};
+use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
 use crate::config::differs_on_disk;
@@ -21,7 +22,12 @@ use crate::traffic::{Busiest, Figures, Note, Peaks, ProblemReport, SizeClass, Ta
 pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
     let reloads = observed.reloads;
     let classes = |all: &[SizeClass]| all.iter().map(|it| class(it, reloads)).collect();
-    let peaks = |peaks: &Peaks| peaks.notes().map(|it| note(it, reloads)).collect();
+    let peaks = |peaks: &Peaks| {
+        peaks
+            .sightings()
+            .map(|it| note(&it.note, it.last_seen, reloads))
+            .collect()
+    };
     let clients = observed.clients.iter().map(|row| format::Client {
         names: names(&row.sums.client, row.sums.peer),
         sums: sums(row.sums.sums.into()),
@@ -47,6 +53,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         over_default: sums(observed.over_default),
         classes: classes(&observed.classes),
         job_copies: classes(&observed.job_copies),
+        deliveries: Some(classes(&observed.deliveries)),
         clients: clients.collect(),
         users: users.collect(),
         oversized: oversized.collect(),
@@ -132,7 +139,7 @@ fn busiest(busiest: Busiest) -> Ways<Spans<u64>> {
 
 fn class(class: &SizeClass, reloads: u32) -> format::Class {
     format::Class {
-        largest: note(&class.largest, reloads),
+        largest: note(&class.largest, class.last_seen, reloads),
         prefix: class.prefix.clone(),
         several_shapes: class.has_several_shapes,
         several_users: class.has_several_users,
@@ -143,10 +150,20 @@ fn class(class: &SizeClass, reloads: u32) -> format::Class {
             .collect(),
         over_limit: class.over_limit,
         samples: class.samples,
+        spread: Some(format::Spread {
+            smallest: class.smallest,
+            limits: class.first_reloads != reloads,
+            vhost: class.hidden.vhost,
+            user: class.hidden.user,
+            id: class.hidden.client,
+            peer: class.hidden.peer,
+            aliases: class.hidden.aliases,
+        }),
+        broker_limit: class.broker_limit,
     }
 }
 
-fn note(note: &Note, reloads: u32) -> format::Note {
+fn note(note: &Note, last_seen: Instant, reloads: u32) -> format::Note {
     format::Note {
         message: message(note),
         verdict: verdict(note.verdict),
@@ -159,6 +176,7 @@ fn note(note: &Note, reloads: u32) -> format::Note {
         verified_user: note.is_verified,
         own_id: note.has_own_id,
         current: note.reloads == reloads,
+        last_age: seconds(last_seen.elapsed()),
     }
 }
 
@@ -220,6 +238,10 @@ fn rule(rule: &RuleReport) -> format::Rule {
         refused: volume(rule.refused),
         would_refuse: volume(rule.would_refuse),
         throttled: rule.throttled.clone(),
+        sizes: Vec::from_iter(rule.sizes.iter().map(|it| format::DatedSize {
+            size: it.size,
+            age: seconds(it.at.elapsed()),
+        })),
     }
 }
 

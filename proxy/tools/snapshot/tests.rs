@@ -62,7 +62,7 @@ fn report_on(snapshots: &[String]) -> FullReport {
         name: format!("{at}.json"),
         snapshot: parse(text.as_bytes()).unwrap(),
     });
-    let (observed, settings) = union::unite(files.collect()).unwrap();
+    let (observed, settings) = union::unite(files.collect(), None).unwrap();
     full_report(observed, &settings, Suggestion::Included)
 }
 
@@ -121,11 +121,15 @@ proptest! {
         let (united, single) = (report_on(&snapshots), whole.0.full_report(Suggestion::Included));
         prop_assert_eq!(limits_of(&united), limits_of(&single));
         prop_assert_eq!(&united.suggestion_summary, &single.suggestion_summary);
+        let ageless = |mut row: Value| {
+            row["largest_age_seconds"].take();
+            row.to_string()
+        };
         let rows = |report: &FullReport| {
             let users = report.by_user.iter().map(|it| json!([it.name, it.sent.largest, it.sent.traffic.latest]));
-            let mut rules = Vec::from_iter(report.rules.iter().map(|it| json!(it).to_string()));
+            let mut rules = Vec::from_iter(report.rules.iter().map(|it| ageless(json!(it))));
             rules.sort();
-            json!([Vec::from_iter(users), report.by_address, rules])
+            json!([Vec::from_iter(users), Vec::from_iter(report.by_address.iter().map(|it| ageless(json!(it)))), rules])
         };
         prop_assert_eq!(rows(&united), rows(&single));
     }

@@ -9,6 +9,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use gate::internal::RuleName;
 use gate::protocols::Settings;
 
 use super::SnapshotFile;
@@ -19,7 +20,6 @@ use crate::telemetry::Sums;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::shared::text::printable;
-use crate::traffic::replay::without_size;
 use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
 
 /// What one process has observed.
@@ -38,7 +38,10 @@ pub(crate) struct NodeLimits {
 }
 
 /// The observations of all snapshots, and the settings of the newest. Fails if its limits are unusable.
-pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings), String> {
+pub(super) fn unite(
+    mut files: Vec<SnapshotFile>,
+    since: Option<Duration>,
+) -> Result<(Observed, Settings), String> {
     keep_latest(&mut files);
     let sources = sources(&files);
     let newest = files.first().expect("at least one snapshot");
@@ -67,6 +70,7 @@ pub(super) fn unite(mut files: Vec<SnapshotFile>) -> Result<(Observed, Settings)
                     has_newest_limits,
                 };
                 let mut observed = loader.load(file.snapshot);
+                observed.keep_since(since);
                 if !nodes.insert(&source.node) {
                     // The clients of an earlier process of a node have gone, or are counted by its successor.
                     (observed.connections, observed.is_broker_reachable) = (0, true);
@@ -221,6 +225,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.clients.extend(part.clients);
         all.users.extend(part.users);
         all.classes.extend(part.classes);
+        all.deliveries.extend(part.deliveries);
         all.job_copies.extend(part.job_copies);
         all.oversized.extend(part.oversized);
         all.largest.extend(part.largest);
@@ -230,6 +235,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     all.clients = joined(all.clients, |row| row.sums.client.clone(), add_client);
     all.users = joined(all.users, |user| user.name.clone(), add_user);
     all.classes = traffic::unite(all.classes);
+    all.deliveries = traffic::unite(all.deliveries);
     all.job_copies = traffic::unite(all.job_copies);
     all.oversized.sort_by_key(|it| Reverse(it.message.at));
     all.problems
@@ -267,7 +273,7 @@ fn joined<R, K: Hash + Eq>(
 fn add_client(row: &mut ClientRow, other: &ClientRow) {
     row.sums.sums = add_sums(row.sums.sums.into(), other.sums.sums.into()).into();
     row.busiest = busier(row.busiest, other.busiest);
-    other.peaks.notes().for_each(|note| row.peaks.add(note));
+    other.peaks.sightings().for_each(|it| row.peaks.add(it));
 }
 
 fn add_user(user: &mut UserSums, other: &UserSums) {
@@ -277,7 +283,7 @@ fn add_user(user: &mut UserSums, other: &UserSums) {
         over_limit: count(one.over_limit + other.over_limit),
     });
     user.busiest = busier(user.busiest, other.busiest);
-    other.peaks.notes().for_each(|note| user.peaks.add(note));
+    other.peaks.sightings().for_each(|it| user.peaks.add(it));
 }
 
 fn add_sums(one: Figures<Sums>, other: Figures<Sums>) -> Figures<Sums> {
@@ -315,7 +321,11 @@ impl RuleIndex {
     }
 
     fn key(rule: &RuleReport) -> [String; 3] {
-        [without_size(&rule.rule), &rule.kind, &rule.direction].map(str::to_owned)
+        [
+            RuleName::of(&rule.rule).to_string(),
+            rule.kind.clone(),
+            rule.direction.clone(),
+        ]
     }
 
     /// Adds the usage of another node's rules to `rules`. A rule that is not among those has gone.
@@ -335,6 +345,7 @@ impl RuleIndex {
             rule.has_applied |= other.has_applied;
             if rule.limit == 0 || other.largest <= rule.limit || other.limit == rule.limit {
                 rule.largest = rule.largest.max(other.largest);
+                other.sizes.iter().for_each(|it| rule.sizes.add(it));
             }
             rule.refused = add(rule.refused, other.refused);
             rule.would_refuse = add(rule.would_refuse, other.would_refuse);

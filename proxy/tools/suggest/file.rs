@@ -13,16 +13,19 @@ use super::revision::{Revision, Target};
 use super::summary::summary;
 use crate::config::differs_on_disk;
 use crate::telemetry::{ClientSums, Incident};
+use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
 use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
+use crate::tools::shared::text::last_seen;
 use crate::traffic::replay::Judge;
-use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass};
+use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass, with_room};
 
 /// What sizegate has seen.
 pub(crate) struct Watched<'a> {
     /// The largest first.
     pub(crate) classes: &'a [SizeClass],
+    pub(crate) deliveries: &'a [SizeClass],
     /// What AMQP consumers may send if a job fails.
     pub(crate) job_copies: &'a [SizeClass],
     pub(crate) clients: &'a [ClientSums],
@@ -74,13 +77,16 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     file.remove_comments(REMARK);
     let mut classes = [watched.classes, watched.job_copies].concat();
     classes.sort_by_key(|class| Reverse(class.largest.size));
-    let revision = Revision::new(&classes, policy, &configured);
+    let delivered = only_delivered(watched.deliveries, &Vec::from_iter(watched.classes));
+    let mut revision = Revision::new(&classes, policy, &configured);
+    revision.consider(&delivered);
     let mut writer = Writer {
         revision: &revision,
         policy,
         file,
         command_line,
         end: Vec::new(),
+        warnings,
     };
     let proposals = proposals(&revision);
     let is_rule = |it: &&Proposal<'_>| !matches!(it.change, Change::Impossible);
@@ -90,7 +96,12 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
         proposals.iter().filter(is_rule).count(),
     );
     writer.write(proposals);
-    let Writer { file, mut end, .. } = writer;
+    let Writer {
+        file,
+        mut end,
+        warnings,
+        ..
+    } = writer;
     if text.is_none() && !typed.is_empty() {
         end.push(REPLACES_FLAGS.to_owned());
     }
@@ -113,12 +124,14 @@ struct Writer<'a> {
     command_line: Draft,
     /// The comments at the end of the file.
     end: Vec<String>,
+    /// See [`Suggested::warnings`].
+    warnings: Vec<String>,
 }
 
 impl Writer<'_> {
     fn write(&mut self, proposals: Vec<Proposal<'_>>) {
         let mut added = Vec::new();
-        for &target in self.revision.needs.keys() {
+        for target in self.revision.revised() {
             if let Some(limit) = send_limit(target) {
                 self.resize(target, limit);
             }
@@ -131,7 +144,7 @@ impl Writer<'_> {
                 }),
                 None => {
                     let mut line = Line::new(&rule.selectors, self.revision.size(target));
-                    explain(&mut line, self.revision.basis(target));
+                    explain(&mut line, self.revision, target);
                     let old = limit_text(self.revision.old_size(target));
                     line.comment(format!("{REMARK} New rule. These messages had {old}."));
                     line
@@ -144,6 +157,15 @@ impl Writer<'_> {
         }
         for (_, line) in added {
             self.file.append(line);
+        }
+        let is_unusual = |it| {
+            self.revision
+                .basis(it)
+                .iter()
+                .any(|class| needs_reminder(class, self.revision.size(it)))
+        };
+        if self.revision.revised().into_iter().any(is_unusual) {
+            self.end.push(format!("{REMARK} {REMINDER}"));
         }
         for rule in &self.revision.abandoned {
             self.end.push(format!(
@@ -160,15 +182,15 @@ impl Writer<'_> {
             let remark =
                 format!("# {line}  {REMARK} set this on the command line, instead of {old_text}.");
             if size != old {
-                self.end.extend(copy_remark(self.revision.basis(target)));
+                self.end.extend(reasons(self.revision, target));
                 self.end.push(remark);
             }
         } else if let Some(line) = self.file.line(limit) {
-            explain(line, self.revision.basis(target));
+            explain(line, self.revision, target);
             line.resize(old, size);
         } else if limit == SendLimit::Default {
             let mut line = Line::new(&[], old);
-            explain(&mut line, self.revision.basis(target));
+            explain(&mut line, self.revision, target);
             line.resize(old, size);
             self.file.append(line);
         }
@@ -209,11 +231,15 @@ impl Writer<'_> {
         let Proposal {
             change,
             size,
-            message,
+            class,
         } = proposal;
-        let is_job_copy = message.direction == Direction::ToClient;
+        let (message, is_job_copy) = (&class.largest, class.is_job_copy());
         let why = match message.verdict {
             _ if is_job_copy => "would give a consumer room to copy a failed job",
+            _ if message.direction == Direction::ToClient => &format!(
+                "were delivered on {:?}, but could not be sent again",
+                message.address
+            ),
             VerdictKind::Denied => "were refused",
             VerdictKind::WouldDeny => "were over their limit",
             VerdictKind::Allowed if self.is_refused_today(message) => {
@@ -221,7 +247,11 @@ impl Writer<'_> {
             }
             VerdictKind::Allowed => "are far above similar messages",
         };
-        let remark = format!("{REMARK} {} bytes {why}.", message.size);
+        let remark = format!(
+            "{REMARK} {} bytes {why}{}.",
+            message.size,
+            last_seen(class.last_seen.elapsed())
+        );
         match change {
             Change::Resize(target) => {
                 let limit = send_limit(*target);
@@ -247,11 +277,11 @@ impl Writer<'_> {
                 };
                 self.end.push(format!("# {line}  {remark}{caution}"));
             }
-            Change::Impossible if is_job_copy => self.end.push(format!(
+            Change::Impossible if is_job_copy => self.warnings.push(format!(
                 "{REMARK} WARNING: no rule can name a consumer that may need {} bytes to copy a failed job. Use client: or peer:.",
                 message.size
             )),
-            Change::Impossible => self.end.push(format!(
+            Change::Impossible => self.warnings.push(format!(
                 "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",
                 message.size, message.address
             )),
@@ -260,12 +290,31 @@ impl Writer<'_> {
 }
 
 /// Writes above a line which messages it has to permit.
-fn explain(line: &mut Line, basis: &[&SizeClass]) {
-    let sent = basis.iter().filter(|class| !class.is_job_copy());
-    line.set_largest(sent.map(|class| class.largest.size).max());
-    if let Some(remark) = copy_remark(basis) {
-        line.comment(remark);
-    }
+fn explain(line: &mut Line, revision: &Revision<'_>, target: Target) {
+    let sent = || {
+        revision
+            .basis(target)
+            .iter()
+            .filter(|class| !class.is_job_copy())
+    };
+    let largest = sent().map(|class| class.largest.size).max();
+    let similar =
+        sent().filter(|class| largest.map(with_room) == Some(with_room(class.largest.size)));
+    line.set_largest(
+        largest,
+        similar.map(|class| class.last_seen.elapsed()).min(),
+    );
+    reasons(revision, target).for_each(|remark| line.comment(remark));
+}
+
+/// The remarks on a size that does not follow from the largest sent message.
+fn reasons(revision: &Revision<'_>, target: Target) -> impl Iterator<Item = String> {
+    let ceiling = revision.binding_ceiling(target).map(|size| {
+        format!("{REMARK} The broker's own limit keeps this at {size} bytes. For more room, raise that first.")
+    });
+    copy_remark(revision.basis(target))
+        .into_iter()
+        .chain(ceiling)
 }
 
 /// The reason for a limit that its consumers need, if they need more than its senders.
@@ -273,8 +322,8 @@ fn copy_remark(basis: &[&SizeClass]) -> Option<String> {
     let largest = basis.iter().max_by_key(|class| class.largest.size)?;
     largest.is_job_copy().then(|| {
         format!(
-            "{REMARK} A consumer has received {} bytes. It may need {COPY_FACTOR} times as much to copy a failed job to an error queue.",
-            largest.seen_size()
+            "{REMARK} A consumer has received {} bytes{}. It may need {COPY_FACTOR} times as much to copy a failed job to an error queue.",
+            largest.seen_size(), last_seen(largest.last_seen.elapsed())
         )
     })
 }

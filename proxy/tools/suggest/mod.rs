@@ -8,10 +8,12 @@
 //! | `selectors` | chooses the selectors of a new rule |
 //! | `wishes` | chooses the large messages to permit, and the kind of limit for each |
 //! | `revision` | decides which limits change, with the help of a `trial` of the new rules |
+//! | `ceilings` | keeps these within the broker's own limit |
 //! | `proposals` | finds rules for the messages that the revision refuses, for the operator to decide on |
 //! | `file` | writes all this into the limits file |
 //! | `summary` | lists the wider limits for standard error |
 
+mod ceilings;
 mod file;
 mod observations;
 mod outliers;

@@ -17,7 +17,7 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
     let mut outliers = 0;
     for class in classes
         .iter()
-        .take_while(|it| it.largest.size > MIN_OUTLIER)
+        .take_while(|it| it.largest.size > MIN_OUTLIER && !is_crowd(it))
     {
         suspects.extend(&class.senders);
         let is_suspect = |class: &&&SizeClass| class.senders.iter().all(|it| suspects.contains(it));
@@ -45,7 +45,14 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
 /// Whether a class is huge, and hardly any sender comes near it.
 pub(super) fn is_lone(class: &SizeClass, all: &[&SizeClass]) -> bool {
     let near = all.partition_point(|it| it.largest.size >= class.largest.size / FAR);
-    class.largest.size > MIN_OUTLIER && senders(all.split_at(near).0).len() <= MAX_LONE
+    class.largest.size > MIN_OUTLIER
+        && !class.has_several_users
+        && senders(all.split_at(near).0).len() <= MAX_LONE
+}
+
+/// Whether a full table has merged so many users into a class that it cannot count them.
+fn is_crowd(class: &SizeClass) -> bool {
+    class.has_several_users && class.senders.len() > MAX_LONE
 }
 
 /// Whether a class needs more than the smallest rule.

@@ -11,14 +11,14 @@ use super::observations::Observation;
 use super::revision::{Revision, Target};
 use super::selectors::{Selectors, for_exception};
 use super::trial::Trial;
-use crate::traffic::{MIN_SUGGESTED, Note, with_room, with_room_below_floor};
+use crate::traffic::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
 
 /// A change that would permit a message.
 pub(super) struct Proposal<'a> {
     pub(super) change: Change,
     pub(super) size: u64,
-    /// The largest refused message that it would permit.
-    pub(super) message: &'a Note,
+    /// The largest refused messages that it would permit.
+    pub(super) class: &'a SizeClass,
 }
 
 pub(super) enum Change {
@@ -73,10 +73,11 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
             _ => Key::Revised(target),
         };
         if changes.len() < MAX_PROPOSALS {
-            changes.entry(key).or_insert(&*observation.class.largest);
+            changes.entry(key).or_insert(observation.class);
         }
     }
-    let proposal = |(key, message): (Key, &'a Note)| {
+    let proposal = |(key, class): (Key, &'a SizeClass)| {
+        let message = &class.largest;
         let (change, size) = match key {
             Key::Revised(Target::Default) | Key::Keeper => (Change::Impossible, 0),
             // The operator has chosen a small limit, so it stays small.
@@ -103,12 +104,15 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
         };
         Some(Proposal {
             change,
-            size,
-            message,
+            size: class
+                .broker_limit
+                .filter(|it| *it >= message.size)
+                .map_or(size, |it| it.min(size)),
+            class,
         })
     };
     let mut proposals = Vec::from_iter(changes.into_iter().filter_map(proposal));
-    proposals.sort_by_key(|it| std::cmp::Reverse(it.message.size));
+    proposals.sort_by_key(|it| std::cmp::Reverse(it.class.largest.size));
     proposals
 }
 
@@ -121,6 +125,10 @@ fn refused<'p, 'a>(revision: &'p Revision<'a>) -> Vec<(&'p Observation<'a>, Targ
     );
     let mut refused = Vec::new();
     for observation in &revision.observations {
+        let class = observation.class;
+        if class.is_job_copy() && class.broker_limit.is_some_and(|it| it < observation.size()) {
+            continue;
+        }
         for target in trial.deciding(observation.class) {
             let target = target.unwrap_or(Target::Default);
             if (1..observation.size()).contains(&revision.size(target)) {

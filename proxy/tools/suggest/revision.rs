@@ -14,12 +14,14 @@
 //! new        address:files/+/upload=2Mi               need 900 kB
 //! ```
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gate::internal::{KeeperRule, RuleId, RulesInForce, all_syntaxes};
 use gate::policy::{Direction, Policy, Selector};
 
+use super::ceilings::ceilings;
 use super::observations::{Observation, observe};
 use super::outliers::is_large;
 use super::selectors::{self, Selectors};
@@ -44,9 +46,11 @@ pub(super) struct Revision<'a> {
     /// The new rules and the keepers, in the order of the file.
     pub(super) added: Vec<AddedRule>,
     /// The need of each limit that changes; 0 if all its messages are small. Other limits stay as they are.
-    pub(super) needs: BTreeMap<Target, u64>,
+    needs: BTreeMap<Target, u64>,
     /// The classes that each of these limits was raised for.
     basis: BTreeMap<Target, Vec<&'a SizeClass>>,
+    /// See [`ceilings`].
+    ceilings: BTreeMap<Target, u64>,
     /// The new rules that could not have keepers, and for which the default has risen instead.
     pub(super) abandoned: BTreeSet<String>,
 }
@@ -83,6 +87,7 @@ impl<'a> Revision<'a> {
             added: Vec::new(),
             needs: BTreeMap::new(),
             basis: BTreeMap::new(),
+            ceilings: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
         if let Some(chosen) = revision.sufficient_small_default() {
@@ -94,7 +99,14 @@ impl<'a> Revision<'a> {
         let trial = Trial::new(revision.rules(), &configured.groups, policy);
         revision.raise_deciding_rules(&trial);
         revision.drop_shadowed_rules(&trial);
+        revision.ceilings = ceilings(classes, &trial, |it| revision.sized_by(it));
         revision
+    }
+
+    /// Adds messages that change no limit, but may get a proposal.
+    pub(super) fn consider(&mut self, classes: &'a [SizeClass]) {
+        self.observations.extend(observe(classes, self.policy));
+        self.observations.sort_by_key(|it| Reverse(it.size()));
     }
 
     /// The operator's default, if it is below [`MIN_DEFAULT`] and permits the small messages, which get no rules.
@@ -247,6 +259,46 @@ impl<'a> Revision<'a> {
 
     /// The size of a limit in the revised file; 0 is no limit.
     pub(super) fn size(&self, target: Target) -> u64 {
+        self.binding_ceiling(target)
+            .unwrap_or_else(|| self.wanted_size(target))
+    }
+
+    /// The size of a limit, if the broker's own limit keeps it from being higher.
+    pub(super) fn binding_ceiling(&self, target: Target) -> Option<u64> {
+        let ceiling = *self.ceilings.get(&self.sized_by(target))?;
+        (ceiling < self.wanted_size(target)).then_some(ceiling)
+    }
+
+    /// The limits that may get another size.
+    pub(super) fn revised(&self) -> BTreeSet<Target> {
+        let is_capped =
+            |it: &&Target| !matches!(it, Target::Added(_)) && self.binding_ceiling(**it).is_some();
+        self.needs
+            .keys()
+            .chain(self.ceilings.keys().filter(is_capped))
+            .copied()
+            .collect()
+    }
+
+    /// The largest message that a rule in force may have without that being known, because its class has lost names.
+    fn hidden_need(&self, target: Target) -> u64 {
+        let hides = |class: &SizeClass| {
+            class.is_shared()
+                || self
+                    .selectors(target)
+                    .iter()
+                    .any(|selector| match selector {
+                        Selector::Client(_) => class.hidden.client,
+                        Selector::Peer(_) => class.hidden.peer,
+                        _ => false,
+                    })
+        };
+        self.wanted()
+            .find(|it| hides(it.class))
+            .map_or(0, Observation::size)
+    }
+
+    fn wanted_size(&self, target: Target) -> u64 {
         let target = self.sized_by(target);
         let old = self.old_size(target);
         let Some(&need) = self.needs.get(&target) else {
@@ -259,12 +311,9 @@ impl<'a> Revision<'a> {
             Target::Default => with_room(need).max(MIN_DEFAULT),
             // The operator has exempted these messages.
             Target::InForce(_) if old == 0 => 0,
-            // A class that has lost names hides which rules its messages had, so none is lowered.
-            Target::InForce(_) if self.wanted().any(|it| it.class.is_shared()) => {
-                with_room(need).max(old)
-            }
             // A rule that was written to permit more must not end up below the default.
-            Target::InForce(_) => with_room(need).max(old.min(self.min_default)),
+            Target::InForce(_) => with_room(need)
+                .max(old.min(self.min_default.max(with_room(self.hidden_need(target))))),
             // A new rule below the default would refuse messages that nobody has seen yet.
             Target::Added(_) => with_room(need).max(self.size(Target::Default)),
         }

@@ -24,7 +24,7 @@ pub(super) fn summary(
     proposals: usize,
 ) -> Vec<String> {
     let (mut wider, mut lowered) = (Vec::new(), 0);
-    for &target in revision.needs.keys() {
+    for target in revision.revised() {
         let (old, size) = (revision.old_size(target), revision.size(target));
         let change = match target {
             Target::Added(_) => "new".to_owned(),

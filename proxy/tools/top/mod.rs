@@ -1,6 +1,6 @@
 //! `sizegate top`: the facts in a terminal. [`page`] shows them in a browser.
 
-mod legend;
+mod columns;
 pub mod page;
 mod tables;
 #[cfg(test)]
@@ -23,12 +23,12 @@ use crate::tools::live::ask::Instance;
 use crate::tools::live::facts::Question;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::report::FullReport;
-use crate::tools::snapshot;
+use crate::tools::snapshot::Snapshots;
 
 /// Runs `sizegate top` with the words after `top`.
 pub fn run(words: &[&str]) -> Result<(), EarlyExit> {
-    let args =
-        TopArgs::from_args(&["sizegate", "top"], &for_argh(words)).map_err(EarlyExit::of_argh)?;
+    let args = TopArgs::from_args(&["sizegate", "top"], &for_argh("top", words))
+        .map_err(EarlyExit::of_argh)?;
     show(&args)
 }
 
@@ -38,12 +38,14 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
     if !args.from.is_empty() {
         if args.json {
             return Err(EarlyExit::done(
-                snapshot::report(&args.from, Suggestion::Included)?.json(),
+                Snapshots::read(&args.from)?
+                    .report(Suggestion::Included, None)?
+                    .json(),
             ));
         }
         return present(
             args,
-            snapshot::report(&args.from, Suggestion::Omitted)?,
+            Snapshots::read(&args.from)?.report(Suggestion::Omitted, None)?,
             None,
         );
     }

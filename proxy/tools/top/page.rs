@@ -15,11 +15,14 @@ use hyper::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{Method, Request, Response, StatusCode};
+use serde_json::json;
 use tokio::net::TcpListener;
 
+use super::columns::{MARKS, MEANINGS, ON_PAGE};
 use crate::admin::http::{self, found, method_not_allowed, text};
 use crate::tools::live::facts::{LiveFacts, Question};
 use crate::tools::shared::collect::Suggestion;
+use crate::tools::shared::marks::NO_USER;
 
 /// Serves the page until the task ends.
 pub async fn serve(listener: TcpListener, facts: LiveFacts) {
@@ -51,7 +54,7 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         return method_not_allowed("GET");
     }
     match request.uri().path() {
-        "/" => found("text/html; charset=utf-8", PAGE.to_owned()),
+        "/" => found("text/html; charset=utf-8", page()),
         "/live.json" => {
             let suggestion = match request.uri().query() {
                 Some("suggestion=no") => Suggestion::Omitted,
@@ -64,6 +67,13 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
+}
+
+/// The page with the definitions of its columns and marks.
+fn page() -> String {
+    let terms =
+        json!({"columns": ON_PAGE, "meanings": MEANINGS, "marks": MARKS, "noUser": NO_USER});
+    PAGE.replace("{TERMS}", &terms.to_string())
 }
 
 /// Whether a Host header contains an IP address or `localhost`, with or without a port.

@@ -5,11 +5,12 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
+use super::columns::*;
 use crate::cli::counted;
 use crate::tools::shared::draft::size_text as limit;
+use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::report::{ClientName, FullReport, GroupDirection, GroupReport, Latest};
-use crate::tools::shared::text::{Style, TitledTable, age, bytes, count, is_near};
-use crate::traffic::replay::has_selector;
+use crate::tools::shared::text::{Heading, Style, TitledTable, age, bytes, count, notable_age};
 
 /// A time that sums cover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,7 +102,9 @@ pub(super) fn sources(full: &FullReport) -> Option<TitledTable> {
             file,
         ]
     });
-    let headings = "AGO,WATCHED|NODE,TAKEN,DIGEST OF LIMITS,FILE";
+    let [node, taken, digest, file] =
+        [NODE.name, "Taken", "Digest of limits", "File"].map(Heading::text);
+    let headings = [AGO, WATCHED, node, taken, digest, file];
     (!full.sources.is_empty()).then(|| TitledTable::new("SNAPSHOTS", headings, rows))
 }
 
@@ -140,15 +143,15 @@ pub(super) fn problems(full: &FullReport) -> TitledTable {
     };
     let title = format!("PROBLEMS{time}: {}", kinds.join(", "));
     let nodes = full.problems.iter().filter_map(|it| it.node.clone());
-    TitledTable::new(title, "AGO,COUNT|PROBLEM,CLIENT,DETAIL", rows)
+    TitledTable::new(title, [AGO, COUNT, PROBLEM, CLIENT, DETAIL], rows)
         .with_title_style(style)
-        .with_column("NODE", nodes)
+        .with_column(NODE, nodes)
 }
 
 /// One line about the messages that sizegate cannot list, as a table without rows.
 pub(super) fn withheld_note(full: &FullReport) -> Option<TitledTable> {
     let note = "A client may hold back a message over its limit unseen; see --no-advertise.";
-    let table = TitledTable::new(note, "", std::iter::empty::<[String; 0]>());
+    let table = TitledTable::new(note, [], std::iter::empty::<[String; 0]>());
     full.advertises_limits
         .then(|| table.with_title_style(Style::Quiet))
 }
@@ -166,7 +169,7 @@ pub(super) fn oversized(full: &FullReport) -> TitledTable {
             count(message.messages),
             bytes(message.size),
             limit(message.limit),
-            with_address(&message.client),
+            with_address(full, &message.client),
             message.address.clone(),
             message.rule.clone(),
             result.to_owned(),
@@ -179,29 +182,69 @@ pub(super) fn oversized(full: &FullReport) -> TitledTable {
             Style::Alarm
         }
     });
-    let headings = "AGO,COUNT,SIZE,LIMIT|CLIENT,ADDRESS,RULE,RESULT";
+    let headings = [AGO, COUNT, SIZE, LIMIT, CLIENT, ADDRESS, RULE, RESULT];
     let mut title = format!("OVER THE LIMIT, {}", covered(full, Span::Hour));
     if full.unlisted_oversized > 0 {
         title += &format!(", {} more not listed", count(full.unlisted_oversized));
     }
     let nodes = full.oversized.iter().filter_map(|it| it.node.clone());
-    TitledTable::new(title, headings, rows)
+    let vhosts = full.oversized.iter().map(|it| &it.message.client.vhost);
+    with_vhosts(full, TitledTable::new(title, headings, rows), vhosts)
         .with_row_styles(styles)
-        .with_column("NODE", nodes)
+        .with_column(NODE, nodes)
 }
 
 /// The names and the address of a client. The address is also the name of a client that has no other.
-fn with_address(client: &ClientName) -> String {
+fn with_address(full: &FullReport, client: &ClientName) -> String {
     match client.peer.to_string() {
         address if address == client.name => address,
-        address => format!("{} {address}", client.name),
+        address => format!("{} {address}", name(full, client)),
+    }
+}
+
+fn name(full: &FullReport, client: &ClientName) -> String {
+    match client.user {
+        Some(_) => client.name.clone(),
+        None => anonymous(full, &client.name),
+    }
+}
+
+/// The name of a client without a user, which must not look like that of a user.
+fn anonymous(full: &FullReport, name: &str) -> String {
+    match full.has_users {
+        true => format!("{NO_USER} {name}"),
+        false => name.to_owned(),
+    }
+}
+
+/// Adds the vhosts of each row, on a site that has several.
+fn with_vhosts<'a>(
+    full: &FullReport,
+    table: TitledTable,
+    rows: impl Iterator<Item = impl IntoIterator<Item = &'a String>>,
+) -> TitledTable {
+    table.with_column(VHOST, rows.take_while(|_| full.has_vhosts).map(listed))
+}
+
+fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    match &Vec::from_iter(names.into_iter().map(String::as_str))[..] {
+        [first, others @ ..] if others.len() > 2 => format!("{first} and {} more", others.len()),
+        names => names.join(", "),
+    }
+}
+
+/// A size with its age, as in `28.7Mi (90d)`.
+fn dated(size: u64, age_seconds: Option<u64>) -> String {
+    match age_seconds.and_then(notable_age) {
+        Some(age) => format!("{} ({age})", bytes(size)),
+        None => bytes(size),
     }
 }
 
 /// Users or clients. Sizes, limits and messages a second are those of sent messages, unless the order is by bytes received.
 pub(super) fn groups(
     full: &FullReport,
-    heading: &str,
+    heading: Heading,
     groups: &[GroupReport],
     sort: Sort,
     span: Span,
@@ -219,23 +262,26 @@ pub(super) fn groups(
             Sort::OverLimit => (over_limit, &group.sent),
             Sort::Largest => (group.sent.largest, &group.sent),
         };
-        // Such a message was refused before this span.
-        let is_older = over_limit == 0
-            && shown.largest_was_over
-            && (1..shown.largest).contains(&shown.traffic.limit);
-        let largest = (!is_older).then_some(shown.largest);
+        let is_earlier = shown.largest_is_earlier.is_some_and(|it| span.of(it));
         let row = [
-            largest.map_or("-".into(), bytes),
+            if is_earlier {
+                "-".into()
+            } else {
+                dated(shown.largest, shown.largest_age_seconds)
+            },
             limit(shown.traffic.limit),
             count(over_limit),
             count(messages),
             per_second(shown).map_or("-".into(), count),
             bytes(sent.bytes),
             bytes(received.bytes),
-            group.name.clone(),
+            match group.is_anonymous {
+                true => anonymous(full, &group.name),
+                false => group.name.clone(),
+            },
             group.from.clone(),
         ];
-        (Reverse(key), row, style_for(over_limit))
+        (Reverse(key), row, group, style_for(over_limit))
     }));
     rows.sort_by_key(|(key, ..)| *key);
     let sort = match sort {
@@ -246,9 +292,20 @@ pub(super) fn groups(
         Sort::OverLimit => "messages over their limit",
         Sort::Largest => "largest message",
     };
-    let headings = format!("LARGEST,LIMIT,OVER,MESSAGES,MSG/S,SENT,RECEIVED|{heading},FROM");
-    let title = format!("{heading}S by {sort}, {}", covered(full, span));
-    let table = TitledTable::new(title, &headings, rows.iter().map(|(_, row, _)| row.clone()));
+    let headings = [
+        LARGEST, LIMIT, OVER, MESSAGES, PER_SECOND, SENT, RECEIVED, heading, FROM,
+    ];
+    let title = format!(
+        "{}S by {sort}, {}",
+        heading.name.to_uppercase(),
+        covered(full, span)
+    );
+    let table = TitledTable::new(title, headings, rows.iter().map(|(_, row, ..)| row.clone()));
+    let table = with_vhosts(
+        full,
+        table,
+        rows.iter().map(|(_, _, group, _)| &group.vhosts),
+    );
     table.with_row_styles(rows.iter().map(|(.., style)| *style))
 }
 
@@ -263,44 +320,29 @@ fn style_for(over_limit: u64) -> Style {
 
 pub(super) fn addresses(full: &FullReport) -> TitledTable {
     let rows = full.by_address.iter().map(|it| {
-        let users = match &it.users[..] {
-            [first, others @ ..] if others.len() > 2 => {
-                format!("{first} and {} more", others.len())
-            }
-            users => users.join(", "),
-        };
         [
-            bytes(it.largest),
+            dated(it.largest, it.largest_age_seconds),
             limit(it.limit),
             count(it.over_limit),
             it.address.clone(),
-            users,
+            listed(&it.users),
         ]
     });
     let styles = full.by_address.iter().map(|it| style_for(it.over_limit));
     let title = format!("ADDRESSES by largest message, {}", covered_entirely(full));
-    TitledTable::new(title, "LARGEST,LIMIT,OVER|ADDRESS,USERS", rows).with_row_styles(styles)
+    let table = TitledTable::new(title, [LARGEST, LIMIT, OVER, ADDRESS, USERS], rows);
+    with_vhosts(full, table, full.by_address.iter().map(|it| &it.vhosts)).with_row_styles(styles)
 }
 
 pub(super) fn rules(full: &FullReport) -> TitledTable {
-    // `--rate user:a=0` is a message rate and a byte rate, whose rows would look the same.
-    let mut seen = HashSet::new();
-    let rules = full.rules.iter();
-    let rules =
-        Vec::from_iter(rules.filter(|it| it.limit > 0 || seen.insert((&it.rule, it.has_applied))));
+    let rules = Vec::from_iter(full.rules.iter().filter(|it| !it.is_duplicate));
     let styles = rules
         .iter()
         .map(|it| match it.refused.messages + it.would_refuse.messages {
-            0 if is_near(it.largest, it.limit) || !it.throttled.is_empty() => Style::Warning,
+            0 if it.mark.is_some() || !it.throttled.is_empty() => Style::Warning,
             over_limit => style_for(over_limit),
         });
     let rows = rules.iter().map(|it| {
-        let applied = match it.has_applied {
-            true => "yes",
-            // The addresses of small messages are only sampled.
-            false if has_selector(&it.rule, "address") => "not seen",
-            false => "never",
-        };
         let volumes = [(it.refused, "refused"), (it.would_refuse, "in dry run")].into_iter();
         let volumes = volumes.filter(|(it, _)| it.messages > 0);
         let volumes = volumes.map(|(it, what)| {
@@ -318,22 +360,17 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
         let limit = it.amount.clone().unwrap_or_else(|| limit(it.limit));
         let largest = Some(it.largest)
             .filter(|&it| it > 0)
-            .map_or("-".into(), bytes);
+            .map_or("-".into(), |size| dated(size, it.largest_age_seconds));
         [
             largest,
-            applied.to_owned(),
+            it.applied.clone(),
             limit,
             it.rule.clone(),
-            over.unwrap_or(
-                if (1..it.largest).contains(&it.limit) {
-                    "0, but too low"
-                } else if is_near(it.largest, it.limit) {
-                    "0, but near"
-                } else {
-                    "0"
-                }
-                .into(),
-            ),
+            match (over, it.mark) {
+                (Some(over), Some(mark)) => format!("{over}, {mark}"),
+                (None, Some(mark)) => format!("0, but {mark}"),
+                (over, None) => over.unwrap_or_else(|| "0".to_owned()),
+            },
         ]
     });
     let mut title = "RULES".to_owned();
@@ -343,7 +380,7 @@ pub(super) fn rules(full: &FullReport) -> TitledTable {
     if full.unlisted_rules > 0 {
         title += &format!(", {} not listed", counted(full.unlisted_rules, "more rule"));
     }
-    TitledTable::new(title, "LARGEST,APPLIED,LIMIT|RULE,OVER", rows).with_row_styles(styles)
+    TitledTable::new(title, [LARGEST, APPLIED, LIMIT, RULE, OVER], rows).with_row_styles(styles)
 }
 
 pub(super) fn largest(full: &FullReport) -> TitledTable {
@@ -352,18 +389,16 @@ pub(super) fn largest(full: &FullReport) -> TitledTable {
             bytes(message.size),
             limit(message.limit),
             age(message.age_seconds),
-            message.client.name.clone(),
+            name(full, &message.client),
             message.client.peer.to_string(),
             message.direction.clone(),
             message.address.clone(),
         ]
     });
-    let headings = "SIZE,LIMIT,AGO|CLIENT,FROM,DIRECTION,ADDRESS";
-    TitledTable::new(
-        format!("LARGEST MESSAGES, {}", covered(full, Span::Day)),
-        headings,
-        rows,
-    )
+    let headings = [SIZE, LIMIT, AGO, CLIENT, FROM, DIRECTION, ADDRESS];
+    let title = format!("LARGEST MESSAGES, {}", covered(full, Span::Day));
+    let vhosts = full.report.largest.iter().map(|it| &it.client.vhost);
+    with_vhosts(full, TitledTable::new(title, headings, rows), vhosts)
 }
 
 pub(super) fn other_limits(full: &FullReport, sort: Sort) -> TitledTable {
@@ -408,5 +443,5 @@ pub(super) fn other_limits(full: &FullReport, sort: Sort) -> TitledTable {
             age(seconds)
         );
     }
-    TitledTable::new(title, "LIMIT,HOUR,DAY|MOST FROM", rows)
+    TitledTable::new(title, [LIMIT, HOUR, DAY, MOST_FROM], rows)
 }

@@ -164,6 +164,7 @@ fn a_printed_size_is_never_below_the_truth_and_a_limit_is_exact() {
 fn styles_set_off_titles_and_a_rule_near_its_limit_and_change_no_text() {
     let mut report = crowded_report("peer");
     (report.rules[0].limit, report.rules[0].largest) = (1_000, 800);
+    let mut report = crate::tools::shared::marks::with_marks(report);
     report.advertises_limits = true;
     let styled = View::with_styles().draw(&report, 80, 24);
     for start in [

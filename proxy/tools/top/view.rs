@@ -1,9 +1,11 @@
 //! Which tables a terminal shows, and which part of them.
 
-use super::legend;
+use unicode_width::UnicodeWidthStr;
+
+use super::columns::{CLIENT, USER, legend};
 use super::tables::{self, Sort, Span};
 use crate::tools::shared::report::FullReport;
-use crate::tools::shared::text::{Fit, Line, Style, TitledTable, printable};
+use crate::tools::shared::text::{Fit, Line, Style, TitledTable, excerpt, padded, printable};
 
 /// What the keys have selected.
 #[derive(Clone, Copy, Debug, Default)]
@@ -138,23 +140,13 @@ impl View {
             body.extend(chosen);
         }
         body.resize(room, Line::default());
-        let widest = body
-            .iter()
-            .map(|it| it.text.chars().count())
-            .max()
-            .unwrap_or(0);
+        let widest = body.iter().map(|it| it.text.width()).max().unwrap_or(0);
         self.column = self.column.min(widest.saturating_sub(width));
         let shown = |line: &Line, first| {
-            let text: String = printable(&line.text)
-                .chars()
-                .skip(first)
-                .take(width)
-                .collect();
+            let text = excerpt(&printable(&line.text), first, width);
             match line.style {
                 // A bar across the terminal parts the tables where there is no room for a gap.
-                Style::Heading if self.has_styles => {
-                    self.paint(line.style, &format!("{text:<width$}"))
-                }
+                Style::Heading if self.has_styles => self.paint(line.style, &padded(&text, width)),
                 style => self.paint(style, &text),
             }
         };
@@ -197,12 +189,7 @@ impl View {
         match page {
             Page::Overview => {
                 // If no client has a user name, the table of clients is more useful than the table of users.
-                let has_users = full
-                    .report
-                    .clients
-                    .iter()
-                    .any(|it| it.client.user.is_some());
-                let who = if has_users {
+                let who = if full.has_users {
                     Page::Users
                 } else {
                     Page::Clients
@@ -222,14 +209,12 @@ impl View {
                 all.extend(tables::withheld_note(full));
                 all
             }
-            Page::Users => vec![groups("USER", &full.by_user)],
+            Page::Users => vec![groups(USER, &full.by_user)],
             Page::Addresses => vec![tables::addresses(full)],
-            Page::Clients => vec![groups("CLIENT", &full.by_client)],
+            Page::Clients => vec![groups(CLIENT, &full.by_client)],
             Page::Rules => vec![tables::rules(full)],
             Page::Sizes => vec![tables::largest(full), tables::other_limits(full, self.sort)],
-            Page::Legend => {
-                Vec::from_iter(tables::sources(full).into_iter().chain([legend::table()]))
-            }
+            Page::Legend => Vec::from_iter(tables::sources(full).into_iter().chain([legend()])),
         }
     }
 }

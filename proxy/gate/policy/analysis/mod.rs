@@ -1,16 +1,19 @@
-//! Reasons about rules, for warnings, `explain`, `suggest` and its merge. No verdict depends on this folder, and the
+//! Reasons about rules, for warnings, `explain`, `plan`, `suggest` and its merge. No verdict depends on this folder, and the
 //! rest of `policy` only passes these items on. A reader who follows a message can skip it.
 //!
 //! | folder | job |
 //! | --- | --- |
 //! | `inspect` | explains and lists rules, and finds mistakes in them |
 //! | `overlap` | compares rules with each other |
+//! | `change` | finds where new limits are lower, also for messages whose names are not all known |
 //! | `merge` | unites several lists of rules |
 
+mod change;
 mod inspect;
 mod merge;
 mod overlap;
 
+pub use change::{Comparison, HiddenNames, Lowering, PartlyKnown, RuleReach};
 pub use inspect::explain::{
     Choice, Explanation, Question, Relevance, explain_action, explain_quotas,
 };

@@ -6,6 +6,7 @@
 pub(super) mod action;
 pub(crate) mod limit;
 pub(super) mod limit_spec;
+pub(crate) mod name;
 pub(super) mod rule;
 pub(super) mod size;
 pub(super) mod spec;

@@ -78,6 +78,7 @@ impl Site {
         let oversized = messages.iter().filter(|it| !self.send(&traffic, it));
         let oversized = oversized.cloned().collect();
         let watched = Watched {
+            deliveries: &[],
             classes: &traffic.size_classes(),
             job_copies: &traffic.job_copies(),
             clients: &[],

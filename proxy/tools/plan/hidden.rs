@@ -1,0 +1,421 @@
+//! What a change may do to the messages that the tables do not list.
+//!
+//! Each observed message belongs to a size class, which knows its largest message and the names in which the others may
+//! differ. So a change is certain if it can lower the limit of no class below that size. While the table of clients has
+//! room, it also tells which clients exist, and the largest message of each.
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::internal::{
+    Comparison, HiddenNames, Lowering, PartlyKnown, RuleName, RuleReach, is_management, selectors,
+};
+use gate::policy::{AddressPattern, AddressSyntax, Identity, Limit, Rule, Selector};
+use gate::{Direction, VerdictKind};
+
+use super::change::{Change, CompiledLimits};
+use crate::tools::shared::observed::Observed;
+use crate::traffic::shape::{is_unsafe, shape};
+use crate::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, smallest_similar};
+
+/// The messages of one process in one direction.
+pub(super) struct HiddenMessages<'a> {
+    observed: &'a Observed,
+    direction: Direction,
+    change: &'a Change,
+    /// Whether each small message has been a sample, as on a young and quiet site.
+    has_all_samples: bool,
+}
+
+/// What is known about a new rule that decides on no listed message. Of several nodes, the last variant counts.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reach {
+    Unmatched,
+    Unknown,
+    /// By this rule.
+    Outranked(Arc<str>),
+}
+
+/// The reason for each new limit that may refuse a hidden message, by its rule.
+pub(super) type Doubts = BTreeMap<Arc<str>, String>;
+
+pub(super) fn compare<'a>(
+    now: &'a CompiledLimits,
+    then: &'a CompiledLimits,
+    direction: Direction,
+) -> Comparison<'a> {
+    let [now, then] = [now, then].map(|it| (&**it.judge.policy(), &it.rules.of(direction)[..]));
+    Comparison::new(now, then)
+}
+
+impl<'a> HiddenMessages<'a> {
+    pub(super) fn new(observed: &'a Observed, direction: Direction, change: &'a Change) -> Self {
+        let (day, most) = (observed.all.of(direction).day, *MAX_UNSAMPLED.of(direction));
+        let small = observed
+            .classes_of(direction)
+            .iter()
+            .filter(|it| it.largest.size <= most);
+        let samples: u64 = small.map(|it| it.samples).sum();
+        let has_all_samples =
+            observed.uptime < COUNTED && day.messages() == samples + day.above(most);
+        Self {
+            observed,
+            direction,
+            change,
+            has_all_samples,
+        }
+    }
+
+    /// Adds the doubts about the limits for which `is_open` is true.
+    pub(super) fn doubt(
+        &self,
+        comparison: &Comparison<'_>,
+        is_open: impl Fn(&Limit) -> bool,
+        doubts: &mut Doubts,
+    ) {
+        let Change { now, then, .. } = self.change;
+        // A message that has passed only because of a dry run has had no limit.
+        let ends_dry_run = now.is_dry_run() && !then.is_dry_run();
+        let (unlimited, limited): (Vec<_>, Vec<_>) = self.classes().partition(|class| {
+            ends_dry_run
+                && (class.largest.verdict != VerdictKind::Allowed
+                    || class.first_reloads != self.observed.reloads)
+        });
+        self.doubt_classes(comparison, &limited, &is_open, doubts);
+        if !unlimited.is_empty() {
+            self.doubt_classes(
+                &compare(&CompiledLimits::none(), then, self.direction),
+                &unlimited,
+                &is_open,
+                doubts,
+            );
+        }
+    }
+
+    fn doubt_classes(
+        &self,
+        comparison: &Comparison<'_>,
+        classes: &[&SizeClass],
+        is_open: &dyn Fn(&Limit) -> bool,
+        doubts: &mut Doubts,
+    ) {
+        // Few clients are affected at all, so only those are tried with each class.
+        let suspects = LazyCell::new(|| {
+            let is_affected = |peak: &&Peak| {
+                let note = &peak.largest.note;
+                self.anything_of(note).any(|it| {
+                    !comparison
+                        .lowerings(&it, [0, note.size], is_open)
+                        .is_empty()
+                })
+            };
+            self.all_clients()
+                .map(|clients| Vec::from_iter(clients.filter(is_affected)))
+        });
+        for class in classes {
+            let lowerings = |messages: &PartlyKnown<'_>, largest, doubts: &Doubts| {
+                let is_new = |it: &Limit| {
+                    doubts.len() < MAX_DOUBTS && is_open(it) && !doubts.contains_key(&it.rule)
+                };
+                comparison.lowerings(messages, [class.smallest, largest], is_new)
+            };
+            let messages = self.messages_of(class);
+            let largest = if self.lacks_receivers() {
+                self.largest_delivery()
+            } else {
+                class.largest.size
+            };
+            if lowerings(&messages, largest, doubts).is_empty() {
+                continue;
+            }
+            let parts = match &*suspects {
+                Some(clients)
+                    if !messages.hidden.aliases
+                        && (class.hidden.user || class.hidden.client || class.hidden.vhost) =>
+                {
+                    Vec::from_iter(
+                        clients
+                            .iter()
+                            .filter_map(|client| self.part_of(class, &messages, client)),
+                    )
+                }
+                _ => vec![(messages, largest)],
+            };
+            for (messages, largest) in parts {
+                for lowering in lowerings(&messages, largest, doubts) {
+                    doubts.insert(
+                        Arc::clone(&lowering.limit.rule),
+                        reason(&lowering, class, &messages),
+                    );
+                }
+            }
+        }
+    }
+
+    /// What is known about each of these rules.
+    pub(super) fn reach(&self, comparison: &Comparison<'_>, rules: &[&Rule]) -> Vec<Reach> {
+        let matching = |all: &mut dyn Iterator<Item = PartlyKnown<'_>>| {
+            let mut matches = vec![false; rules.len()];
+            for messages in all {
+                let (open, flags): (Vec<&Rule>, Vec<_>) = rules
+                    .iter()
+                    .copied()
+                    .zip(&mut matches)
+                    .filter(|(_, it)| !**it)
+                    .unzip();
+                for (reach, flag) in comparison
+                    .reach(open.into_iter(), &messages)
+                    .into_iter()
+                    .zip(flags)
+                {
+                    *flag = !matches!(reach, RuleReach::Unmatched);
+                }
+            }
+            matches
+        };
+        let in_class = matching(&mut self.classes().map(|class| self.messages_of(class)));
+        let of_client = match self.all_clients() {
+            Some(clients) if in_class.contains(&true) => {
+                matching(&mut clients.flat_map(|it| self.anything_of(&it.largest.note)))
+            }
+            _ => in_class.clone(),
+        };
+        let both = in_class.into_iter().zip(of_client);
+        let mut found = Vec::from_iter(both.map(|it| {
+            if it == (true, true) {
+                Reach::Unknown
+            } else {
+                Reach::Unmatched
+            }
+        }));
+        for note in self
+            .observed
+            .notes()
+            .chain(self.classes().map(|it| &it.largest))
+            .filter(|it| it.direction == self.direction)
+        {
+            let open = rules
+                .iter()
+                .copied()
+                .zip(&mut found)
+                .take(MAX_RANKED)
+                .filter(|(_, it)| **it == Reach::Unknown);
+            let (open, results): (Vec<&Rule>, Vec<_>) = open.unzip();
+            for (reach, result) in comparison
+                .reach(open.into_iter(), &noted(note))
+                .into_iter()
+                .zip(results)
+            {
+                if let RuleReach::Outranked(winner) = reach {
+                    *result = Reach::Outranked(Arc::clone(&winner.rule));
+                }
+            }
+        }
+        found
+    }
+
+    /// The classes, without those of a management address, which has a limit of its own.
+    fn classes(&self) -> impl Iterator<Item = &'a SizeClass> {
+        self.observed
+            .classes_of(self.direction)
+            .iter()
+            .filter(|class| {
+                let (note, policy) = (&class.largest, self.change.then.judge.policy());
+                class.is_shared()
+                    || self.is_sample(class)
+                    || !is_management(&note.limits(policy), note.address.as_bytes())
+            })
+    }
+
+    /// Whether a class also stands for smaller messages to any address.
+    fn is_sample(&self, class: &SizeClass) -> bool {
+        let note = &class.largest;
+        let is_small = note.verdict == VerdictKind::Allowed
+            && smallest_similar(note.size) <= *MAX_UNSAMPLED.of(self.direction);
+        is_small && !self.has_all_samples
+            || self.direction == Direction::ToClient && self.observed.has_only_peaks
+    }
+
+    fn messages_of<'c>(&self, class: &'c SizeClass) -> PartlyKnown<'c> {
+        let note = &class.largest;
+        let knows_address = !self.is_sample(class) && !note.lacks_address();
+        let is_current = note.reloads == self.observed.reloads;
+        // Only a further name explains a rule that the note's own names do not match.
+        let aliases =
+            is_current && note.has_rule && self.change.now.judge.limit(note).size.0 != note.limit;
+        let any = self.lacks_receivers();
+        PartlyKnown {
+            hidden: class.hidden.or(HiddenNames {
+                vhost: any,
+                user: any,
+                client: any,
+                peer: any,
+                aliases,
+            }),
+            address: (knows_address && class.prefix.is_none()).then_some(&*note.address),
+            pattern: pattern_of(class).filter(|_| knows_address),
+            ..noted(note)
+        }
+    }
+
+    /// The messages of a class that may be from one client, and their largest size.
+    fn part_of<'c>(
+        &self,
+        class: &SizeClass,
+        all: &PartlyKnown<'c>,
+        client: &'c Peak,
+    ) -> Option<(PartlyKnown<'c>, u64)> {
+        let has_passed =
+            class.largest.verdict != VerdictKind::Denied && !self.observed.has_only_peaks;
+        let note = if has_passed {
+            &client.passed.as_ref()?.note
+        } else {
+            &client.largest.note
+        };
+        let who = Identity {
+            peer: all.who.peer,
+            ..note.identity()
+        };
+        let is_member = (all.hidden.user || note.client.user == class.largest.client.user)
+            && (all.hidden.vhost || who.vhost == all.who.vhost)
+            && (all.hidden.client || who.client == all.who.client);
+        (is_member && note.size >= class.smallest).then(|| {
+            let hidden = HiddenNames {
+                peer: all.hidden.peer,
+                ..note.hidden_names()
+            };
+            (
+                PartlyKnown {
+                    who,
+                    hidden,
+                    ..all.clone()
+                },
+                note.size.min(class.largest.size),
+            )
+        })
+    }
+
+    /// Any message of the client of a note, in each protocol of the site.
+    fn anything_of<'n>(&self, note: &'n Note) -> impl Iterator<Item = PartlyKnown<'n>> {
+        let classes = self.observed.classes_of(self.direction);
+        let hidden = HiddenNames {
+            peer: true,
+            ..note.hidden_names()
+        };
+        let syntaxes = gate::internal::all_syntaxes()
+            .into_iter()
+            .filter(|syntax| classes.iter().any(|it| it.largest.syntax == *syntax));
+        syntaxes.map(move |syntax| PartlyKnown {
+            syntax,
+            hidden,
+            address: None,
+            ..noted(note)
+        })
+    }
+
+    /// The largest messages of each client; none if the table may have lost a client.
+    fn all_clients(&self) -> Option<impl Iterator<Item = &'a Peak>> {
+        let clients = &self.observed.clients;
+        (clients.len() < MOST_CLIENTS).then(|| {
+            clients
+                .iter()
+                .filter_map(|row| row.peaks.of(self.direction))
+        })
+    }
+
+    /// Whether an older snapshot knows nothing of some deliveries.
+    fn lacks_receivers(&self) -> bool {
+        self.direction == Direction::ToClient
+            && self.observed.has_only_peaks
+            && self.all_clients().is_none()
+    }
+
+    fn largest_delivery(&self) -> u64 {
+        let rules = self
+            .observed
+            .rules
+            .iter()
+            .filter(|it| it.direction == self.direction.as_str());
+        let listed = self.observed.deliveries.iter().map(|it| it.largest.size);
+        rules.map(|it| it.largest).chain(listed).max().unwrap_or(0)
+    }
+}
+
+/// The message of a note alone.
+fn noted(note: &Note) -> PartlyKnown<'_> {
+    PartlyKnown {
+        direction: note.direction,
+        syntax: note.syntax,
+        who: note.identity(),
+        hidden: note.hidden_names(),
+        address: (!note.lacks_address()).then_some(&*note.address),
+        pattern: None,
+    }
+}
+
+/// A pattern for all addresses of a class that has several.
+fn pattern_of(class: &SizeClass) -> Option<AddressPattern> {
+    let (prefix, note) = (class.prefix.as_deref()?, &class.largest);
+    // Rules see an AMQP address in further spellings, such as the queue of `address::queue`.
+    let has_one_spelling = note.syntax == AddressSyntax::Topic
+        || !class.has_several_shapes
+            && !note.address.starts_with('/')
+            && !note.address.contains(':');
+    let text = match class.has_several_shapes {
+        true => format!("{prefix}*"),
+        false => shape(&note.address).replace("/#", "*"),
+    };
+    let is_plain = !text.starts_with('*')
+        && !text.contains(|c| c != '*' && is_unsafe(c) || "+#>% ".contains(c));
+    match selectors(&format!("address:{text}")).ok()?.pop()? {
+        Selector::Address(pattern) if has_one_spelling && is_plain => Some(pattern),
+        _ => None,
+    }
+}
+
+/// Why nobody knows whether a lower limit refuses one of these messages.
+fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>) -> String {
+    let (cause, hidden) = (RuleName::of(&lowering.cause.rule), messages.hidden);
+    let (RuleName::Default(name)
+    | RuleName::Other(name)
+    | RuleName::Rule {
+        selectors: name, ..
+    }) = cause;
+    let why = cause
+        .selectors()
+        .iter()
+        .find_map(|selector| match selector {
+            Selector::Address(_) if messages.address.is_some() => None,
+            Selector::Address(_) if class.largest.lacks_address() => {
+                Some("may match a queue or the end of a very long address, which are not recorded")
+            }
+            Selector::Address(_) if class.prefix.is_some() => {
+                Some("may be among the addresses that a full table has merged")
+            }
+            Selector::Address(_) => {
+                Some("may match smaller messages, whose addresses are only sampled")
+            }
+            Selector::Peer(_) => hidden
+                .peer
+                .then_some("may be among a sender's further IP addresses, which are not recorded"),
+            Selector::Client(_) => hidden.client.then_some(MERGED),
+            _ if hidden.aliases => {
+                Some("may match a further name of a client, such as the subject of a token")
+            }
+            _ => (hidden.user || hidden.vhost).then_some(MERGED),
+        });
+    format!(
+        "{name} {}.",
+        why.unwrap_or("may refuse messages that a larger one hides in the tables")
+    )
+}
+
+const MERGED: &str = "may be among the senders that a full table has merged";
+/// Up to this uptime, the sums of the last day count all messages.
+const COUNTED: Duration = Duration::from_secs(23 * 60 * 60);
+/// One doubt decides the verdict, and each further one costs a search of all rules.
+const MAX_DOUBTS: usize = 64;
+/// The most new rules for which an outranking one is searched.
+const MAX_RANKED: usize = 200;

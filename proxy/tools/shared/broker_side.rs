@@ -1,0 +1,62 @@
+//! What lies beyond sizegate's own verdicts: the broker's limit, and messages that it has from elsewhere.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use gate::policy::AddressSyntax;
+use gate::{Meter, VerdictKind};
+
+use crate::traffic::SizeClass;
+
+/// Whether the broker has named no limit for a class, and many brokers would refuse this size at their defaults.
+pub(crate) fn needs_reminder(class: &SizeClass, limit: u64) -> bool {
+    let usual = match class.largest.syntax {
+        // EMQX. mosquitto 2.1 takes 2,000,000 bytes.
+        AddressSyntax::Topic => 1 << 20,
+        // RabbitMQ 4.
+        AddressSyntax::Name | AddressSyntax::Node => 16 << 20,
+    };
+    class.broker_limit.is_none() && limit > usual
+}
+
+/// The MQTT deliveries whose publish sizegate has not seen, such as a message that was retained before its start.
+///
+/// Each gets the names of a client that has sent to its topic, or else no names.
+pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> Vec<SizeClass> {
+    let without_publish = |delivery: &SizeClass| {
+        let (size, topic) = (delivery.largest.size, &delivery.largest.address);
+        let is_mqtt = delivery.largest.syntax == AddressSyntax::Topic;
+        // The topics of small messages are only sampled, and the broker itself writes those under `$SYS`.
+        if !is_mqtt || size <= Meter::MAX_UNNOTED || topic.starts_with("$SYS") {
+            return None;
+        }
+        let mut senders = sent.iter().filter(|it| it.may_have_address(topic));
+        if senders
+            .clone()
+            .any(|it| it.largest.size.saturating_add(MAX_ADDED) >= size)
+        {
+            return None;
+        }
+        let sender = senders.find(|it| !it.is_shared()).map(|it| &it.largest);
+        let mut note = Arc::clone(sender.unwrap_or(&delivery.largest));
+        let own = Arc::make_mut(&mut note);
+        own.message.size = size;
+        own.message.direction = delivery.largest.direction;
+        own.verdict = VerdictKind::Allowed;
+        if sender.is_none() {
+            own.message.client.user = None;
+            own.message.client.client = None;
+            own.message.peer = Ipv4Addr::UNSPECIFIED.into();
+        }
+        Some(SizeClass {
+            last_seen: delivery.last_seen,
+            broker_limit: delivery.broker_limit,
+            ..SizeClass::of(&note, 0)
+        })
+    };
+    deliveries.iter().filter_map(without_publish).collect()
+}
+
+pub(crate) const REMINDER: &str = "Some limits are above the default of many brokers. Check that your broker's own limit permits them.";
+/// The bytes that a broker may add to a message, such as subscription identifiers or the topic of an alias.
+const MAX_ADDED: u64 = 1_024;

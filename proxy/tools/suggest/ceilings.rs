@@ -1,0 +1,56 @@
+//! The broker's own limit as a ceiling for each revised one. A higher rule would let the broker refuse messages, often
+//! without a reason.
+
+use std::collections::BTreeMap;
+
+use gate::VerdictKind;
+
+use super::revision::Target;
+use super::trial::Trial;
+use crate::traffic::SizeClass;
+
+/// The highest useful size of each limit whose clients have all been named a limit by the broker.
+pub(super) fn ceilings(
+    classes: &[SizeClass],
+    trial: &Trial<Target>,
+    sized_by: impl Fn(Target) -> Target,
+) -> BTreeMap<Target, u64> {
+    let mut by_target = BTreeMap::<_, Vec<_>>::new();
+    // The broker names a limit only to a link that sends, so a mere consumer says nothing about it.
+    let senders = || {
+        classes
+            .iter()
+            .filter(|it| !it.is_job_copy() || it.broker_limit.is_some())
+    };
+    for class in senders() {
+        for target in trial.deciding(class) {
+            by_target
+                .entry(target.map_or(Target::Default, &sized_by))
+                .or_default()
+                .push(class);
+        }
+    }
+    by_target
+        .entry(Target::Default)
+        .or_insert_with(|| senders().collect());
+    let ceiling = |own: Vec<&SizeClass>| {
+        let named = own
+            .iter()
+            .map(|it| it.broker_limit)
+            .collect::<Option<Vec<_>>>()?;
+        // A class that has lost names may hide messages of any rule.
+        let all = own
+            .into_iter()
+            .chain(classes.iter().filter(|it| it.is_shared()));
+        let forwarded = all.filter(|it| it.largest.verdict != VerdictKind::Denied);
+        Some(
+            forwarded
+                .map(SizeClass::seen_size)
+                .fold(named.into_iter().max()?, u64::max),
+        )
+    };
+    by_target
+        .into_iter()
+        .filter_map(|(target, own)| Some((target, ceiling(own)?)))
+        .collect()
+}

@@ -1,0 +1,80 @@
+//! The columns and marks of `sizegate top` and the page, and what they mean.
+
+use crate::tools::shared::text::{Heading, TitledTable};
+
+pub(super) const LARGEST: Heading = Heading::number("Largest");
+pub(super) const SIZE: Heading = Heading::number("Size");
+pub(super) const LIMIT: Heading = Heading::number("Limit");
+pub(super) const OVER: Heading = Heading::number("Over");
+pub(super) const MESSAGES: Heading = Heading::number("Messages");
+pub(super) const SENT: Heading = Heading::number("Sent");
+pub(super) const RECEIVED: Heading = Heading::number("Received");
+pub(super) const COUNT: Heading = Heading::number("Count");
+pub(super) const AGO: Heading = Heading::number("Ago");
+pub(super) const APPLIED: Heading = Heading::number("Applied");
+pub(super) const WATCHED: Heading = Heading::number("Watched");
+pub(super) const HOUR: Heading = Heading::number("Hour");
+pub(super) const DAY: Heading = Heading::number("Day");
+pub(super) const PER_SECOND: Heading = Heading::number("Msg/s");
+/// It stands among the numbers, so that it is never shortened.
+pub(super) const NODE: Heading = Heading::number("Node");
+pub(super) const MOST_FROM: Heading = Heading::text("Most from");
+pub(super) const USER: Heading = Heading::text("User");
+pub(super) const USERS: Heading = Heading::text("Users");
+pub(super) const CLIENT: Heading = Heading::text("Client");
+pub(super) const FROM: Heading = Heading::text("From");
+pub(super) const VHOST: Heading = Heading::text("Vhost");
+pub(super) const ADDRESS: Heading = Heading::text("Address");
+pub(super) const RULE: Heading = Heading::text("Rule");
+pub(super) const RESULT: Heading = Heading::text("Result");
+pub(super) const PROBLEM: Heading = Heading::text("Problem");
+pub(super) const DETAIL: Heading = Heading::text("Detail");
+pub(super) const DIRECTION: Heading = Heading::text("Direction");
+
+/// The columns that the page can name.
+pub(super) const ON_PAGE: [Heading; 22] = [
+    LARGEST, SIZE, LIMIT, OVER, MESSAGES, SENT, RECEIVED, COUNT, AGO, APPLIED, USER, USERS, CLIENT,
+    FROM, VHOST, ADDRESS, RULE, RESULT, PROBLEM, DETAIL, DIRECTION, PER_SECOND,
+];
+
+/// Each row fits a line of 80 characters, and with the marks they fit a terminal of 24 lines.
+#[rustfmt::skip]
+pub(super) const MEANINGS: [(&[Heading], &str); 12] = [
+    (&[LARGEST], "the largest message (and its age); for a rule, the largest allowed"),
+    (&[LIMIT], "the limit of that message, or the amount of a rule"),
+    (&[OVER], "messages over their limit, also in a dry run; for a rate, waits"),
+    (&[MESSAGES], "all messages; a terminal adds up sent and received ones"),
+    (&[PER_SECOND], "the most messages in one second; choose a rate above it"),
+    (&[SENT], "bytes that the client has sent, including refused messages"),
+    (&[RECEIVED], "bytes that the broker has sent to it, including refused ones"),
+    (&[FROM], "the IP address, or the number of a user's clients"),
+    (&[AGO, COUNT], "the time since it last happened, and how often it did"),
+    (&[APPLIED], "whether a rule has matched; if not, look for a misspelt name"),
+    (&[HOUR, DAY], "the messages that this default would have refused in that time"),
+    (&[MOST_FROM], "the senders of most of these messages, each with its count"),
+];
+
+#[rustfmt::skip]
+pub(super) const MARKS: [(&str, &str); 7] = [
+    ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
+    ("at most", "includes messages that a rule may allow"),
+    ("since reload", "messages over the default from before the reload are missing"),
+    ("-", "no such message in this time"),
+    ("cam/…", "several addresses with this beginning, or a name that is cut"),
+    ("(no user)", "no user name; (unverified user) is one that no broker has checked"),
+    ("Ki, Mi, k, M", "1024 and 1024² bytes, a thousand and a million; all rounded up"),
+];
+
+/// The legend for a terminal.
+pub(super) fn legend() -> TitledTable {
+    let columns = MEANINGS.map(|(headings, meaning)| {
+        let names = Vec::from_iter(headings.iter().map(|it| it.name.to_uppercase()));
+        [names.join(", "), meaning.to_owned()]
+    });
+    let marks = MARKS.map(|(mark, meaning)| [mark, meaning].map(String::from));
+    TitledTable::new(
+        "LEGEND",
+        ["Term", "Meaning"].map(Heading::text),
+        columns.into_iter().chain(marks),
+    )
+}

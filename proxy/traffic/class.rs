@@ -1,0 +1,186 @@
+//! One size class: what is known about its messages, and what is lost when two classes merge.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::internal::HiddenNames;
+use gate::{Direction, VerdictKind};
+use tokio::time::Instant;
+
+use super::sampler::{MAX_UNSAMPLED, RENEWAL};
+use super::shape::{shape, words};
+use super::{COPY_FACTOR, Note, smallest_similar};
+
+/// Messages of similar size.
+#[derive(Clone, Debug)]
+pub(crate) struct SizeClass {
+    pub(crate) largest: Arc<Note>,
+    /// The largest of its latest messages, if that is another one. The metrics cover only an hour, so a reload needs it.
+    pub(crate) recent: Option<Arc<Note>>,
+    /// When its latest message came, however small.
+    pub(crate) last_seen: Instant,
+    /// None of its messages is smaller; `smallest <= largest.size`.
+    pub(crate) smallest: u64,
+    /// The reloads of the limits before its first message.
+    pub(crate) first_reloads: u32,
+    /// The highest limit that the broker has named to its clients; none unless it has named one to each.
+    pub(crate) broker_limit: Option<u64>,
+    /// The names in which its messages may differ from the largest.
+    pub(crate) hidden: HiddenNames,
+    /// The beginning of all addresses, if there are several.
+    pub(crate) prefix: Option<String>,
+    pub(crate) has_several_shapes: bool,
+    pub(crate) has_several_users: bool,
+    /// Hashes of its clients, in ascending order; at least one. Of more than [`MAX_SENDERS`], the smallest are kept, so
+    /// that the result does not depend on the order in which they came, nor on the node that saw them.
+    pub(crate) senders: Vec<u64>,
+    /// The number of messages over their limit.
+    pub(crate) over_limit: u64,
+    /// The number of messages that it was given. These are not all, because repeats are not sampled.
+    pub(crate) samples: u64,
+}
+
+impl SizeClass {
+    /// Whether it has lost the names of some of its users or addresses.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.prefix.is_some() || self.has_several_users
+    }
+
+    /// Whether it stands for no sent message, but for the copy that a consumer may make of a failed job.
+    pub(crate) fn is_job_copy(&self) -> bool {
+        self.largest.is_job_copy
+    }
+
+    /// The size of the message that sizegate has really seen. For a copy, that is the job.
+    pub(crate) fn seen_size(&self) -> u64 {
+        match self.is_job_copy() {
+            true => self.largest.size / COPY_FACTOR,
+            false => self.largest.size,
+        }
+    }
+
+    /// Whether one of its messages may have come within this time.
+    pub(crate) fn is_within(&self, time: Duration) -> bool {
+        is_within(
+            self.last_seen,
+            self.largest.direction,
+            self.seen_size(),
+            time,
+        )
+    }
+
+    /// Whether one of its messages may have had this address.
+    pub(crate) fn may_have_address(&self, address: &str) -> bool {
+        match &self.prefix {
+            Some(prefix) => {
+                address.starts_with(prefix)
+                    && (self.has_several_shapes || shape(address) == shape(&self.largest.address))
+            }
+            None => self.largest.address == address,
+        }
+    }
+
+    /// A class with one message.
+    pub(crate) fn of(note: &Arc<Note>, sender: u64) -> Self {
+        Self {
+            largest: Arc::clone(note),
+            recent: None,
+            last_seen: note.at,
+            // A sample stands for the smaller messages that the sampler has left out.
+            smallest: match (note.verdict, note.direction) {
+                (VerdictKind::Denied | VerdictKind::WouldDeny, _) => note.size,
+                (VerdictKind::Allowed, Direction::ToBroker) => smallest_similar(note.size),
+                (VerdictKind::Allowed, Direction::ToClient) => 0,
+            },
+            first_reloads: note.reloads,
+            broker_limit: note.broker_limit,
+            hidden: note.hidden_names(),
+            prefix: None,
+            has_several_shapes: false,
+            has_several_users: false,
+            senders: vec![sender],
+            over_limit: u64::from(note.verdict != VerdictKind::Allowed),
+            samples: 1,
+        }
+    }
+
+    /// Adds the messages of another class. Returns whether one of them is the largest so far.
+    pub(super) fn add(&mut self, other: &Self) -> bool {
+        let (known, address) = (&self.largest.address, &other.largest.address);
+        if known != address || other.prefix.is_some() {
+            let [own, theirs] = [(&self.prefix, known), (&other.prefix, address)]
+                .map(|(prefix, address)| words(prefix.as_ref().unwrap_or(address)));
+            let common = own.zip(theirs).take_while(|(a, b)| a == b);
+            self.prefix = Some(common.flat_map(|(it, _)| [it.0, it.1]).collect());
+            self.has_several_shapes = self.has_several_shapes
+                || other.has_several_shapes
+                || shape(known) != shape(address);
+        }
+        self.has_several_users |=
+            other.has_several_users || self.largest.user() != other.largest.user();
+        let (own, theirs) = (&self.largest, &other.largest);
+        self.hidden = self.hidden.or(other.hidden).or(HiddenNames {
+            vhost: own.client.vhost != theirs.client.vhost,
+            user: own.client.user != theirs.client.user,
+            client: own.client_id() != theirs.client_id(),
+            peer: own.peer != theirs.peer,
+            aliases: false,
+        });
+        let is_one_client = !self.hidden.user && !self.hidden.client;
+        self.broker_limit = match self.broker_limit.zip(other.broker_limit) {
+            // The broker may have been changed.
+            _ if is_one_client && other.last_seen > self.last_seen => other.broker_limit,
+            both => both.map(|(own, theirs)| own.max(theirs)),
+        };
+        self.last_seen = self.last_seen.max(other.last_seen);
+        self.smallest = self.smallest.min(other.smallest);
+        self.first_reloads = self.first_reloads.min(other.first_reloads);
+        self.samples = self.samples.saturating_add(other.samples);
+        self.over_limit = self.over_limit.saturating_add(other.over_limit);
+        for sender in &other.senders {
+            if let Err(at) = self.senders.binary_search(sender) {
+                self.senders.insert(at, *sender);
+                self.senders.truncate(MAX_SENDERS);
+            }
+        }
+        let recent = self.recent.as_ref().unwrap_or(&self.largest);
+        let has_grown = other.largest.size > self.largest.size;
+        if order(&other.largest) <= order(&self.largest) {
+            self.largest = Arc::clone(&other.largest);
+            self.recent.clone_from(&other.recent);
+        } else if other.largest.size >= recent.size || other.largest.at >= recent.at + RECENT {
+            self.recent = Some(Arc::clone(&other.largest));
+        }
+        has_grown
+    }
+}
+
+/// Whether a message of this size may have come within some time, if its latest sample is from `last_seen`.
+pub(super) fn is_within(
+    last_seen: Instant,
+    direction: Direction,
+    size: u64,
+    time: Duration,
+) -> bool {
+    let is_sampled = smallest_similar(size) <= *MAX_UNSAMPLED.of(direction);
+    let unseen = Duration::from_secs(if is_sampled { RENEWAL.into() } else { 0 });
+    last_seen.elapsed() <= time.saturating_add(unseen)
+}
+
+/// The largest first. The other fields make the order independent of the time at which a message came.
+pub(super) fn order(note: &Note) -> impl Ord {
+    (
+        Reverse(note.size),
+        &note.address,
+        note.user(),
+        Reverse(note.reloads),
+        (&note.client.vhost, &note.client.client, note.peer),
+        (note.verdict as u8, note.syntax as u8),
+    )
+}
+
+/// A steady sender then always has a note within the hour of the metrics.
+const RECENT: Duration = Duration::from_secs(30 * 60);
+/// Enough to tell a fleet from a few faulty devices.
+const MAX_SENDERS: usize = 8;
