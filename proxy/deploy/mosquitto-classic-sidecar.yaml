@@ -91,10 +91,10 @@ spec:
               containerPort: 1883
             - name: sizegate
               containerPort: 9090
+          # Istio sends HTTP probes to its proxy, which may start much later.
           startupProbe:
-            httpGet:
-              path: /readyz
-              port: 9090
+            exec:
+              command: [/sizegate, top, --once]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -120,6 +120,8 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
@@ -149,6 +151,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # mosquitto has one thread.
+              cpu: "1"
               # The broker holds the messages of subscribers that do not read.
               memory: 512Mi
           securityContext:

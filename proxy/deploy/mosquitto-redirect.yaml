@@ -7,6 +7,9 @@
 # the pod redirects their connections to sizegate, which gets the original destination from the
 # kernel and connects to it.
 #
+# Do not use this file in a service mesh, which redirects the same connections. Clients could bypass
+# sizegate's limits or the mesh's authorization. Use mosquitto-sidecar.yaml there.
+#
 # The rules require NET_ADMIN, which the pod security standards restricted and baseline do not
 # allow: the namespace needs pod-security.kubernetes.io/enforce: privileged. Only the init container
 # has this capability, and it exits before the other containers start. sizegate and the broker
@@ -101,6 +104,7 @@ spec:
               cpu: 10m
               memory: 16Mi
             limits:
+              cpu: 200m
               memory: 64Mi
           securityContext:
             runAsUser: 0
@@ -118,7 +122,7 @@ spec:
           restartPolicy: Always
           args:
             # All addresses, because redirected connections arrive at the address of their network
-            # interface. Any free port works; Istio uses ports from 15000 to 15090.
+            # interface. Any free port works.
             - --listen=[::]:11883
             - --original-destination
             - --limits-file=/limits/limits
@@ -130,10 +134,10 @@ spec:
           ports:
             - name: sizegate
               containerPort: 9090
+          # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
           startupProbe:
-            httpGet:
-              path: /readyz
-              port: 9090
+            exec:
+              command: [/sizegate, top, --once]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -159,6 +163,8 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
@@ -191,6 +197,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # mosquitto has one thread.
+              cpu: "1"
               # The broker holds the messages of subscribers that do not read.
               memory: 512Mi
           securityContext:

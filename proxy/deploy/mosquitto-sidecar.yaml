@@ -109,10 +109,11 @@ spec:
               containerPort: 8083
             - name: sizegate
               containerPort: 9090
+          # The broker starts once sizegate answers. `top` needs no broker.
+          # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
           startupProbe:
-            httpGet:
-              path: /readyz
-              port: 9090
+            exec:
+              command: [/sizegate, top, --once]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -136,7 +137,8 @@ spec:
               cpu: 50m
               memory: 32Mi
             limits:
-              # No CPU limit, because it would delay the messages of all clients.
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
@@ -167,6 +169,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # mosquitto has one thread.
+              cpu: "1"
               # The broker holds the messages of subscribers that do not read.
               memory: 512Mi
           securityContext:

@@ -104,10 +104,10 @@ spec:
               containerPort: 8883
             - name: sizegate
               containerPort: 9090
+          # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
           startupProbe:
-            httpGet:
-              path: /readyz
-              port: 9090
+            exec:
+              command: [/sizegate, top, --once]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -130,6 +130,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
@@ -163,6 +165,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # mosquitto has one thread.
+              cpu: "1"
               # The broker holds the messages of subscribers that do not read.
               memory: 512Mi
           securityContext:

@@ -117,10 +117,10 @@ spec:
               containerPort: 1883
             - name: sizegate
               containerPort: 9090
+          # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
           startupProbe:
-            httpGet:
-              path: /readyz
-              port: 9090
+            exec:
+              command: [/sizegate, top, --once]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -146,6 +146,8 @@ spec:
               cpu: 100m
               memory: 64Mi
             limits:
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
@@ -189,6 +191,8 @@ spec:
               cpu: 250m
               memory: 512Mi
             limits:
+              # Raise this for a busy broker.
+              cpu: "2"
               memory: 1Gi
           securityContext:
             runAsUser: 999

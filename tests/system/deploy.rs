@@ -78,6 +78,44 @@ fn check_manifest(file: &str) -> Vec<String> {
 }
 
 #[test]
+fn every_container_has_the_resources_that_a_quota_requires() {
+    for (place, container) in containers() {
+        let resources = &container["resources"];
+        for kind in ["requests", "limits"] {
+            for name in ["cpu", "memory"] {
+                assert!(resources[kind][name].is_string(), "{place}: {kind}.{name}");
+            }
+        }
+        // A lower limit would pause the thread that serves all clients.
+        if container["name"] == "sizegate" {
+            assert_eq!(resources["limits"]["cpu"], "1", "{place}");
+        }
+    }
+}
+
+/// Istio sends all other probes to its proxy, which may start only after the init containers.
+#[test]
+fn every_startup_probe_runs_a_command() {
+    for (place, container) in containers() {
+        if let Some(probe) = container.get("startupProbe") {
+            assert!(probe["exec"].is_object(), "{place}: {probe}");
+            // A busy node may need more than the default of one second to start a process.
+            let timeout = probe["timeoutSeconds"].as_u64().unwrap_or(1);
+            assert!(timeout >= 5, "{place}: {probe}");
+        }
+    }
+}
+
+/// Each container of the manifests, the snippets, the component and the manual, with its file and name.
+fn containers() -> Vec<(String, Value)> {
+    let script = format!("{TESTS}/clients/scripts/containers.py");
+    let printed = run(Command::new(python()).args(["-B", &script]));
+    let containers: Vec<(String, Value)> = serde_json::from_str(&printed).unwrap();
+    assert_eq!(containers.len(), 18);
+    containers
+}
+
+#[test]
 fn compose_publishes_only_sizegate_and_leads_it_to_the_broker() {
     let config = run(deploy_tool("docker-compose")
         .args(["config", "--format=json"])

@@ -7,6 +7,7 @@ kind: ActiveMQArtemis
 metadata: {name: artemis}
 spec:
   # The operator's Services lead to this port, which sizegate takes. If you have this acceptor already, keep yours.
+  # Other acceptors have no limit. If one of yours is on port 61616, give it `protocols: core`.
   acceptors: [{name: amqp, port: 5672, protocols: amqp}]
   # These override the acceptor in the broker, but not in the Services.
   brokerProperties:
@@ -33,13 +34,16 @@ spec:
                   volumeMounts:
                     - {name: sizegate, mountPath: /limits}
                   terminationMessagePolicy: FallbackToLogsOnError
+                  # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
                   startupProbe:
-                    httpGet: {path: /readyz, port: 9090}
+                    exec: {command: [/sizegate, top, --once]}
                     periodSeconds: 1
+                    timeoutSeconds: 5
                     failureThreshold: 30
                   resources:
                     requests: {cpu: 100m, memory: 64Mi}
-                    limits: {memory: 1Gi}
+                    # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+                    limits: {cpu: "1", memory: 1Gi}
                   securityContext:
                     runAsNonRoot: true
                     allowPrivilegeEscalation: false

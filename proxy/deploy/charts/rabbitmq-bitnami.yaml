@@ -29,13 +29,16 @@ initContainers:
     volumeMounts:
       - {name: sizegate, mountPath: /limits}
     terminationMessagePolicy: FallbackToLogsOnError
+    # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
     startupProbe:
-      httpGet: {path: /readyz, port: 9090}
+      exec: {command: [/sizegate, top, --once]}
       periodSeconds: 1
+      timeoutSeconds: 5
       failureThreshold: 30
     resources:
       requests: {cpu: 100m, memory: 64Mi}
-      limits: {memory: 1Gi}
+      # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+      limits: {cpu: "1", memory: 1Gi}
     securityContext:
       runAsNonRoot: true
       allowPrivilegeEscalation: false

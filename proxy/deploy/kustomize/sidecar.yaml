@@ -29,8 +29,9 @@ spec:
             - name: sizegate
               containerPort: 9090
           terminationMessagePolicy: FallbackToLogsOnError
+          # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
           startupProbe:
-            httpGet: {path: /readyz, port: 9090}
+            exec: {command: [/sizegate, top, --once]}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30
@@ -47,6 +48,8 @@ spec:
           resources:
             requests: {cpu: 50m, memory: 32Mi}
             limits:
+              # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
+              cpu: "1"
               # docs/guide/size-memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:

@@ -127,6 +127,12 @@ def is_open(port):
         return probe.connect_ex((POD, int(port))) == 0
 
 
+def has_started(sidecar, user):
+    """Runs the startup probe. The current folder stands for the root of the image."""
+    program, *arguments = sidecar["startupProbe"]["exec"]["command"]
+    return subprocess.run([f".{program}", *arguments], user=user, capture_output=True, check=False).returncode == 0
+
+
 def is_scraped(sidecar):
     monitor = yaml.safe_load((snippets.DEPLOY / "podmonitor.yaml").read_text())["spec"]
     [endpoint] = monitor["podMetricsEndpoints"]
@@ -143,7 +149,9 @@ def play(recipe, broker, clients, allowed):
     flags = mounted(recipe, recipe.sidecar, "\n".join(recipe.sidecar["args"])).replace("$(POD_IP)", POD)
     # Without a user of its own, the sidecar shares that of the pod.
     user = recipe.sidecar["securityContext"].get("runAsUser")
+    assert not has_started(recipe.sidecar, user), "the startup probe passes without sizegate"
     sidecar = subprocess.Popen(["./sizegate", *flags.splitlines()], user=user)
+    wait_until(lambda: has_started(recipe.sidecar, user), broker, sidecar)
     listeners = re.findall(r"--listen=.*:(\d+)", flags)
     upstreams = set(re.findall(r"--upstream=.*:(\d+)", flags))
     wait_until(lambda: get(9090, "/brokerz" if upstreams else "/readyz") is not None, broker, sidecar)

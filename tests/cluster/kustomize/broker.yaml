@@ -32,6 +32,9 @@ spec:
           readinessProbe:
             tcpSocket: {port: mqtt}
             timeoutSeconds: 5
+          resources:
+            requests: {cpu: 100m, memory: 64Mi}
+            limits: {cpu: "1", memory: 512Mi}
           securityContext:
             runAsNonRoot: true
             runAsUser: 1883
