@@ -1,4 +1,6 @@
 //! A broker with several listeners admits the same clients to the same topics before and after its move behind sizegate.
+//!
+//! The configurations and the flags are those of the manual's page on listeners.
 
 use std::fs;
 use std::net::TcpStream;
@@ -13,116 +15,163 @@ use crate::support::{
 
 #[test]
 fn each_listener_of_mosquitto_keeps_its_logins_and_topics() {
-    let certificates = certificates_with_an_issuer();
+    let certificates = files_of_the_page();
     let at = certificates.file("");
     fs::write(certificates.file("acl"), "pattern readwrite %u\n").unwrap();
-    run("mosquitto_passwd", &format!("-c -b {at}users bob secret"));
-    let tls = format!("certfile {at}server.crt\nkeyfile {at}server.key");
-    let by_password = format!("password_file {at}users\nacl_file {at}acl");
-    let by_certificate =
-        format!("{tls}\nrequire_certificate true\nuse_identity_as_username true\nacl_file {at}acl");
-
-    let [local, passwords, devices, browsers] = [(); 4].map(|()| free_port());
+    run(
+        "mosquitto_passwd",
+        &format!("-c -b {at}passwords bob secret"),
+    );
+    let ports = [1883, 8883, 8884, 9001, 18883, 18884, 19001];
+    let (example, [local, devices, passwords, browsers, ..]) =
+        Example::read("Move mosquitto", &at, ports);
     let listeners = [
         ("mqtt", local),
-        ("mqtts", passwords),
         ("mqtts", devices),
+        ("mqtts", passwords),
         ("ws", browsers),
     ];
     let expected = json!([
         admits(&LOGINS, &TOPICS),
-        admits(&["password"], &["bob"]),
         admits(&["certificate"], &["alice"]),
         admits(&["password"], &["bob"]),
+        admits(&["password"], &["bob"]),
     ]);
-    let before = format!(
-        "listener {passwords} 127.0.0.1\n{by_password}\n{tls}\n\
-         listener {devices} 127.0.0.1\n{by_certificate}\ncafile {at}ca.crt\n\
-         listener {browsers} 127.0.0.1\n{by_password}\nprotocol websockets\nsocket_domain ipv4"
-    );
-    let broker = mosquitto(local, &before);
+
+    let broker = mosquitto(local, &example.before);
     assert_eq!(rights(&certificates, &listeners), expected, "before");
     drop(broker);
 
-    let [moved_passwords, moved_devices, moved_browsers] = [(); 3].map(|()| free_port());
-    let after = format!(
-        "listener {moved_passwords} 127.0.0.1\n{by_password}\n\
-         listener {moved_devices} 127.0.0.1\n{by_certificate}\ncafile {at}issuer.crt\n\
-         listener {moved_browsers} 127.0.0.1\n{by_password}"
-    );
-    let _broker = mosquitto(local, &after);
-    let routes = format!(
-        "--listen tls://127.0.0.1:{passwords} --upstream mqtt://127.0.0.1:{moved_passwords} \
-         --listen tls://127.0.0.1:{devices} --upstream mqtts://127.0.0.1:{moved_devices} \
-         --listen ws://127.0.0.1:{browsers} --upstream mqtt://127.0.0.1:{moved_browsers} \
-         --tls-client-ca 127.0.0.1:{devices}=ca.crt"
-    );
-    let _sidecar = sidecar(&certificates, &routes);
+    let _broker = mosquitto(local, &example.after);
+    let _sidecar = example.sidecar();
     assert_eq!(rights(&certificates, &listeners), expected, "after");
 }
 
-/// RabbitMQ starts slowly, so one node serves both parts. It trusts the devices' CA and the issuer.
 #[test]
 fn each_listener_of_rabbitmq_keeps_its_logins_and_topics() {
-    let certificates = certificates_with_an_issuer();
+    let certificates = files_of_the_page();
     let at = certificates.file("");
-    let both = ["ca.crt", "issuer.crt"].map(|name| fs::read(certificates.file(name)).unwrap());
-    fs::write(certificates.file("both.crt"), both.concat()).unwrap();
-    fs::write(certificates.file("site.json"), definitions().to_string()).unwrap();
-    let [passwords, devices] = [(); 2].map(|()| free_port());
-    let lines = format!(
-        "listeners.tcp.passwords = 127.0.0.1:{passwords}\nlisteners.ssl.devices = 127.0.0.1:{devices}\n\
-         ssl_options.certfile = {at}server.crt\nssl_options.keyfile = {at}server.key\n\
-         ssl_options.cacertfile = {at}both.crt\nssl_options.verify = verify_peer\n\
-         ssl_options.fail_if_no_peer_cert = true\nssl_cert_login_from = common_name\n\
-         auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = EXTERNAL\nload_definitions = {at}site.json\n"
-    );
-    let broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_auth_mechanism_ssl"], &lines);
-    for port in [passwords, devices] {
-        wait_for("a listener", || {
-            TcpStream::connect(("127.0.0.1", port)).ok()
-        });
-    }
-    let local = ("amqp", broker.address.port());
+    let (example, [plain, tls, moved @ ..]) =
+        Example::read("Move RabbitMQ", &at, [5672, 5671, 5673, 5674]);
+    let listeners = [("amqp", plain), ("amqps", tls)];
     let expected = json!([
-        admits(&["password"], &["bob"]),
         admits(&["password"], &["bob"]),
         admits(&["certificate"], &["alice"]),
     ]);
-    let before = [local, ("amqp", passwords), ("amqps", devices)];
-    assert_eq!(rights(&certificates, &before), expected, "before");
 
-    let [plain, tls] = [(); 2].map(|()| free_port());
-    let routes = format!(
-        "--listen tcp://127.0.0.1:{plain} --upstream amqp://127.0.0.1:{passwords} \
-         --listen tls://127.0.0.1:{tls} --upstream amqps://127.0.0.1:{devices} \
-         --tls-client-ca ca.crt"
-    );
-    let _sidecar = sidecar(&certificates, &routes);
-    let after = [local, ("amqp", plain), ("amqps", tls)];
-    assert_eq!(rights(&certificates, &after), expected, "after");
+    let broker = rabbitmq(&certificates, &example.before, [plain, tls]);
+    assert_eq!(rights(&certificates, &listeners), expected, "before");
+    drop(broker);
+
+    let _broker = rabbitmq(&certificates, &example.after, moved);
+    let _sidecar = example.sidecar();
+    // With `--on-broker-down refuse`, the ports are open only while the broker answers.
+    wait_for_ports([plain, tls]);
+    assert_eq!(rights(&certificates, &listeners), expected, "after");
 }
 
-fn certificates_with_an_issuer() -> Certificates {
+/// One move: the broker's two configurations, and sizegate's flags.
+struct Example {
+    before: String,
+    after: String,
+    flags: String,
+}
+
+impl Example {
+    /// The example under a heading, with its files in this folder, and the free loopback ports that replace its own.
+    fn read<const N: usize>(heading: &str, folder: &str, ports: [u16; N]) -> (Self, [u16; N]) {
+        let (_, section) = PAGE.split_once(&format!("## {heading}\n")).unwrap();
+        let free = ports.map(|_| free_port());
+        let mut text = String::new();
+        // Only whole numbers are replaced, because 18883 contains 8883.
+        for piece in section.split_inclusive(|c: char| !c.is_ascii_digit()) {
+            let number = piece.trim_end_matches(|c: char| !c.is_ascii_digit());
+            match ports.iter().position(|port| number.parse() == Ok(*port)) {
+                Some(index) => text += &piece.replace(number, &free[index].to_string()),
+                None => text += piece,
+            }
+        }
+        for port in free {
+            text = text
+                .replace(
+                    &format!("listener {port}\n"),
+                    &format!("listener {port} 127.0.0.1\n"),
+                )
+                .replace(&format!("= {port}\n"), &format!("= 127.0.0.1:{port}\n"));
+        }
+        for owner in ["mosquitto", "rabbitmq", "sizegate"] {
+            text = text.replace(&format!("/etc/{owner}/"), folder);
+        }
+        let text = text
+            .replace("[::]", "127.0.0.1")
+            .replace("broker.example", "localhost");
+        let between = |start: &str, end: &str| {
+            let (_, rest) = text.split_once(start).unwrap();
+            rest.split_once(end).unwrap().0
+        };
+        let configuration = |sign| {
+            let lines = between("```diff\n", "```").split_inclusive('\n');
+            lines
+                .filter_map(|line| line.strip_prefix([' ', sign]))
+                .collect()
+        };
+        let example = Self {
+            before: configuration('-'),
+            after: configuration('+'),
+            flags: between("FLAGS=\"", "\"").replace("\\\n", ""),
+        };
+        (example, free)
+    }
+
+    fn sidecar(&self) -> Sidecar {
+        let flags = self
+            .flags
+            .split_whitespace()
+            .chain(["--max-message-size", "1Mi"]);
+        Sidecar::start_by(program(), &Vec::from_iter(flags))
+    }
+}
+
+fn files_of_the_page() -> Certificates {
     let certificates = Certificates::new();
     let issuer = Authority::new("issuer").unwrap().own();
     let folder = certificates.file("");
     issuer.write(Path::new(&folder), "issuer").unwrap();
+    for name in ["broker-ca.crt", "devices.crt"] {
+        fs::copy(certificates.file("ca.crt"), certificates.file(name)).unwrap();
+    }
     certificates
 }
 
-/// A mosquitto with an open local listener, these further ones, and a retained message on each topic.
-fn mosquitto(local: u16, listeners: &str) -> Mosquitto {
-    let lines = format!(
-        "per_listener_settings true\nuser root\n\
-         listener {local} 127.0.0.1\nallow_anonymous true\n{listeners}\n"
-    );
-    let broker = Mosquitto::start_exactly(local, &lines);
+/// A mosquitto with a retained message on each topic, which is sent to its open local listener.
+fn mosquitto(local: u16, configuration: &str) -> Mosquitto {
+    // A WebSocket listener needs this setting to bind an IPv4 address.
+    let lines = configuration.replace("websockets\n", "websockets\nsocket_domain ipv4\n");
+    let broker = Mosquitto::start_exactly(local, &format!("user root\n{lines}"));
     for topic in TOPICS {
         let arguments = format!("-h 127.0.0.1 -p {local} -q 1 -r -t {topic} -m hello");
         run("mosquitto_pub", &arguments);
     }
     broker
+}
+
+fn rabbitmq(certificates: &Certificates, configuration: &str, ports: [u16; 2]) -> RabbitMq {
+    let site = certificates.file("site.json");
+    fs::write(&site, definitions().to_string()).unwrap();
+    // `RabbitMq` has a default listener of its own.
+    let lines = configuration.replace("tcp.default", "tcp.example");
+    let lines = format!("{lines}load_definitions = {site}\n");
+    let broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_auth_mechanism_ssl"], &lines);
+    wait_for_ports(ports);
+    broker
+}
+
+fn wait_for_ports(ports: [u16; 2]) {
+    for port in ports {
+        wait_for("a listener", || {
+            TcpStream::connect(("127.0.0.1", port)).ok()
+        });
+    }
 }
 
 /// RabbitMQ's users, each of which may use only the exchange and the queue with its own name.
@@ -143,16 +192,6 @@ fn definitions() -> Value {
             json!({"name": name, "vhost": "/", "durable": true, "auto_delete": false})
         }),
     })
-}
-
-fn sidecar(certificates: &Certificates, routes: &str) -> Sidecar {
-    let flags = format!(
-        "{routes} --max-message-size 1Mi --tls-cert server.crt --tls-key server.key \
-         --upstream-tls-ca ca.crt --upstream-tls-issuer issuer.crt --upstream-tls-issuer-key issuer.key"
-    );
-    let mut command = program();
-    command.current_dir(certificates.file(""));
-    Sidecar::start_by(command, &Vec::from_iter(flags.split(' ')))
 }
 
 /// What each login may do on the listeners with these schemes and ports.
@@ -178,6 +217,8 @@ fn run(program: &str, arguments: &str) {
     let output = Running::start(program, &Vec::from_iter(arguments.split(' '))).finish();
     assert_eq!(output.code, Some(0), "{output:?}");
 }
+
+const PAGE: &str = include_str!("../../docs/reference/listeners.md");
 
 /// The topics and the logins that `logins.py` tries.
 const TOPICS: [&str; 2] = ["alice", "bob"];
