@@ -132,6 +132,10 @@ impl BrokerTls {
             .distrusted(UnixTime::now())
     }
 
+    pub(crate) fn fault(&self) -> Option<TlsFileError> {
+        self.0.fault()
+    }
+
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.0.current_config().config.tls)

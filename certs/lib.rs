@@ -93,6 +93,16 @@ pub mod internal {
         tls.lifetimes_at(now)
     }
 
+    /// Why a listener's files, as they are on the disk, cannot be loaded.
+    pub fn listener_fault(tls: &ListenerTls) -> Option<TlsFileError> {
+        tls.fault()
+    }
+
+    /// Why the files for the broker, as they are on the disk, cannot be loaded.
+    pub fn broker_fault(tls: &BrokerTls) -> Option<TlsFileError> {
+        tls.fault()
+    }
+
     /// The dates of each revocation list in force.
     pub fn revocation_lists(tls: &ListenerTls) -> Vec<Lifetime> {
         tls.revocation_lists()

@@ -88,6 +88,11 @@ impl<S: ConfigSource> ReloadableConfig<S> {
         Arc::clone(&locked(&self.current_config))
     }
 
+    /// Why the files on the disk cannot be loaded. The configuration in force stays.
+    pub(crate) fn fault(&self) -> Option<TlsFileError> {
+        self.source.make(&self.source.read()).err()
+    }
+
     pub(crate) fn reload(&self) -> Reload {
         let mut seen = locked(&self.seen);
         let reading = self.source.read();

@@ -149,6 +149,10 @@ impl ListenerTls {
         self.0.current_config().config.lists.clone()
     }
 
+    pub(crate) fn fault(&self) -> Option<TlsFileError> {
+        self.0.fault()
+    }
+
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.0.current_config().config.tls)

@@ -26,7 +26,7 @@ use crate::ports::{self, ClientPorts, ListenError, ListeningSocket};
 use crate::relay::{ClientCounts, ClientReception, RelayContext, TimeShare};
 use crate::telemetry::{self, MemoryLimit, Metrics};
 use crate::tools::live::report::LiveFacts;
-use crate::tools::{Site, live};
+use crate::tools::{Site, SiteFiles, live};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, BrokerWatch};
 
@@ -56,6 +56,8 @@ pub struct Sidecar {
     tcp_keepalive: Option<Duration>,
     /// The files that may change.
     files: FileReloader,
+    /// See [`Config::upstreams_blind_to_certificates`].
+    blind_upstreams: Vec<String>,
 }
 
 impl Sidecar {
@@ -80,6 +82,7 @@ impl Sidecar {
         let policy = &config.settings.policy;
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();
+        let blind_upstreams = config.upstreams_blind_to_certificates();
         let ClientPorts {
             listen,
             threads,
@@ -137,6 +140,7 @@ impl Sidecar {
             top_listener: top_listener.ok(),
             shared,
             memory_limit,
+            blind_upstreams,
             limits,
             drain_times: DrainTimes {
                 spread: config.drain_timeout,
@@ -189,6 +193,7 @@ impl Sidecar {
     ) -> Result<DrainOutcome, RunError> {
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
+        let files = SiteFiles::of(&self.files);
         spawn(
             shared,
             self.files.run_for(
@@ -251,6 +256,8 @@ impl Sidecar {
                 listeners: self.listen.iter().copied().zip(destinations).collect(),
                 operator_ports: self.admin.into_iter().chain(self.live).collect(),
                 probes: brokers,
+                files,
+                blind_upstreams: self.blind_upstreams,
             };
             spawn(
                 shared,

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
+use super::cuts::Cuts;
 use super::limits::BrokerLimits;
 use crate::lock::lock;
 
@@ -28,6 +29,7 @@ pub(crate) struct BrokerStates {
     closed_ports: Mutex<BTreeMap<SocketAddr, String>>,
     signs_of_outage: Notify,
     limits: BrokerLimits,
+    cuts: Cuts,
 }
 
 /// The state of one broker.
@@ -53,12 +55,17 @@ impl BrokerStates {
             closed_ports: Mutex::default(),
             signs_of_outage: Notify::new(),
             limits: BrokerLimits::default(),
+            cuts: Cuts::default(),
         }
     }
 
     /// The brokers' own size limits.
     pub(crate) fn limits(&self) -> &BrokerLimits {
         &self.limits
+    }
+
+    pub(crate) fn cuts(&self) -> &Cuts {
+        &self.cuts
     }
 
     /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.
@@ -191,6 +198,7 @@ impl BrokerStates {
         if let Some(state) = states.get_mut(broker) {
             if result.is_err() && state.is_up == Some(true) {
                 self.limits.forget(broker);
+                self.cuts.forget(broker);
             }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();

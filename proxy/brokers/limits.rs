@@ -132,6 +132,16 @@ impl BrokerLimits {
             })
     }
 
+    /// The lowest limit that a broker has named in any way.
+    pub(crate) fn lowest_of(&self, broker: &str) -> Option<u64> {
+        let table = lock(&self.0);
+        let own = table
+            .evidence
+            .values()
+            .filter(|it| *it.broker == *broker && it.is_recent());
+        own.filter_map(|it| it.size).min()
+    }
+
     /// The lowest limit that a broker has advertised, and the rules that were compared with any of its limits.
     pub(crate) fn advertised_by(&self, broker: &str) -> Option<(u64, BTreeSet<Arc<str>>)> {
         let table = lock(&self.0);
@@ -255,8 +265,18 @@ impl Evidence {
 }
 
 impl Conflict {
-    pub(crate) const REMEDY: &str =
-        "Raise the broker's limit and reconnect a client, or lower that of the rule.";
+    /// What to do, and when the conflict then ends.
+    pub(crate) fn remedy(sign: LimitSign) -> &'static str {
+        match sign {
+            LimitSign::Advertised => {
+                "Lower the rule, or raise the broker's limit. A raised limit ends this finding when a user that \
+                has met the old one reconnects, or when sizegate restarts."
+            }
+            LimitSign::Refused => {
+                "Lower the rule, or raise the broker's limit. With a raised limit, this finding ends an hour after the last refusal."
+            }
+        }
+    }
 
     pub(crate) fn is_about(&self, broker: &str) -> bool {
         *self.broker == *broker
@@ -292,7 +312,7 @@ impl Conflict {
             rule = self.rule,
             user = sender.client.user.as_deref(),
             client = sender.client.client.as_deref(),
-            hint = Self::REMEDY,
+            hint = Self::remedy(self.sign),
             "{}",
             self.kind()
         );

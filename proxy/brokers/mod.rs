@@ -2,10 +2,12 @@
 //!
 //! The relay and the probes in `upstream` report what they find. This module opens no connection itself.
 
+mod cuts;
 mod health;
 mod limits;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use cuts::RepeatedCut;
 pub(crate) use health::{BrokerState, BrokerStates};
 pub(crate) use limits::Conflict;

@@ -39,6 +39,7 @@ fn show(
             sign,
             size,
             address: None,
+            longest_control: 0,
         },
         &fields,
         &limits,

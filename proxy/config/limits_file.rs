@@ -90,6 +90,11 @@ impl LimitsFile {
             .unwrap_or(Path::new(""))
     }
 
+    /// The command line without the flags of the file.
+    pub(crate) fn command_line(&self) -> &CommandLine {
+        &self.line
+    }
+
     /// Whether the file has no flags.
     pub fn is_empty(&self) -> bool {
         self.flags == joined(&self.line)
@@ -180,6 +185,16 @@ pub(crate) fn merge(
         fault,
     };
     (merged, faults.into_iter().map(problem).collect())
+}
+
+/// Why a reload would reject the text of a limits file.
+pub(crate) fn first_problem(
+    line: &CommandLine,
+    text: &Result<Arc<str>, String>,
+) -> Option<Problem> {
+    let (merged, mut problems) = merge(line, text);
+    check_values(&merged, &mut problems);
+    problems.into_iter().next()
 }
 
 /// The settings that flags and the text of a limits file stand for. No file is read. Fails with the first problem.

@@ -17,6 +17,7 @@ mod rules;
 mod setting;
 mod tls;
 mod tls_rules;
+mod upstreams;
 mod warnings;
 
 use std::net::SocketAddr;
@@ -122,7 +123,7 @@ impl Config {
         );
         let mut warnings = tls::warnings(&merged, &listeners, upstream_tls.as_ref());
         warnings.extend(warnings::find(&merged, &limits, &policy));
-        Ok(Self {
+        let mut config = Self {
             listeners,
             own_settings: routes::OwnSettings::of_all(&merged),
             protocol: args.protocol,
@@ -155,7 +156,9 @@ impl Config {
             buffer_memory: args
                 .buffer_memory
                 .map(|size| usize::try_from(size.0).unwrap_or(usize::MAX)),
-        })
+        };
+        config.warnings.extend(config.upstream_warnings());
+        Ok(config)
     }
 }
 

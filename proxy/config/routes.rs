@@ -15,7 +15,7 @@ pub(crate) struct ConfiguredRoute<'a> {
     pub(crate) listener: &'a Listener,
     pub(crate) proxy_header: Option<Version>,
     pub(crate) upstream_tls: Option<&'a UpstreamTls>,
-    client_auth: Option<ClientAuth>,
+    pub(super) client_auth: Option<ClientAuth>,
 }
 
 /// The settings of a listener that differ from the public fields of [`Config`], which a program may change.

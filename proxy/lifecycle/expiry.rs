@@ -9,6 +9,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::telemetry::Metrics;
+use crate::traffic::ProblemKind;
 
 /// The files in use, and their dates.
 pub(super) struct Expiries<'a> {
@@ -48,6 +49,7 @@ impl<'a> Expiries<'a> {
             let now = SystemTime::now();
             if let Ok(left) = next.not_after.duration_since(now) {
                 sleep(left.min(MAX_SLEEP)).await;
+                self.update_problems(SystemTime::now());
                 continue;
             }
             for expired in self.ahead.iter().filter(|(_, it)| it.not_after < now) {
@@ -59,18 +61,27 @@ impl<'a> Expiries<'a> {
         std::future::pending().await
     }
 
+    fn update_problems(&self, now: SystemTime) {
+        let all = certificate_lifetimes(self.clients, self.upstream, now);
+        for (kind, state) in [
+            (ProblemKind::CertificateExpired, Expiry::Past),
+            (ProblemKind::CertificateExpiresSoon, Expiry::Soon),
+        ] {
+            let texts = all
+                .iter()
+                .filter(|it| Expiry::of(it, now) == state)
+                .map(|it| state.text(it));
+            self.metrics.traffic().problems().replace(&kind, texts);
+        }
+    }
+
     /// Sets the metric, and returns the dates of all files.
     fn update(&mut self, now: SystemTime) -> Vec<Dated> {
         let lists = self.clients.iter().flat_map(|tls| revocation_lists(tls));
-        let clients = self
-            .clients
-            .iter()
-            .flat_map(|tls| listener_lifetimes(tls, now));
-        let upstream = self
-            .upstream
-            .iter()
-            .flat_map(|tls| broker_lifetimes(tls, now));
-        let certificates = clients.chain(upstream).map(|it| (it.role.as_str(), it));
+        self.update_problems(now);
+        let certificates = certificate_lifetimes(self.clients, self.upstream, now)
+            .into_iter()
+            .map(|it| (it.role.as_str(), it));
         let mut all = Vec::new();
         for dated in certificates.chain(lists.map(|it| (LIST, it))) {
             // Two listeners may use the same file.
@@ -90,6 +101,55 @@ impl<'a> Expiries<'a> {
     }
 }
 
+/// How close a certificate is to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    NotYetValid,
+    Distant,
+    Soon,
+    Past,
+}
+
+impl Expiry {
+    pub(crate) fn of(lifetime: &Lifetime, now: SystemTime) -> Self {
+        match lifetime.at(now) {
+            CertificateValidity::NotYetValid => Self::NotYetValid,
+            CertificateValidity::Valid if now + LAST_DAYS < lifetime.not_after => Self::Distant,
+            CertificateValidity::Valid => Self::Soon,
+            CertificateValidity::Expired => Self::Past,
+        }
+    }
+
+    pub(crate) fn text(self, lifetime: &Lifetime) -> String {
+        let (verb, time) = match self {
+            Self::NotYetValid => ("is valid only from", lifetime.not_before),
+            Self::Distant | Self::Soon => ("expires at", lifetime.not_after),
+            Self::Past => ("has expired at", lifetime.not_after),
+        };
+        format!(
+            "a certificate in {} {verb} {}",
+            lifetime.file.display(),
+            humantime::format_rfc3339_seconds(time)
+        )
+    }
+}
+
+/// The dates of all certificates in use, each once.
+pub(crate) fn certificate_lifetimes(
+    clients: &[Arc<ListenerTls>],
+    upstream: Option<&BrokerTls>,
+    now: SystemTime,
+) -> Vec<Lifetime> {
+    let of_clients = clients.iter().flat_map(|tls| listener_lifetimes(tls, now));
+    let mut all = Vec::new();
+    for lifetime in of_clients.chain(upstream.iter().flat_map(|tls| broker_lifetimes(tls, now))) {
+        if !all.contains(&lifetime) {
+            all.push(lifetime);
+        }
+    }
+    all
+}
+
 fn log((role, lifetime): &Dated, now: SystemTime) {
     use CertificateValidity::{Expired, NotYetValid, Valid};
     let file = lifetime.file.display();
@@ -104,6 +164,7 @@ fn log((role, lifetime): &Dated, now: SystemTime) {
     }
 }
 
+const LAST_DAYS: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The role of revocation lists.
 const LIST: &str = "client-crl";
 /// The system's clock may be set while a timer runs.

@@ -29,6 +29,7 @@ use crate::cli::DrainJobs;
 
 pub use crate::deprecated::lifecycle::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
+pub(crate) use expiry::{Expiry, certificate_lifetimes};
 pub(crate) use job_barrier::BarrierMember;
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;

@@ -17,7 +17,7 @@ use super::expiry::Expiries;
 use super::{Lifecycle, ReloadSignal};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
 use crate::telemetry::Metrics;
-use crate::traffic::LIMITS_NOT_RELOADED;
+use crate::traffic::ProblemKind;
 
 /// The files that may change.
 #[derive(Debug)]
@@ -121,7 +121,7 @@ impl FileReloader {
             Reload::Unchanged | Reload::Reloaded => None,
         });
         let problems = metrics.traffic().problems();
-        problems.replace("certificates not reloaded", errors);
+        problems.replace(&ProblemKind::CertificatesNotReloaded, errors);
         for reload in reloads {
             match reload {
                 Reload::Unchanged => {}
@@ -172,7 +172,7 @@ impl LiveLimits {
             metrics
                 .traffic()
                 .problems()
-                .replace(LIMITS_NOT_RELOADED, errors);
+                .replace(&ProblemKind::LimitsNotReloaded, errors);
         };
         match reload {
             LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {

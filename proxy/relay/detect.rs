@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use gate::policy::Policy;
 use gate::protocols::{Opening, PROTOCOLS, Protocol, Recognition};
 
+use super::record::ConnectionRecord;
 use crate::listen::{ProxyHeaderMatch, match_proxy_header};
 use crate::transport::ClientOrigin;
 
@@ -62,9 +63,23 @@ pub(super) fn may_be_amqp(greeting: &[u8]) -> bool {
             .all(|(byte, amqp)| byte == amqp)
 }
 
-/// Whether a client may be forwarded without a known protocol, in which it could log in as a local user.
-pub(super) fn may_stay_unread(opening: &Opening<'_>) -> bool {
-    !opening.settings.policy.checks_login(opening.peer)
+/// Whether `--local-user` applies to a client. If so, it needs a known protocol, because another could hide its login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Login {
+    Checked,
+    MayStayUnread,
+}
+
+impl Login {
+    pub(super) fn of(opening: &Opening<'_>, record: &ConnectionRecord) -> Self {
+        let policy = &opening.settings.policy;
+        match policy.checks_login(opening.peer)
+            || record.is_behind_mesh() && gate::internal::has_local_users(policy)
+        {
+            true => Self::Checked,
+            false => Self::MayStayUnread,
+        }
+    }
 }
 
 /// The address by which the policy knows a client. A loopback address in a PROXY header from another

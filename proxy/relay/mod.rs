@@ -14,6 +14,7 @@ mod drain;
 mod follower;
 mod forwarder;
 mod handshake;
+mod largest_sent;
 mod pump;
 mod quota;
 mod reception;

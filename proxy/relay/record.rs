@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
 use gate::internal::{
-    Facts, Hints, JudgedMessage, LimitSign, Observer, is_debugged, is_management,
+    BrokerLimit, Facts, Hints, JudgedMessage, LimitSign, Observer, is_debugged, is_management,
 };
 use gate::{
     Direction, Ending, Limits, Meter, OwnChanges, PerSide, Reason, Refusal, Report, Side,
@@ -16,11 +16,13 @@ use tokio::time::Instant;
 
 use super::closing::Closing;
 use super::follower::{Follower, InFlight};
+use super::largest_sent::LargestSent;
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
     MessageLine, Metrics, Milestone, ProtocolMetrics, QuotaEvent, RefusalRemarks,
 };
-use crate::transport;
+use crate::traffic::ProblemKind;
+use crate::transport::{self, Hop};
 use crate::upstream::BrokerLeg;
 
 /// Counts and logs what happens on one connection.
@@ -42,7 +44,10 @@ pub(super) struct ConnectionRecord {
     traffic: ConnectionTraffic,
     /// The messages of the current turn that get a line. It needs the names that the gate has after the turn.
     unlogged: Vec<Unlogged>,
+    largest_sent: LargestSent,
     follower: Follower,
+    /// Whether the client has a loopback address, but has dialled another one.
+    is_behind_mesh: bool,
     /// Whether the client is remote, but its broker sees a loopback address.
     seems_local: bool,
     /// Whether the outcome of the login has been handled.
@@ -121,7 +126,9 @@ impl ConnectionRecord {
             own: None,
             traffic: ConnectionTraffic::default(),
             unlogged: Vec::new(),
+            largest_sent: LargestSent::default(),
             follower: Follower::new(),
+            is_behind_mesh: false,
             seems_local: false,
             has_login_outcome: false,
             is_closed: false,
@@ -189,8 +196,11 @@ impl ConnectionRecord {
             self.record_login(outcome, gate);
         }
         // The samples of this turn need the broker's limit.
-        self.record_broker_limits(gate);
+        let shown = gate.take_broker_limits();
         let gate = &*gate;
+        if !shown.is_empty() {
+            self.record_advertised(&shown, gate);
+        }
         self.protocol.add_turn(meter);
         let fields = || self.details.fields(Some(gate));
         if !self.follower.is_off() {
@@ -198,7 +208,13 @@ impl ConnectionRecord {
         }
         let traffic = self.metrics.traffic();
         traffic.add(&mut self.traffic, meter, fields);
-        traffic.add_samples(&mut self.traffic, fields);
+        if let Some(note) = traffic.add_samples(&mut self.traffic, fields) {
+            let [sent, _] = self.carried;
+            self.largest_sent.add(note, sent);
+        }
+        if !shown.is_empty() {
+            self.record_broker_limits(shown, gate);
+        }
         if meter.own.iter().fold(0, |any, change| any | change) != 0 {
             self.add_own_metrics(&meter.own);
         }
@@ -230,22 +246,53 @@ impl ConnectionRecord {
         }
     }
 
+    #[cold]
+    fn record_advertised(&mut self, shown: &[BrokerLimit], gate: &dyn Facts) {
+        for limit in shown.iter().filter(|it| it.sign == LimitSign::Advertised) {
+            let address = limit.address.as_deref().unwrap_or_default();
+            if gate
+                .limits()
+                .is_some_and(|it| !is_management(it, address.as_bytes()))
+            {
+                self.traffic.broker_has_named(limit.size);
+            }
+        }
+    }
+
     /// Records what the gate has seen of the broker's own limit.
-    #[inline(always)]
-    fn record_broker_limits(&mut self, gate: &mut dyn Facts) {
-        for shown in gate.take_broker_limits() {
-            if let (BrokerAnswer::Accepted(broker), Some(limits)) = (&self.answer, gate.limits()) {
-                let address = shown.address.as_deref().unwrap_or_default();
-                if shown.sign == LimitSign::Advertised && !is_management(limits, address.as_bytes())
-                {
-                    self.traffic.broker_has_named(shown.size);
-                }
-                let fields = self.details.fields(Some(gate));
+    #[cold]
+    fn record_broker_limits(&self, shown: Vec<BrokerLimit>, gate: &dyn Facts) {
+        if let (BrokerAnswer::Accepted(broker), Some(limits)) = (&self.answer, gate.limits()) {
+            let fields = self.details.fields(Some(gate));
+            for limit in shown
+                .into_iter()
+                .filter_map(|it| self.largest_sent.attribute(it))
+            {
                 self.metrics
                     .brokers()
                     .limits()
-                    .record(broker, &shown, &fields, limits);
+                    .record(broker, &limit, &fields, limits);
             }
+        }
+    }
+
+    /// Records it if the broker has ended the connection within a message, and has given no reason.
+    fn record_cut(&self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
+        let [sent, _] = self.carried;
+        if ending.side == Some(Side::Broker)
+            && matches!(ending.reason, Reason::Closed | Reason::Reset)
+            && gate
+                .and_then(Facts::closed_by)
+                .is_none_or(|it| it.side == Side::Client)
+            && let BrokerAnswer::Accepted(broker) = &self.answer
+            && let Some(message) = self.largest_sent.cut(ending.reason, sent, lost)
+        {
+            self.metrics.brokers().cuts().record(
+                broker,
+                message,
+                &self.details.fields(gate),
+                self.since,
+            );
         }
     }
 
@@ -259,9 +306,19 @@ impl ConnectionRecord {
         self.details.peer = peer;
     }
 
+    /// Records the client's TCP connection. The sidecar of a service mesh connects from loopback to the pod's address.
+    pub(super) fn set_hop(&mut self, hop: Hop) {
+        self.is_behind_mesh = hop.from.ip().is_loopback() && !hop.to.ip().is_loopback();
+    }
+
+    pub(super) fn is_behind_mesh(&self) -> bool {
+        self.is_behind_mesh
+    }
+
     /// Records how the broker sees the client.
     pub(super) fn set_broker(&mut self, sees_loopback: impl FnOnce() -> bool) {
-        self.seems_local = !self.details.peer.ip().to_canonical().is_loopback() && sees_loopback();
+        let is_remote = self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback();
+        self.seems_local = is_remote && sees_loopback();
     }
 
     /// Records how the client will be connected to its broker.
@@ -329,11 +386,11 @@ impl ConnectionRecord {
 
     /// Lists a rejected client in `sizegate top`.
     pub(super) fn list_rejected(&self, text: &str) {
-        self.list("client rejected", text);
+        self.list(ProblemKind::ClientRejected, text);
     }
 
     /// Lists a problem of a client without names in `sizegate top`.
-    pub(super) fn list(&self, kind: &'static str, text: &str) {
+    pub(super) fn list(&self, kind: ProblemKind, text: &str) {
         let problems = self.metrics.traffic().problems();
         problems.add(kind, &self.details.fields(None), text);
     }
@@ -374,6 +431,8 @@ impl ConnectionRecord {
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
     pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Facts>, lost: [u64; 2]) {
         self.metrics.lost(lost);
+        let [lost_sent, _] = lost;
+        self.record_cut(ending, gate, lost_sent);
         self.exceeded(gate.and_then(Facts::exceeded), gate);
         let closing = gate.and_then(Facts::closed_by);
         // In the bytes of another protocol, the gate may have found something that looks like a close.
@@ -437,13 +496,14 @@ impl ConnectionRecord {
         let warning = hints.warning(|| telemetry::selector_for(&fields));
         if let Some(warning) = &warning {
             let problems = self.metrics.traffic().problems();
-            problems.add("sender may miss refusals", &fields, warning);
+            problems.add(ProblemKind::MissedRefusal, &fields, warning);
         }
         let remedy = hints
             .remedy
             .map(|remedy| remedy.hint(&telemetry::verified_selector_for(&fields)));
         let hint = remedy
             .into_iter()
+            .chain(hints.about_close(|| telemetry::selector_for(&fields)))
             .chain(warning)
             .reduce(|one, other| format!("{one}; {other}"));
         let remarks = RefusalRemarks {

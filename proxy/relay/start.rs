@@ -17,8 +17,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::detect::{
-    Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, may_stay_unread,
-    policy_address,
+    Detection, Login, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, policy_address,
 };
 use super::dial::dial;
 use super::forwarder::Source;
@@ -32,6 +31,7 @@ use crate::listen::{
     requests_websocket,
 };
 use crate::telemetry::{Incident, Milestone};
+use crate::traffic::ProblemKind;
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
 use crate::upstream::{BrokerLeg, ConnectError, Route};
 
@@ -57,8 +57,9 @@ pub(super) async fn start_client(
 ) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
     let (_, peer) = record.client();
     let mut negotiation = Negotiation::new(peer, http_proxies, &shared.client_counts.large_buffers);
-    negotiation.needs_destination =
-        route.proxy_header.is_some() || route.destination.upstream().is_none();
+    negotiation.needs_destination = peer.ip().is_loopback()
+        || route.proxy_header.is_some()
+        || route.destination.upstream().is_none();
     let mut ticket = needs.ticket;
     let for_client = ticket.as_mut().filter(|_| route.incoming.tls.is_some());
     let negotiated = shared
@@ -91,6 +92,7 @@ pub(super) async fn start_client(
         }
     };
     let origin = incoming.origin;
+    record.set_hop(origin.hop);
     let leg = BrokerLeg::of(route, &origin.hop);
     let broker = leg.broker.clone();
     record.await_answer(leg);
@@ -219,12 +221,13 @@ pub(super) async fn start_relay<'a, S: Socket>(
     let mut greeting = Source::default();
     let mut dial = Some(dial);
     let mut dialled = None;
+    let login = Login::of(opening, &record);
     let first_bytes = async {
         tokio::select! {
             biased;
-            greeted = detect_protocol(shared, &mut client, &mut source, opening) => greeted,
+            greeted = detect_protocol(shared, &mut client, &mut source, opening, login) => greeted,
             () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
-                if may_stay_unread(opening) => {
+                if login == Login::MayStayUnread => {
                 Ok((None, Box::new(Opaque::default()) as Box<dyn RelayGate>))
             }
         }
@@ -305,7 +308,7 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
     });
     match treatment {
         OnUnknown::Close => record.list_rejected(&format!("unknown protocol: {text}")),
-        OnUnknown::Forward => record.list(Incident::UNKNOWN_FORWARDED, &text),
+        OnUnknown::Forward => record.list(ProblemKind::UnknownForwarded, &text),
     }
 }
 
@@ -367,6 +370,7 @@ async fn detect_protocol<S: Socket>(
     client: &mut S,
     source: &mut Source,
     opening: &Opening<'_>,
+    login: Login,
 ) -> Result<(Option<&'static str>, Box<dyn RelayGate>), Ending> {
     let policy = &opening.settings.policy;
     let only = match shared.protocol {
@@ -383,6 +387,9 @@ async fn detect_protocol<S: Socket>(
         let reason = match (detect(source.input(), only), shared.on_unknown) {
             (Detection::Known(protocol), _) => {
                 let mut gate = open_gate(protocol, opening);
+                if login == Login::Checked {
+                    gate.check_login();
+                }
                 if has_paused(client, connected.elapsed()) {
                     gate.client_paused();
                 }
@@ -392,12 +399,12 @@ async fn detect_protocol<S: Socket>(
             (Detection::ProxyHeader, _) => Reason::ProxyProtocol,
             (Detection::Unknown, OnUnknown::Close)
                 if is_http_check(source.input())
-                    && (policy.mode() != Mode::DryRun || !may_stay_unread(opening)) =>
+                    && (policy.mode() != Mode::DryRun || login == Login::Checked) =>
             {
                 answer_http_check(client).await;
                 Reason::Closed
             }
-            (Detection::Unknown, _) if !may_stay_unread(opening) => Reason::UnknownProtocol,
+            (Detection::Unknown, _) if login == Login::Checked => Reason::UnknownProtocol,
             (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
                 return Ok((None, Box::new(Opaque::default())));
             }

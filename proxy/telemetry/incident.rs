@@ -10,6 +10,7 @@ use super::Metrics;
 use super::log::in_json;
 use super::report::connection_line;
 use crate::names::{ConnectionFields, bounded};
+use crate::traffic::ProblemKind;
 
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]
@@ -39,12 +40,6 @@ pub(crate) enum Incident<'a> {
 }
 
 impl Incident<'_> {
-    pub(crate) const MALFORMED: &'static str = "malformed data received";
-    pub(crate) const MISMATCH: &'static str = "broker handshake failed";
-    pub(crate) const UNCHECKED_WEBSOCKET: &'static str = "WebSocket not checked";
-    pub(crate) const UNKNOWN_FORWARDED: &'static str = "unknown protocol forwarded";
-    pub(crate) const CONTROL_OVERSIZE: &'static str = "control packet too large";
-
     /// Counts, logs and lists the incident.
     #[cold]
     pub(crate) fn report(self, metrics: &Metrics, fields: &ConnectionFields<'_>) {
@@ -59,8 +54,8 @@ impl Incident<'_> {
         metrics.traffic().problems().add(kind, fields, &detail);
     }
 
-    /// Returns the message of the line and its main detail.
-    pub(crate) fn log(self, fields: &ConnectionFields<'_>) -> (&'static str, String) {
+    /// Returns its kind and its main detail.
+    pub(crate) fn log(self, fields: &ConnectionFields<'_>) -> (ProblemKind, String) {
         let fault = |kind, side: Side, error: &str| {
             let (side, error) = (side.as_str(), &*bounded(error));
             connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");
@@ -72,17 +67,18 @@ impl Incident<'_> {
         };
         match self {
             Self::Unresponsive => closed(
-                "client unresponsive",
+                ProblemKind::Unresponsive,
                 "nothing read or sent for longer than a broker waits for a heartbeat",
             ),
             Self::Evicted => closed(
-                "stalled connection closed",
+                ProblemKind::Evicted,
                 "the container's memory limit is nearly reached",
             ),
-            Self::Malformed(side, error) => fault(Self::MALFORMED, side, error),
-            Self::Tls(side, error) => fault("TLS failed", side, &error.to_string()),
+            Self::Malformed(side, error) => fault(ProblemKind::Malformed, side, error),
+            Self::Tls(side, error) => fault(ProblemKind::Tls, side, &error.to_string()),
             Self::ControlOversize(side, verdict, size, limit) => {
-                let (kind, rule, action) = (Self::CONTROL_OVERSIZE, "--max-control-size", "close");
+                let (kind, rule, action) =
+                    (ProblemKind::ControlOversize, "--max-control-size", "close");
                 let (side, verdict) = (side.as_str(), verdict.as_str());
                 connection_line!(
                     warn, fields, side, size, limit, rule, action, verdict, "{kind}"
@@ -90,7 +86,7 @@ impl Incident<'_> {
                 (kind, rule.to_owned())
             }
             Self::Ceiling(Ceiling { name, limit, .. }) => {
-                let kind = "ceiling exceeded";
+                let kind = ProblemKind::Ceiling;
                 connection_line!(warn, fields, ceiling = name, limit, "{kind}");
                 (kind, name.to_owned())
             }
@@ -100,19 +96,22 @@ impl Incident<'_> {
                 error,
                 hint,
             } => {
-                let kind = Self::MISMATCH;
+                let kind = ProblemKind::Mismatch {
+                    broker: broker.into(),
+                    hint: hint.into(),
+                };
                 connection_line!(warn, fields, broker, looks_like, error, hint, "{kind}");
                 (kind, format!("{broker}: {hint}"))
             }
             Self::UncheckedWebSocket => {
-                let kind = Self::UNCHECKED_WEBSOCKET;
+                let kind = ProblemKind::UncheckedWebSocket;
                 let hint = "no limit applies inside a forwarded WebSocket; use a ws:// or wss:// listener, and change \
                     --upstream from the broker's WebSocket listener to its MQTT or AMQP port";
                 connection_line!(warn, fields, hint, "{kind}");
                 (kind, hint.to_owned())
             }
             Self::Login(why) => {
-                let (kind, error) = ("login refused", why.to_string());
+                let (kind, error) = (ProblemKind::LoginRefused, why.to_string());
                 connection_line!(warn, fields, rule = "--local-user", error, "{kind}");
                 (kind, error)
             }

@@ -186,6 +186,7 @@ impl Metrics {
         self.rules.reassign(&reassignment, self.traffic.uptime());
         self.follow_labels(new);
         self.brokers.limits().follow(new);
+        self.brokers.cuts().follow(new);
     }
 
     /// Counts a message over its limit for its rule.

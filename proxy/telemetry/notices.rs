@@ -10,6 +10,7 @@ use super::report::connection_line;
 use super::{Metrics, selector_for};
 use crate::lock::lock;
 use crate::names::{ConnectionFields, bounded};
+use crate::traffic::ProblemKind;
 
 /// Logs and lists a notice.
 #[cold]
@@ -17,12 +18,12 @@ pub(crate) fn report_notice(notice: &Notice, metrics: &Metrics, fields: &Connect
     let list = |kind, text: &str| metrics.traffic().problems().add(kind, fields, text);
     match notice {
         Notice::OtherAddresses(addresses) => {
-            let kind = "broker names another address";
+            let kind = ProblemKind::OtherAddress;
             let hint = "a client that connects there bypasses the limits, unless a sizegate listens there too";
             for address in addresses.iter().map(|it| bounded(it)) {
                 if metrics.named_addresses.is_new(&address) {
                     connection_line!(warn, fields, address = &*address, hint, "{kind}");
-                    list(kind, &format!("{address}: {hint}"));
+                    list(kind.clone(), &format!("{address}: {hint}"));
                 }
             }
         }
@@ -31,7 +32,7 @@ pub(crate) fn report_notice(notice: &Notice, metrics: &Metrics, fields: &Connect
             advertised,
             is_remembered,
         } => {
-            let kind = "client left at delivery";
+            let kind = ProblemKind::LeftAtDelivery;
             let (measure, selector) = match is_remembered {
                 true => (
                     ", so none is advertised to it until a restart;",
@@ -54,7 +55,7 @@ pub(crate) fn report_notice(notice: &Notice, metrics: &Metrics, fields: &Connect
             list(kind, &hint);
         }
         Notice::JobKept => {
-            let kind = "worker's channel closed";
+            let kind = ProblemKind::JobKept;
             let error = "it acknowledged a job without waiting for the confirm of its refused result; the job stays in its queue";
             connection_line!(warn, fields, error, "{kind}");
             list(kind, error);

@@ -7,6 +7,7 @@ use gate::policy::{Identity, Mode, QuotaKind};
 use super::Metrics;
 use super::report::connection_line;
 use crate::names::{ConnectionFields, without_signatures};
+use crate::traffic::ProblemKind;
 
 /// What a rate or a connection limit has done to a client, or would have in a dry run.
 #[derive(Debug)]
@@ -92,7 +93,10 @@ impl QuotaEvent {
         let detail = burst.map_or(rule.to_owned(), |burst| {
             format!("{rule}; {burst} would hold the backlog")
         });
-        metrics.traffic().problems().add(message, fields, &detail);
+        metrics
+            .traffic()
+            .problems()
+            .add(ProblemKind::Quota(message), fields, &detail);
         connection_line!(warn, fields, rule, lost_bytes, lost, burst, "{message}");
     }
 
@@ -107,7 +111,11 @@ impl QuotaEvent {
             ..*fields
         };
         let problems = metrics.traffic().problems();
-        problems.add(message, &nameless, &format!("{rule}: {hint}"));
+        problems.add(
+            ProblemKind::Quota(message),
+            &nameless,
+            &format!("{rule}: {hint}"),
+        );
         connection_line!(warn, fields, rule, hint, "{message}");
     }
 }

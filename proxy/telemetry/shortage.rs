@@ -11,6 +11,7 @@ use super::Metrics;
 use crate::memory::{
     CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Memory, Pressure, Room,
 };
+use crate::traffic::ProblemKind;
 use crate::transport::can_choose_first_buffer;
 
 /// The memory limit as the operator knows it.
@@ -188,8 +189,8 @@ fn short_size(bytes: usize) -> String {
     }
 }
 
-const SHORT: &str = "memory short";
-const NEAR_HIGH: &str = "memory near memory.high";
+const SHORT: &ProblemKind = &ProblemKind::MemoryShort;
+const NEAR_HIGH: &ProblemKind = &ProblemKind::MemoryNearHigh;
 const PAUSE: Duration = Duration::from_millis(100);
 /// Without a limit, sizegate only looks whether one has been set.
 const LONG_PAUSE: Duration = Duration::from_secs(1);

@@ -29,4 +29,4 @@ pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use merge::merge;
 pub(crate) use plan::plan;
 pub(crate) use shared::draft::IDLE;
-pub(crate) use verify::{Site, verify};
+pub(crate) use verify::{Site, SiteFiles, verify};

@@ -44,19 +44,25 @@ impl Traffic {
     }
 
     /// The second step. It follows [`Traffic::add`], which may give the client its row.
+    ///
+    /// Returns the largest of the samples that were forwarded to the broker.
     #[inline]
     pub(crate) fn add_samples<'a>(
         &self,
         connection: &mut ConnectionTraffic,
         fields: impl FnOnce() -> ConnectionFields<'a>,
-    ) {
-        if !connection.samples.is_empty() {
-            let fields = fields();
-            // Taking the list also frees it, so that an idle connection keeps no memory.
-            for sample in std::mem::take(&mut connection.samples) {
-                self.add_sample(connection, &fields, sample);
-            }
+    ) -> Option<Arc<Note>> {
+        if connection.samples.is_empty() {
+            return None;
         }
+        let fields = fields();
+        // Taking the list also frees it, so that an idle connection keeps no memory.
+        let notes = std::mem::take(&mut connection.samples)
+            .into_iter()
+            .map(|sample| self.add_sample(connection, &fields, sample));
+        notes
+            .filter(|it| it.direction == Direction::ToBroker && it.verdict != VerdictKind::Denied)
+            .max_by_key(|it| it.size)
     }
 
     /// Notes a message that may be one of the largest. This is for programs that call [`gate::Gate::step`], which
@@ -79,7 +85,7 @@ impl Traffic {
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
         sample: SampledMessage,
-    ) {
+    ) -> Arc<Note> {
         let (direction, size) = (sample.direction, sample.size);
         let is_under_default = sample.set_by == SetBy::Default;
         let note = Arc::new(Note {
@@ -100,6 +106,7 @@ impl Traffic {
                 lock(&self.totals).add_over_default(direction, size);
             }
         }
+        note
     }
 
     /// Gives a note to the tables that share it.

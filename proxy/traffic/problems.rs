@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::ProblemKind::{self, RemoteGuest};
 use crate::lock::lock;
 use crate::names::{ConnectionFields, bounded, names};
 
@@ -21,6 +22,7 @@ pub(crate) struct ProblemList(Mutex<Vec<Problem>>);
 
 #[derive(Debug)]
 struct Problem {
+    kind: ProblemKind,
     report: ProblemReport,
     /// When it last happened.
     at: Instant,
@@ -29,8 +31,9 @@ struct Problem {
 }
 
 impl Problem {
-    fn new(report: ProblemReport) -> Self {
+    fn new(kind: ProblemKind, report: ProblemReport) -> Self {
         Self {
+            kind,
             report,
             at: Instant::now(),
             logged_at: None,
@@ -39,7 +42,7 @@ impl Problem {
 
     /// Whether it concerns the configuration, and so does not pass by itself.
     fn is_lasting(&self) -> bool {
-        self.report.peer.is_none() || self.report.kind == REMOTE_GUEST
+        self.report.peer.is_none() || self.kind == RemoteGuest
     }
 }
 
@@ -77,6 +80,10 @@ impl ProblemReport {
         }
     }
 
+    pub(crate) fn is(&self, kind: &ProblemKind) -> bool {
+        self.kind == kind.name()
+    }
+
     fn is_like(&self, other: &Self) -> bool {
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
             && (self.client.is_some() || self.peer == other.peer)
@@ -86,15 +93,15 @@ impl ProblemReport {
 impl ProblemList {
     /// Records a problem of a client. Problems with the same kind, client and text are counted together.
     #[cold]
-    pub(crate) fn add(&self, kind: &'static str, fields: &ConnectionFields<'_>, text: &str) {
+    pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
         let [_, user, _, id, _] = names(fields).map(|name| name.filter(|it| !it.is_empty()));
         let mut problem = ProblemReport {
             client: user.or(id).map(Into::into),
             peer: Some(fields.peer.ip()),
-            ..ProblemReport::new(kind, text)
+            ..ProblemReport::new(kind.name(), text)
         };
         let mut list = self.current();
-        let is_of_kind = |known: &Problem| known.report.kind == kind;
+        let is_of_kind = |known: &Problem| known.report.is(&kind);
         if let Some(at) = list.iter().position(|known| known.report.is_like(&problem)) {
             problem.count += list.remove(at).report.count;
         } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
@@ -102,21 +109,21 @@ impl ProblemList {
         {
             list.remove(oldest);
         }
-        list.push(Problem::new(problem));
+        list.push(Problem::new(kind, problem));
     }
 
     /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
     /// it if a warning is due. All such clients are one problem.
     pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
-        let mut guest = Problem::new(ProblemReport {
-            peer: Some(fields.peer.ip()),
-            ..ProblemReport::new(REMOTE_GUEST, "add --local-user guest")
-        });
+        let mut guest = Problem::new(
+            RemoteGuest,
+            ProblemReport {
+                peer: Some(fields.peer.ip()),
+                ..ProblemReport::new(RemoteGuest.name(), "add --local-user guest")
+            },
+        );
         let mut list = self.current();
-        if let Some(at) = list
-            .iter()
-            .position(|known| known.report.kind == REMOTE_GUEST)
-        {
+        if let Some(at) = list.iter().position(|known| known.kind == RemoteGuest) {
             let earlier = list.remove(at);
             guest.report.count += earlier.report.count;
             guest.logged_at = earlier
@@ -130,17 +137,20 @@ impl ProblemList {
         if is_due {
             let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
             let hint = "the broker sees all clients as local; add --local-user guest";
-            warn!(connection, %peer, protocol, user = "guest", hint, "{REMOTE_GUEST}");
+            warn!(connection, %peer, protocol, user = "guest", hint, "{RemoteGuest}");
         }
     }
 
     /// Replaces all problems of a kind that concerns no client.
-    pub(crate) fn replace(&self, kind: &'static str, errors: impl Iterator<Item = String>) {
+    pub(crate) fn replace(&self, kind: &ProblemKind, errors: impl Iterator<Item = String>) {
         let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
-        let problems = errors.iter().rev().map(|it| ProblemReport::new(kind, it));
+        let problems = errors
+            .iter()
+            .rev()
+            .map(|it| ProblemReport::new(kind.name(), it));
         let mut list = self.current();
-        list.retain(|known| known.report.kind != kind);
-        list.extend(problems.map(Problem::new));
+        list.retain(|known| known.kind != *kind);
+        list.extend(problems.map(|it| Problem::new(kind.clone(), it)));
     }
 
     /// A remote guest, the problems without a client, and then all others, the newest first.
@@ -150,8 +160,17 @@ impl ProblemList {
             ..problem.report.clone()
         };
         let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
-        problems.sort_by_key(|it| (it.kind != REMOTE_GUEST, it.peer.is_some()));
+        problems.sort_by_key(|it| (!it.is(&RemoteGuest), it.peer.is_some()));
         problems
+    }
+
+    /// Each problem with its kind, the newest first.
+    pub(crate) fn with_kinds(&self) -> Vec<(ProblemKind, ProblemReport)> {
+        self.current()
+            .iter()
+            .rev()
+            .map(|it| (it.kind.clone(), it.report.clone()))
+            .collect()
     }
 
     fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
@@ -162,10 +181,6 @@ impl ProblemList {
     }
 }
 
-/// The kind of [`ProblemList::add_remote_guest`].
-pub(crate) const REMOTE_GUEST: &str = "remote guest accepted";
-/// The kind of the errors in a limits file.
-pub(crate) const LIMITS_NOT_RELOADED: &str = "limits not reloaded";
 /// A client that reconnects must not fill the log.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.

@@ -557,13 +557,22 @@ fn users_and_classes_have_a_ceiling_and_keep_the_largest() {
 #[tokio::test(start_paused = true)]
 async fn problems_are_counted_limited_by_kind_and_forgotten() {
     let list = ProblemList::default();
-    list.replace("file", ["line 1".to_owned()].into_iter());
-    (0..3).for_each(|_| list.add("rare", &fields_of("u"), "same"));
-    (0..99).for_each(|it| list.add("flood", &fields_of("u"), &it.to_string()));
+    list.replace(
+        &ProblemKind::LimitsNotReloaded,
+        ["line 1".to_owned()].into_iter(),
+    );
+    (0..3).for_each(|_| list.add(ProblemKind::Tls, &fields_of("u"), "same"));
+    (0..99).for_each(|it| list.add(ProblemKind::Malformed, &fields_of("u"), &it.to_string()));
     assert_eq!(list.report().len(), problems::MAX_OF_KIND + 2);
     assert_eq!(list.report().last().unwrap().count, 3);
     (0..2).for_each(|_| list.add_remote_guest(&fields_of("guest")));
     tokio::time::advance(Duration::from_secs(HOUR)).await;
     let lasting = Vec::from_iter(list.report().into_iter().map(|it| (it.kind, it.count)));
-    assert_eq!(lasting, [(REMOTE_GUEST.into(), 2), ("file".into(), 1)]);
+    assert_eq!(
+        lasting,
+        [
+            ("remote guest accepted".into(), 2),
+            ("limits not reloaded".into(), 1)
+        ]
+    );
 }

@@ -117,3 +117,33 @@ fn check_shows_that_unknown_protocols_are_closed_only_if_they_are() {
         );
     }
 }
+
+#[test]
+fn an_upstream_that_is_reached_in_two_ways_is_a_warning() {
+    for (flags, expected) in [
+        (
+            "--upstream mqtt://127.0.0.1:3 --upstream mqtts://localhost:3",
+            Some("TLS"),
+        ),
+        (
+            "--upstream 127.0.0.1:3 --send-proxy-protocol :2=v2",
+            Some("a PROXY header"),
+        ),
+        (
+            "--upstream mqtt://127.0.0.1:3 --upstream mqtts://localhost:4 --send-proxy-protocol :2=v2",
+            None,
+        ),
+    ] {
+        let output = program()
+            .args(["--check", "--listen=:1", "--listen=:2"])
+            .args(flags.split(' '))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let text = String::from_utf8(output.stdout).unwrap();
+        let found = text
+            .split_once("both with and without ")
+            .and_then(|(_, rest)| rest.split(',').next());
+        assert_eq!(found, expected, "{text}");
+    }
+}

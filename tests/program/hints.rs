@@ -155,3 +155,31 @@ fn a_client_that_leaves_at_a_long_delivery_is_named_by_what_will_come_again() {
 }
 
 const ASSIGNED_CLIENT_IDENTIFIER: u8 = 0x12;
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_close_that_keeps_a_job_names_the_flag_against_it() {
+    for flags in [&[][..], &["--on-oversize=detach"]] {
+        let (line, _) = refuse(flags, |conversation| {
+            let mut steps = greeting("amqp091");
+            steps[6].1 = method(1, (20, 10), &[&[0]]);
+            steps[7].1 = method(1, (20, 11), &[&[0; 4]]);
+            let deliver = method(
+                1,
+                (60, 60),
+                &[&short("c"), &1_u64.to_be_bytes(), &[0, 0], &short("q")],
+            );
+            let empty_body = [&[2, 0, 1, 0, 0, 0, 14, 0, 60][..], &[0; 12], &[0xCE]].concat();
+            steps.push((steps[7].0, [deliver, empty_body].concat()));
+            let (mut client, broker) = conversation.play(&steps);
+            client.send(amqp091::publish("t", &[0; 200], 4_096));
+            Box::new((client, broker))
+        });
+        assert_eq!(field(&line, "action"), "detach");
+        assert_eq!(
+            field(&line, "hint").contains("=reject"),
+            flags.is_empty(),
+            "{line}"
+        );
+    }
+}

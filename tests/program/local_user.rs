@@ -43,6 +43,7 @@ fn a_remote_guest_is_a_warning_and_a_problem() {
     let report: Value = serde_json::from_str(&json).unwrap();
     assert_eq!(report["remote_guest"]["logins"], 2);
     assert!(text.contains("PROBLEMS: remote guest accepted"), "{text}");
+    crate::verify::expect(&sidecar, "logins", "fail");
 }
 
 #[test]

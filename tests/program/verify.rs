@@ -2,13 +2,19 @@
 //! only the system tests check those.
 
 use std::fs;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
 
 use crate::support::From::{Broker, Client};
 use crate::support::amqp10::{self, DISPOSITION};
-use crate::support::mqtt::{self, Connect, Version::V5};
-use crate::support::{Conversation, Sidecar, amqp091, field, free_port, greeting, program};
+use crate::support::mqtt::{
+    self, Connect,
+    Version::{V5, V311},
+};
+use crate::support::{
+    Certificates, Conversation, Sidecar, amqp091, field, free_port, greeting, pass, program,
+};
 
 /// The status and the text of each check on a topic, one on each line.
 fn checks(sidecar: &Sidecar, topic: &str) -> String {
@@ -26,7 +32,7 @@ fn checks(sidecar: &Sidecar, topic: &str) -> String {
 }
 
 #[track_caller]
-fn expect(sidecar: &Sidecar, topic: &str, start: &str) {
+pub fn expect(sidecar: &Sidecar, topic: &str, start: &str) {
     let found = checks(sidecar, topic);
     assert!(found.lines().any(|line| line.starts_with(start)), "{found}");
 }
@@ -175,4 +181,195 @@ fn only_the_broker_s_own_refusal_for_a_size_is_a_finding() {
             "{steps:x?}"
         );
     }
+}
+
+#[test]
+fn an_exemption_fails_only_if_it_is_for_everybody() {
+    for (selector, expected) in [
+        ("address:#", "fail"),
+        ("address:*", "fail"),
+        ("user:*", "fail"),
+        ("peer:0.0.0.0/0", "fail"),
+        ("group:*/all", "fail"),
+        ("address:backup/#", "note"),
+        ("user:a,address:#", "note"),
+        ("peer:10.0.0.0/8", "note"),
+    ] {
+        let conversation = Conversation::start(&[
+            "--max-message-size=1Mi",
+            "--group=*/all=*",
+            &format!("--limit={selector}=0"),
+        ]);
+        expect(
+            &conversation.sidecar,
+            "limits",
+            &format!("{expected} --limit {selector}=0"),
+        );
+    }
+}
+
+#[test]
+fn a_mended_cause_is_no_finding() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let conversation = Conversation::start(&[
+        &format!("--limits-file={}", file.path().display()),
+        "--reload-interval=0s",
+    ]);
+    let sidecar = &conversation.sidecar;
+    conversation.play(&[(
+        Client,
+        b"GET /mqtt HTTP/1.1\r\nUpgrade: websocket\r\n\r\n".to_vec(),
+    )]);
+    expect(sidecar, "limits", "fail a WebSocket client");
+    fs::write(&file, "--max-message-size much").unwrap();
+    expect(sidecar, "limits", "fail the limits file is faulty");
+    sidecar.signal("HUP");
+    sidecar.nth_line("limits not reloaded", 1);
+    fs::write(&file, "--max-message-size 1Mi").unwrap();
+    assert!(checks(sidecar, "limits").contains("not reloaded yet"));
+    sidecar.signal("HUP");
+    sidecar.nth_line("limits reloaded", 1);
+    assert_eq!(checks(sidecar, "limits"), "ok limits are enforced: 1Mi\n");
+}
+
+#[test]
+fn tls_files_fail_if_they_have_expired_or_would_stop_a_restart() {
+    let certificates = Certificates::new();
+    let flags = certificates.flags(&[
+        "--tls-cert",
+        "@server.crt",
+        "--tls-key",
+        "@server.key",
+        "--reload-interval=0s",
+    ]);
+    let conversation = Conversation::start(&flags);
+    let sidecar = &conversation.sidecar;
+    fs::write(certificates.file("server.key"), "").unwrap();
+    expect(sidecar, "tls", "fail a TLS file is faulty");
+    let table = [
+        (-1, "fail", "certificate expired"),
+        (3, "note", "certificate expires soon"),
+        (30, "ok", "none"),
+    ];
+    for (reloads, (days, status, problem)) in (1..).zip(table) {
+        let (key, mut own) = (
+            rcgen::KeyPair::generate().unwrap(),
+            rcgen::CertificateParams::new(["localhost".into()]).unwrap(),
+        );
+        let end = UNIX_EPOCH
+            .elapsed()
+            .unwrap()
+            .as_secs()
+            .saturating_add_signed(days * 86_400);
+        own.not_after = (UNIX_EPOCH + Duration::from_secs(end)).into();
+        fs::write(
+            certificates.file("server.crt"),
+            own.self_signed(&key).unwrap().pem(),
+        )
+        .unwrap();
+        fs::write(certificates.file("server.key"), key.serialize_pem()).unwrap();
+        sidecar.signal("HUP");
+        sidecar.nth_line("certificates reloaded", reloads);
+        expect(sidecar, "tls", status);
+        assert!(printed(sidecar, &["top", "--once"]).contains(&format!("PROBLEMS: {problem}\n")));
+    }
+    assert!(printed(sidecar, &["verify"]).ends_with(" failed, 1 unknown.\n"));
+}
+
+fn printed(sidecar: &Sidecar, words: &[&str]) -> String {
+    let output = program()
+        .args(words)
+        .arg(sidecar.listen().to_string())
+        .output();
+    String::from_utf8(output.unwrap().stdout).unwrap()
+}
+
+#[test]
+fn an_upstream_that_cannot_tell_certificates_apart_is_a_note() {
+    let certificates = Certificates::new();
+    for (further, is_noted) in [
+        ("--max-message-size=1Mi", true),
+        ("--send-proxy-protocol=v2", false),
+    ] {
+        let listeners = [
+            "--listen",
+            "tls://127.0.0.1:0",
+            "--listen",
+            "127.0.0.1:0",
+            further,
+        ];
+        let files = certificates.flags(&[
+            "--tls-cert",
+            "@server.crt",
+            "--tls-key",
+            "@server.key",
+            "--tls-client-ca",
+            "@ca.crt",
+        ]);
+        let conversation = Conversation::start(&[&listeners[..], &files].concat());
+        assert_eq!(
+            checks(&conversation.sidecar, "logins").starts_with("note listeners with and without"),
+            is_noted
+        );
+    }
+}
+
+#[test]
+fn a_refusal_is_blamed_only_on_the_rule_of_its_message() {
+    let publish = |topic| mqtt::sized_publish(V5, 1, topic, 30_000);
+    for (packet, expected) in [
+        (publish("backup/a"), ""),
+        (mqtt::packet(0x82, &[0; 30_000]), ""),
+        (publish("other"), "fail --max-message-size"),
+        (publish("video/a"), "fail --limit address:video/#=4Mi"),
+    ] {
+        let conversation = Conversation::start(&[
+            "--max-message-size=1Mi",
+            "--limit=address:backup/#=0",
+            "--limit=address:video/#=4Mi",
+        ]);
+        conversation.play(
+            &[
+                greeting("mqtt"),
+                vec![(Client, packet), (Broker, vec![0xE0, 1, 0x95])],
+            ]
+            .concat(),
+        );
+        let found = checks(&conversation.sidecar, "broker-refusal");
+        assert_eq!(found.split(" has permitted").next(), Some(expected));
+    }
+}
+
+#[test]
+fn only_repeated_cuts_are_a_warning_and_only_a_known_limit_makes_them_a_finding() {
+    let conversation = Conversation::start(&["--max-message-size=4Mi"]);
+    let (sidecar, mut closed) = (&conversation.sidecar, 0);
+    let message = mqtt::sized_publish(V311, 1, "video", 2_500_000);
+    let mut cut = |count| {
+        let mut uploads = Vec::from_iter((0..count).map(|_| conversation.client(V311, "cam")));
+        for (client, broker) in &mut uploads {
+            pass(client, broker, &message[..1_000], "the head");
+        }
+        for (mut client, broker) in uploads {
+            drop(broker);
+            client.expect_gone("the cut");
+        }
+        closed += count;
+        sidecar.nth_line("connection closed", closed);
+        sidecar
+            .log_lines()
+            .iter()
+            .filter(|it| field(it, "message") == "broker cut permitted message")
+            .count()
+    };
+    // A restart of the broker cuts all uploads at once.
+    assert_eq!([9, 1, 1, 1].map(&mut cut), [0, 0, 1, 1]);
+    expect(sidecar, "broker-refusal", "unknown");
+    assert!(printed(sidecar, &["top", "--once"]).contains("2500000 bytes to video"));
+    let connack = mqtt::packet(
+        0x20,
+        &[&[0, 0, 5, 0x27][..], &2_000_000_u32.to_be_bytes()].concat(),
+    );
+    conversation.play(&[(Client, Connect::new(V5, "c").encode()), (Broker, connack)]);
+    expect(sidecar, "broker-refusal", "fail");
 }

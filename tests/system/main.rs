@@ -29,6 +29,7 @@ mod kubernetes;
 mod limits;
 mod listeners;
 mod local_user;
+mod mesh;
 mod mistakes;
 mod monitoring;
 mod name_service;

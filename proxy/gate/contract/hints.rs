@@ -14,6 +14,8 @@ pub struct Hints {
     pub missed_answer: Option<MissedAnswer>,
     /// Whether the sender's channel has an open job that sizegate cannot keep.
     pub is_job_at_risk: bool,
+    /// Whether its channel or session is closed only by default, so that the broker keeps its job.
+    pub returns_job: bool,
 }
 
 /// The cause of a refusal, where the operator can remove it.
@@ -41,6 +43,16 @@ pub enum MissedAnswer {
 }
 
 impl Hints {
+    /// How to prevent a close that the operator has not chosen. `selector` matches the sender.
+    pub fn about_close(self, selector: impl FnOnce() -> String) -> Option<String> {
+        self.returns_job.then(|| {
+            format!(
+                "the close keeps this worker's job; if the client does not recover from it, add --on-oversize-for {}=reject, which gives up that job",
+                selector()
+            )
+        })
+    }
+
     /// The warning about a refusal that may go unnoticed, for the log and for `sizegate top`. `selector` matches the
     /// sender.
     pub fn warning(self, selector: impl FnOnce() -> String) -> Option<String> {

@@ -27,6 +27,8 @@ pub struct BrokerLimit {
     pub size: Option<u64>,
     /// The address of an AMQP 1.0 link; none if the limit is for all messages of the client.
     pub address: Option<Box<str>>,
+    /// If the refusal may be for a packet that is no message, the length of the longest such packet; otherwise 0.
+    pub longest_control: u64,
 }
 
 /// How a broker shows its limit.
@@ -44,6 +46,7 @@ impl BrokerLimit {
             sign,
             size,
             address: None,
+            longest_control: 0,
         }
     }
 }

@@ -54,6 +54,9 @@ pub trait Steps {
     /// the first step.
     fn broker_is_plain(&mut self) {}
 
+    /// Applies `--local-user` to the client, even if it has a loopback address. It is called before the first step.
+    fn check_login(&mut self) {}
+
     /// Applies the settings in force. A step does that too.
     fn refresh(&mut self, _meter: &mut Meter) {}
 

@@ -281,8 +281,12 @@ impl Guard {
         }
     }
 
+    pub(crate) fn set_remote(&mut self) {
+        self.is_remote = true;
+    }
+
     pub(super) fn checks_login(&self) -> bool {
-        self.settings.policy.checks_login(self.names.peer)
+        self.is_remote || self.settings.policy.checks_login(self.names.peer)
     }
 }
 

@@ -66,6 +66,8 @@ pub(crate) struct Guard {
     broker: BrokerKind,
     /// Whether the broker is reached without TLS.
     is_broker_plain: bool,
+    /// Whether `--local-user` applies to the client, whatever its address.
+    is_remote: bool,
     reading: Reading,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -125,6 +127,7 @@ impl Guard {
             has_client_paused: false,
             broker: BrokerKind::default(),
             is_broker_plain: false,
+            is_remote: false,
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,

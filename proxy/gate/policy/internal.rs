@@ -126,3 +126,8 @@ pub type Guard = KeeperRule;
 #[allow(missing_docs, reason = "it names its successor")]
 #[deprecated = "use `KeeperRule`"]
 pub type GuardRule = KeeperRule;
+
+/// Whether `--local-user` is set.
+pub fn has_local_users(policy: &Policy) -> bool {
+    !policy.options.local_users.is_empty()
+}

@@ -43,6 +43,10 @@ impl<P: PacedHandler> Steps for P {
         Some(self)
     }
 
+    fn check_login(&mut self) {
+        self.guard_mut().set_remote();
+    }
+
     fn broker_is_plain(&mut self) {
         self.guard_mut().broker_is_plain();
     }

@@ -7,6 +7,7 @@ use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume}
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 
+use crate::brokers::RepeatedCut;
 use crate::names::without_signatures;
 use crate::telemetry::Metrics;
 use crate::tools::shared::collect::{Suggestion, full_report};
@@ -124,6 +125,14 @@ impl LiveFacts {
             ports
                 .chain(brokers)
                 .chain(limits)
+                .chain(
+                    self.metrics
+                        .brokers()
+                        .cuts()
+                        .repeated()
+                        .iter()
+                        .map(RepeatedCut::problem),
+                )
                 .chain(traffic.problems().report()),
         )
     }

@@ -7,12 +7,11 @@ use gate::internal::applicable_limits;
 use gate::policy::{AddressSyntax, Limit};
 
 use super::change::Change;
-use crate::telemetry::Incident;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::text::{bytes, last_seen};
-use crate::traffic::{Note, SizeClass};
+use crate::traffic::{Note, ProblemKind, SizeClass};
 
 /// The notes on a change, for the nodes that have made these observations.
 pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {
@@ -126,7 +125,7 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
         observed
             .iter()
             .flat_map(|it| &it.problems)
-            .any(|it| it.kind == kind)
+            .any(|it| it.is(&kind))
     };
     let notes = [
         (
@@ -153,12 +152,13 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
         ),
         (
             now.args.max_control_size != then.args.max_control_size
-                || has_problem(Incident::CONTROL_OVERSIZE),
+                || has_problem(ProblemKind::ControlOversize),
             "Not judged: packets that are not messages, for which any limit enforces --max-control-size.",
         ),
         (
             change.now.judge.policy().only_observes()
-                && (has_problem(Incident::MALFORMED) || has_problem(Incident::UNKNOWN_FORWARDED)),
+                && (has_problem(ProblemKind::Malformed)
+                    || has_problem(ProblemKind::UnknownForwarded)),
             "Not judged: clients whose data sizegate cannot read. A limit closes them, and sizegate top lists them.",
         ),
     ];

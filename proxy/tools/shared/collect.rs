@@ -24,7 +24,7 @@ use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
     Busiest, ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
-    ProblemReport, REMOTE_GUEST, SizeClass, Tally, smallest_similar,
+    ProblemKind, ProblemReport, SizeClass, Tally, smallest_similar,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -420,7 +420,9 @@ fn unlisted_oversized(observed: &Observed) -> u64 {
 
 /// The problem of remote guests, which the report also has under a key of its own.
 fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
-    let problem = problems.iter().find(|it| it.kind == REMOTE_GUEST)?;
+    let problem = problems
+        .iter()
+        .find(|it| it.is(&ProblemKind::RemoteGuest))?;
     Some(RemoteGuestReport {
         logins: problem.count,
         peer: problem.peer?,

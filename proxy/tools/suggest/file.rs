@@ -12,14 +12,14 @@ use super::proposals::{Change, Exception, Proposal, proposals};
 use super::revision::{Revision, Target};
 use super::summary::summary;
 use crate::config::differs_on_disk;
-use crate::telemetry::{ClientSums, Incident};
+use crate::telemetry::ClientSums;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
 use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
 use crate::tools::shared::text::last_seen;
 use crate::traffic::replay::Judge;
-use crate::traffic::{COPY_FACTOR, Note, ProblemReport, SizeClass, with_room};
+use crate::traffic::{COPY_FACTOR, Note, ProblemKind, ProblemReport, SizeClass, with_room};
 
 /// What sizegate has seen.
 pub(crate) struct Watched<'a> {
@@ -353,16 +353,16 @@ fn edited_on_disk(policy: &Policy) -> Option<String> {
 fn problem_remarks(problems: &[ProblemReport]) -> impl Iterator<Item = String> {
     let remarks = [
         (
-            Incident::MALFORMED,
+            ProblemKind::Malformed,
             "sizegate could not keep track of connections with malformed data: see sizegate top.",
         ),
         (
-            Incident::CONTROL_OVERSIZE,
+            ProblemKind::ControlOversize,
             "Any limit also enforces --max-control-size, which clients exceed: see the log.",
         ),
     ];
     let applying = remarks
         .into_iter()
-        .filter(|(kind, _)| problems.iter().any(|it| it.kind == *kind));
+        .filter(|(kind, _)| problems.iter().any(|it| it.is(kind)));
     applying.map(|(_, text)| format!("{REMARK} {text}"))
 }

@@ -9,6 +9,7 @@ use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::draft::size_text as limit;
 use crate::tools::shared::report::{FullReport, LiveFacts};
 use crate::tools::shared::text::bytes;
+use crate::traffic::ProblemKind;
 use crate::traffic::tests::{fields_of, message, unlimited, watch};
 
 pub(crate) fn facts(listen: &str) -> LiveFacts {
@@ -39,7 +40,7 @@ fn refused_clients_come_first_and_are_not_cut_above_empty_lines() {
     let refusal = refusal(address);
     traffic.refused(&fields_of(user), &refusal);
     let problems = traffic.problems();
-    problems.add("client rejected", &fields_of("other"), "why");
+    problems.add(ProblemKind::ClientRejected, &fields_of("other"), "why");
     let report = facts.full_report(Suggestion::Omitted);
     let screen = View::default().draw(&report, 80, 24).join("\n");
     let (above, _) = screen.split_once("client rejected").unwrap();
@@ -64,7 +65,7 @@ fn crowded_report(text: &str) -> FullReport {
         watch(traffic, &[message(&name, &name, 90_000 - at)]);
         traffic
             .problems()
-            .add("client rejected", &fields_of(&name), text);
+            .add(ProblemKind::ClientRejected, &fields_of(&name), text);
     }
     facts.full_report(Suggestion::Omitted)
 }

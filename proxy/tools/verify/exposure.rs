@@ -18,14 +18,26 @@ pub(super) fn checks(
     let public = || listening.iter().filter(|it| !it.address.ip().is_loopback());
     let mut checks = Vec::new();
     let mut upstreams = BTreeSet::new();
-    for LocatedBroker { name, local } in brokers {
+    for LocatedBroker {
+        name,
+        local,
+        published,
+        ..
+    } in brokers
+    {
         let sockets = local
             .iter()
             .filter_map(|address| serving(*address, listening));
         let own = BTreeSet::from_iter(sockets.map(|it| (it.owner, it.address.port())));
         let open =
             Vec::from_iter(public().filter(|it| own.contains(&(it.owner, it.address.port()))));
+        let forwarded =
+            Vec::from_iter(public().filter(|it| published.contains(&it.address.port())));
         checks.push(match open.first() {
+            None if !forwarded.is_empty() => Topic::UpstreamPort.fail(
+                format!("Docker publishes the broker at {name} on {}, so clients can go around sizegate", joined(&forwarded)),
+                "Publish that port only on loopback, as in -p 127.0.0.1:1884:1883.",
+            ),
             Some(first) => Topic::UpstreamPort.fail(
                 format!("the broker at {name} listens on {}, so clients can go around sizegate", joined(&open)),
                 format!("Bind that listener to 127.0.0.1:{} only, and use this address as --upstream.", first.address.port()),
@@ -38,14 +50,19 @@ pub(super) fn checks(
         upstreams.extend(own);
     }
     let mut others = BTreeMap::<_, Vec<_>>::new();
-    for socket in public().filter(|it| upstreams.iter().any(|(owner, _)| *owner == it.owner)) {
+    for socket in public() {
         let port = socket.address.port();
-        if !upstreams.contains(&(socket.owner, port)) {
+        let is_of_user = upstreams.iter().any(|(owner, _)| *owner == socket.owner)
+            && !upstreams.contains(&(socket.owner, port));
+        let is_of_container = brokers.iter().any(|it| it.also_published.contains(&port))
+            && !brokers.iter().any(|it| it.published.contains(&port));
+        if is_of_user || is_of_container {
             others.entry(port).or_default().push(socket);
         }
     }
     if others.is_empty() && !upstreams.is_empty() {
-        checks.push(Topic::OtherPorts.ok("the broker's user has no other port beyond loopback"));
+        checks
+            .push(Topic::OtherPorts.ok("the broker's user has no other TCP port beyond loopback"));
     }
     checks.extend(
         others
@@ -156,7 +173,15 @@ fn only_public_ports_of_the_broker_s_user_are_findings() {
         };
         let listening = sockets(own, 100).chain(sockets(foreign, 0)).collect();
         let local = Vec::from_iter(name.parse());
-        let found = checks(&[LocatedBroker { name, local }], &listening, &[7]);
+        let found = checks(
+            &[LocatedBroker {
+                name,
+                local,
+                ..LocatedBroker::default()
+            }],
+            &listening,
+            &[7],
+        );
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| it.status)),
             expected,

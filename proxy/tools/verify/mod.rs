@@ -2,16 +2,23 @@
 //!
 //! | module | runs in | job |
 //! | --- | --- | --- |
-//! | `site` | the server | checks the limits in force, and what the brokers have shown |
+//! | `site` | the server | checks what the brokers have shown, and collects the next three |
+//! | `limits` | the server | checks the limits in force |
+//! | `files` | the server | checks the limits file and the certificates |
+//! | `problems` | the server | says what each problem of `top` means |
 //! | `sockets` | the command | reads the listening sockets, which would delay the server's clients |
 //! | `exposure` | the command | finds the ports among them by which a client can go around sizegate |
 
 mod exposure;
+mod files;
+mod limits;
+mod problems;
 mod site;
 mod sockets;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::files::SiteFiles;
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
 use super::live::ask_for_checks;
@@ -43,6 +50,8 @@ enum Status {
 #[serde(rename_all = "kebab-case")]
 enum Topic {
     Limits,
+    Tls,
+    Logins,
     Broker,
     BrokerLimit,
     BrokerRefusal,
@@ -57,6 +66,14 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             EarlyExit::failed("the running sizegate has another version; restart it with this one")
         })?;
     let mut checks = site.checks;
+    if site.version.is_none() {
+        let text = "the running sizegate is too old to check certificates, remote guests and exemptions for everybody";
+        checks.push(
+            Topic::Limits
+                .unknown(text)
+                .advise("Restart it with this version."),
+        );
+    }
     match sockets::listening() {
         Ok(mut listening) => {
             // In a pod, sizegate may have the broker's user.
@@ -73,10 +90,14 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
     }
     checks.push(Topic::OtherPorts.note("firewalls and network policies cannot be seen from here"));
     checks.sort_by_key(|it| it.check);
-    let findings = checks.iter().filter(|it| it.status == Status::Fail).count();
+    let [findings, unknown] = [Status::Fail, Status::Unknown]
+        .map(|status| checks.iter().filter(|it| it.status == status).count());
+    let summary = format!("{findings} failed, {unknown} unknown.");
     let text = match args.json {
-        true => json_text(&serde_json::json!({ "findings": findings, "checks": checks })),
-        false => Vec::from_iter(checks.iter().flat_map(Check::lines)).join("\n"),
+        true => json_text(
+            &serde_json::json!({ "findings": findings, "unknown": unknown, "checks": checks }),
+        ),
+        false => Vec::from_iter(checks.iter().flat_map(Check::lines).chain([summary])).join("\n"),
     };
     Ok(match findings {
         0 => EarlyExit::done(text),
@@ -131,4 +152,11 @@ impl Topic {
             remedy: None,
         }
     }
+}
+
+/// A hint of the log as a sentence.
+fn sentence(hint: &str) -> String {
+    let mut characters = hint.chars();
+    let first = characters.next().map(|it| it.to_ascii_uppercase());
+    first.into_iter().chain(characters).chain(['.']).collect()
 }

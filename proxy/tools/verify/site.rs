@@ -3,22 +3,20 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::SystemTime;
 
-use gate::internal::{LimitSign, provenance};
-use gate::policy::{Direction, Mode, Policy};
+use gate::internal::{LimitSign, all_syntaxes};
+use gate::policy::{Direction, Policy};
 use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use super::{Check, Topic};
-use crate::brokers::{BrokerState, BrokerStates, Conflict};
-use crate::cli::counted;
-use crate::config::{Destination, limits_file};
+use super::{Check, SiteFiles, Topic, limits, problems, sentence};
+use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut};
+use crate::config::Destination;
 use crate::names::without_signatures;
-use crate::telemetry::Incident;
-use crate::tools::shared::draft::size_text;
 use crate::tools::shared::report::LiveFacts;
-use crate::traffic::{LIMITS_NOT_RELOADED, ProblemReport};
+use crate::traffic::{ProblemKind, ProblemReport};
 use crate::upstream::BrokerProbes;
 
 /// The ports and the brokers of a running sizegate.
@@ -28,11 +26,17 @@ pub(crate) struct Site {
     /// `--admin` and `--live`.
     pub(crate) operator_ports: Vec<SocketAddr>,
     pub(crate) probes: Arc<BrokerProbes>,
+    pub(crate) files: SiteFiles,
+    /// The upstreams that cannot tell clients with a certificate from others.
+    pub(crate) blind_upstreams: Vec<String>,
 }
 
 /// The server's answer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SiteReport {
+    /// None from 0.1.7, which makes fewer checks.
+    #[serde(default)]
+    pub(super) version: Option<String>,
     pub(super) checks: Vec<Check>,
     /// Each as `HOST:PORT`.
     pub(super) upstreams: BTreeSet<String>,
@@ -54,29 +58,39 @@ impl Site {
         let policy = &settings.policy;
         let (brokers, problems) = (
             facts.metrics.brokers(),
-            facts.metrics.traffic().problems().report(),
+            facts.metrics.traffic().problems().with_kinds(),
         );
-        let mut checks = vec![enforcement(policy)];
-        checks.extend(file(policy, &problems));
-        checks.extend(exemptions(policy));
+        let (mut syntaxes, classes) = (
+            all_syntaxes().to_vec(),
+            facts.metrics.traffic().size_classes(),
+        );
+        syntaxes.retain(|syntax| {
+            classes.is_empty() || classes.iter().any(|it| it.largest.syntax == *syntax)
+        });
+        let mut checks = limits::checks(policy, &syntaxes);
+        checks.extend(self.files.check_limits(policy));
+        checks.extend(self.files.check_tls(SystemTime::now()));
         if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {
             let text = "with --on-unknown forward, a client of another protocol has no limit";
             checks.push(Topic::Limits.unknown(text).advise(
                 "Remove that flag, unless the broker serves only AMQP and MQTT on its port.",
             ));
         }
-        let unchecked = problems
+        let mut kinds = BTreeSet::new();
+        let newest = problems
             .iter()
-            .find(|it| it.kind == Incident::UNCHECKED_WEBSOCKET);
-        checks.extend(unchecked.map(|it| {
-            Topic::Limits.fail(
-                "a WebSocket client was forwarded unread",
-                sentence(&it.text),
-            )
+            .filter(|(kind, _)| kinds.insert(kind.name()));
+        checks
+            .extend(newest.filter_map(|(kind, problem)| problems::check(kind, problem, &settings)));
+        checks.extend(self.blind_upstreams.iter().map(|upstream| {
+            Topic::Logins
+                .note(format!("listeners with and without client certificates share the upstream {upstream}, which cannot tell them apart"))
+                .advise("If a certificate is to grant rights, give its listener an upstream of its own.")
         }));
         for (broker, state) in brokers.required() {
             checks.push(self.reachability(&broker, state, brokers, &problems));
             checks.extend(own_limit(&broker, brokers, policy));
+            checks.extend(cuts(&broker, brokers));
         }
         let redirects = self
             .listeners
@@ -92,6 +106,7 @@ impl Site {
         let upstreams = self.listeners.iter().filter_map(|(_, it)| it.upstream());
         let listen = self.listeners.iter().map(|(listen, _)| listen);
         SiteReport {
+            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             checks,
             upstreams: upstreams.map(ToString::to_string).collect(),
             own_ports: listen.chain(&self.operator_ports).copied().collect(),
@@ -104,7 +119,7 @@ impl Site {
         broker: &str,
         state: BrokerState,
         brokers: &BrokerStates,
-        problems: &[ProblemReport],
+        problems: &[(ProblemKind, ProblemReport)],
     ) -> Check {
         let own = self
             .listeners
@@ -115,8 +130,10 @@ impl Site {
             [one] => format!("{one} forwards to {broker}"),
             several => format!("{} forward to {broker}", several.join(" and ")),
         };
-        let mut mismatches = problems.iter().filter(|it| it.kind == Incident::MISMATCH);
-        let mismatch = mismatches.find_map(|it| it.text.strip_prefix(broker)?.strip_prefix(": "));
+        let mismatch = problems.iter().find_map(|(kind, _)| match kind {
+            ProblemKind::Mismatch { broker: own, hint } if **own == *broker => Some(hint),
+            _ => None,
+        });
         let has_served = !brokers.served(broker).is_empty();
         match (mismatch, state.is_up) {
             _ if state.is_down() => Topic::Broker.fail(
@@ -137,80 +154,25 @@ impl Site {
     }
 }
 
-/// Whether the size of sent messages is limited.
-fn enforcement(policy: &Policy) -> Check {
-    let mut rules = Vec::from_iter(
-        policy
-            .usage()
-            .filter(|it| it.direction == Direction::ToBroker),
-    );
-    let default = rules.pop().expect("the default comes last");
-    let add_default =
-        "Set --max-message-size. `sizegate suggest` proposes limits that fit the traffic.";
-    let counted = counted(rules.len(), "rule");
-    match default.limit.size.0 {
-        0 if rules.iter().all(|it| it.limit.size.0 == 0) => {
-            Topic::Limits.fail("no limit is set for the size of sent messages", add_default)
+/// The senders whose connections a broker keeps ending within a permitted message.
+fn cuts(broker: &str, brokers: &BrokerStates) -> Vec<Check> {
+    let known = brokers.limits().lowest_of(broker);
+    let own = brokers
+        .cuts()
+        .repeated()
+        .into_iter()
+        .filter(|it| *it.broker == *broker);
+    Vec::from_iter(own.map(|cut| {
+        match known.filter(|it| *it < cut.message.size && cut.message.limit > 0) {
+            Some(limit) => Topic::BrokerRefusal.fail(
+                format!("{}, and has named a limit of {limit} bytes", cut.text()),
+                Conflict::remedy(LimitSign::Refused),
+            ),
+            None => Topic::BrokerRefusal
+                .unknown(cut.text())
+                .advise(sentence(RepeatedCut::HINT)),
         }
-        _ if policy.mode() == Mode::DryRun => Topic::Limits.fail(
-            "this is a dry run, so no limit is enforced",
-            "Remove --dry-run.",
-        ),
-        0 if default.has_applied => Topic::Limits.fail(
-            "clients send messages that match no rule, and these have no limit",
-            add_default,
-        ),
-        0 => Topic::Limits
-            .unknown(format!(
-                "there is no default beside {counted}, so other clients would have no limit"
-            ))
-            .advise(add_default),
-        size if rules.is_empty() => {
-            Topic::Limits.ok(format!("limits are enforced: {}", size_text(size)))
-        }
-        size => Topic::Limits.ok(format!(
-            "limits are enforced: {}, and {counted}",
-            size_text(size)
-        )),
-    }
-}
-
-/// A note if some rules lift the limit.
-fn exemptions(policy: &Policy) -> Option<Check> {
-    let mut rules = Vec::from_iter(
-        policy
-            .usage()
-            .filter(|it| it.direction == Direction::ToBroker),
-    );
-    rules.pop().expect("the default comes last");
-    rules.retain(|it| it.limit.size.0 == 0);
-    let first = without_signatures(&rules.first()?.limit.rule);
-    Some(Topic::Limits.note(match rules.len() {
-        1 => format!("{first} permits any size"),
-        all => format!("{all} rules permit any size, such as {first}"),
     }))
-}
-
-/// A finding if the limits file is not in force.
-fn file(policy: &Policy, problems: &[ProblemReport]) -> Option<Check> {
-    let in_force = provenance(policy);
-    let path = in_force.path.as_deref()?;
-    let name = path.display();
-    let rejected = problems.iter().find(|it| it.kind == LIMITS_NOT_RELOADED);
-    let fault = match (limits_file::contents(path), rejected) {
-        (Ok(text), _) if Some(&text) == in_force.file.as_ref() => return None,
-        (Err(fault), _) => format!("{name} {fault}"),
-        (Ok(_), Some(problem)) => problem.text.clone(),
-        (Ok(_), None) => {
-            let text = format!("the limits file {name} has changed, and is not reloaded yet");
-            return Some(Topic::Limits.fail(text, "Send SIGHUP, or wait for --reload-interval."));
-        }
-    };
-    let text = format!("the limits file is faulty and was not reloaded: {fault}");
-    Some(Topic::Limits.fail(
-        text,
-        "Correct the file and send SIGHUP. Until then, a restart would fail.",
-    ))
 }
 
 /// Compares a broker's own limit with the rules.
@@ -225,7 +187,7 @@ fn own_limit(broker: &str, brokers: &BrokerStates, policy: &Policy) -> Vec<Check
             LimitSign::Advertised => Topic::BrokerLimit,
             LimitSign::Refused => Topic::BrokerRefusal,
         };
-        topic.fail(conflict.text(), Conflict::REMEDY)
+        topic.fail(conflict.text(), Conflict::remedy(conflict.sign))
     }));
     if !findings.is_empty() {
         return findings;
@@ -247,11 +209,4 @@ fn own_limit(broker: &str, brokers: &BrokerStates, policy: &Policy) -> Vec<Check
             .unknown(format!("{named}, but none to a client of {}, which permits more", without_signatures(&limit.rule)))
             .advise("If the broker has one limit for all clients, raise it, or lower that of the rule."),
     }]
-}
-
-/// A hint of the log as a sentence.
-fn sentence(hint: &str) -> String {
-    let mut characters = hint.chars();
-    let first = characters.next().map(|it| it.to_ascii_uppercase());
-    first.into_iter().chain(characters).chain(['.']).collect()
 }

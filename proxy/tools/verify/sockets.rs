@@ -18,11 +18,21 @@ pub(super) struct OpenPort {
 }
 
 /// A broker, as `--upstream` names it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct LocatedBroker<'a> {
     pub(super) name: &'a str,
     /// Its addresses in this network namespace.
     pub(super) local: Vec<SocketAddr>,
+    /// The ports here that Docker forwards to it, and those that it forwards to other ports of its container.
+    pub(super) published: Vec<u16>,
+    pub(super) also_published: Vec<u16>,
+}
+
+/// A port of Docker's userland proxy. Its socket is here, but its server is in another network.
+#[derive(Debug, PartialEq, Eq)]
+struct PublishedPort {
+    port: u16,
+    container: Option<SocketAddr>,
 }
 
 /// How the kernel orders its table.
@@ -117,11 +127,42 @@ pub(super) fn locate(upstreams: &BTreeSet<String>) -> Vec<LocatedBroker<'_>> {
     let (deadline, published) = (Instant::now() + LOOKUP_WAIT, published_by_docker());
     let located = upstreams.iter().zip(lookups).map(|(name, lookup)| {
         let found = lookup.recv_timeout(deadline.saturating_duration_since(Instant::now()));
-        let mut local = found.unwrap_or_default();
-        local.retain(|it| is_own(it.ip().to_canonical()) && !published.contains(&it.port()));
-        LocatedBroker { name, local }
+        LocatedBroker::new(name, &found.unwrap_or_default(), &published)
     });
     located.collect()
+}
+
+impl<'a> LocatedBroker<'a> {
+    fn new(name: &'a str, addresses: &[SocketAddr], published: &[PublishedPort]) -> Self {
+        let mut local = Vec::from_iter(
+            addresses
+                .iter()
+                .copied()
+                .filter(|it| is_own(it.ip().to_canonical())),
+        );
+        let is_dialled = |it: &&PublishedPort| local.iter().any(|own| own.port() == it.port);
+        let targets = Vec::from_iter(
+            published
+                .iter()
+                .filter(is_dialled)
+                .filter_map(|it| it.container)
+                .chain(addresses.iter().copied()),
+        );
+        let (own, others): (Vec<_>, Vec<_>) = published
+            .iter()
+            .partition(|it| is_dialled(it) || it.container.is_some_and(|to| targets.contains(&to)));
+        let beside = others.iter().filter(|it| {
+            it.container
+                .is_some_and(|to| targets.iter().any(|own| own.ip() == to.ip()))
+        });
+        local.retain(|address| own.iter().all(|it| it.port != address.port()));
+        Self {
+            name,
+            local,
+            published: own.iter().map(|it| it.port).collect(),
+            also_published: beside.map(|it| it.port).collect(),
+        }
+    }
 }
 
 /// Only an address of this namespace can be bound.
@@ -129,8 +170,7 @@ fn is_own(ip: IpAddr) -> bool {
     ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
-/// The ports of Docker's userland proxy. Their sockets are here, but their brokers are in another network.
-fn published_by_docker() -> Vec<u16> {
+fn published_by_docker() -> Vec<PublishedPort> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let commands = processes.filter_map(|it| fs::read_to_string(it.path().join("cmdline")).ok());
     commands
@@ -138,14 +178,24 @@ fn published_by_docker() -> Vec<u16> {
         .collect()
 }
 
-fn published_port(command: &str) -> Option<u16> {
+fn published_port(command: &str) -> Option<PublishedPort> {
     let mut words = command.split('\0');
     words.next().filter(|it| it.ends_with("docker-proxy"))?;
-    words
-        .skip_while(|it| *it != "-host-port")
-        .nth(1)?
+    let value = |flag| words.clone().skip_while(move |it| *it != flag).nth(1);
+    let container = || {
+        Some(SocketAddr::new(
+            value("-container-ip")?.parse().ok()?,
+            value("-container-port")?.parse().ok()?,
+        ))
+    };
+    let port = value("-host-port")
+        .filter(|_| value("-proto") != Some("udp"))?
         .parse()
-        .ok()
+        .ok()?;
+    Some(PublishedPort {
+        port,
+        container: container(),
+    })
 }
 
 /// The state of a listening socket.
@@ -182,9 +232,47 @@ mod tests {
     }
 
     #[test]
+    fn a_published_broker_is_open_only_if_a_socket_of_its_container_is() {
+        use super::super::Status::{Fail, Unknown};
+        let published = [
+            (1884, 2, 1883),
+            (1885, 2, 1883),
+            (9001, 2, 9001),
+            (80, 3, 80),
+        ]
+        .map(|(port, host, to)| {
+            let command = format!(
+                "docker-proxy -host-port {port} -container-ip 192.0.2.{host} -container-port {to}"
+            );
+            published_port(&command.replace(' ', "\0")).unwrap()
+        });
+        for name in ["127.0.0.1:1884", "192.0.2.2:1883"] {
+            for (sockets, expected) in [
+                ("0.0.0.0:1884 0.0.0.0:22", &[Fail][..]),
+                ("127.0.0.1:1884 0.0.0.0:22 0.0.0.0:80", &[Unknown]),
+                ("127.0.0.1:1884 [::]:1885", &[Fail]),
+                ("127.0.0.1:1884 0.0.0.0:9001", &[Unknown, Fail]),
+            ] {
+                let listening = sockets.split(' ').map(|it| OpenPort {
+                    address: it.parse().unwrap(),
+                    owner: 0,
+                });
+                let broker = LocatedBroker::new(name, &[name.parse().unwrap()], &published);
+                let checks = super::super::exposure::checks(&[broker], &listening.collect(), &[]);
+                assert_eq!(
+                    Vec::from_iter(checks.iter().map(|it| it.status)),
+                    expected,
+                    "{checks:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn only_docker_s_proxy_publishes_a_port() {
         let port = |program| {
             published_port(&[program, "-proto", "tcp", "-host-port", "1884", ""].join("\0"))
+                .map(|it| it.port)
         };
         assert_eq!(
             [port("/usr/bin/docker-proxy"), port("grep")],

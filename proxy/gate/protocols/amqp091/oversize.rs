@@ -9,7 +9,7 @@ use super::incoming::{ContentMethod, IncomingContent};
 use super::returned::{Returned, marked_size};
 use super::texts::{CloseReason, NOT_ALLOWED, single, text};
 use crate::contract::{Hints, MissedAnswer, Recorder, Remedy, Side};
-use crate::guard::{Circumstances, Excess};
+use crate::guard::{Circumstances, Escalation, Excess};
 use crate::policy::{Action, OnOversize};
 use crate::quirks::libraries::NackHandling;
 use crate::quirks::rabbitmq;
@@ -165,6 +165,13 @@ impl Connection {
                 hints.is_job_at_risk = !state.jobs.is_empty() && state.only_job().is_none();
             }
         }
+        if (incoming.from, action, self.guard.on_oversize())
+            == (Side::Client, Action::Detach, OnOversize::Reject)
+        {
+            let state = self.channels.get(incoming.channel);
+            hints.returns_job =
+                state.and_then(|it| self.escalation(incoming, it)) == Some(Escalation::ReturnJobs);
+        }
         let refusal = excess.to_refusal(incoming.from, action, Some(&self.address));
         self.guard
             .over_limit(incoming.size, refusal, hints, recorder);
@@ -225,8 +232,12 @@ impl Connection {
         })
     }
 
-    /// Whether the refusal of a publish would do harm on a channel that stays open.
-    fn needs_close(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
+    /// What the refusal of a publish needs if it would do harm on a channel that stays open.
+    fn escalation(
+        &self,
+        incoming: &IncomingContent<'_>,
+        state: &ChannelState,
+    ) -> Option<Escalation> {
         let is_plain = matches!(state.mode, ChannelMode::Plain);
         let publish = Circumstances {
             is_in_transaction: matches!(state.mode, ChannelMode::Tx(_)),
@@ -237,8 +248,7 @@ impl Connection {
             is_forwarded_in_part: false,
             blocks_its_consumer: false,
         };
-        // In this protocol, every kind of escalation closes the channel.
-        self.guard.escalation(publish).is_some()
+        self.guard.escalation(publish)
     }
 
     /// The action on a message over its limit.
@@ -253,7 +263,8 @@ impl Connection {
             // The channel is closed, so no answer is possible.
             _ if !state.close_state.is_open() => Action::Drop,
             OnOversize::Detach => Action::Detach,
-            _ if incoming.from == Side::Client && self.needs_close(incoming, state) => {
+            // In this protocol, every kind of escalation closes the channel.
+            _ if incoming.from == Side::Client && self.escalation(incoming, state).is_some() => {
                 Action::Detach
             }
             // The client would publish a second return again too.

@@ -16,7 +16,7 @@ use crate::timer::Timer;
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     /// The reports of unfinished messages; at most one for each link.
-    waiting: BTreeMap<LinkId, Refusal>,
+    waiting: BTreeMap<LinkId, (Refusal, Hints)>,
     /// Runs while reports wait.
     timer: Timer,
     /// Whether they have waited long enough.
@@ -40,13 +40,20 @@ impl Reports {
         recorder: &mut Recorder<'_>,
     ) {
         self.finish(link, Precision::LowerBound, guard, recorder);
-        self.waiting.insert(link, refusal);
+        self.waiting.insert(link, (refusal, Hints::default()));
     }
 
     /// Updates the size in the waiting report of a link.
     pub(super) fn grow(&mut self, link: LinkId, size: u64) {
-        if let Some(refusal) = self.waiting.get_mut(&link) {
+        if let Some((refusal, _)) = self.waiting.get_mut(&link) {
             refusal.size = size;
+        }
+    }
+
+    /// See [`Hints::returns_job`].
+    pub(super) fn returns_job(&mut self, link: LinkId) {
+        if let Some((_, hints)) = self.waiting.get_mut(&link) {
+            hints.returns_job = true;
         }
     }
 
@@ -58,10 +65,10 @@ impl Reports {
         guard: &Guard,
         recorder: &mut Recorder<'_>,
     ) {
-        let Some(refusal) = self.waiting.remove(&link) else {
+        let Some((refusal, known)) = self.waiting.remove(&link) else {
             return;
         };
-        let hints = hints(&refusal, precision, guard);
+        let hints = hints(&refusal, known, precision, guard);
         guard.over_limit(refusal.size, refusal, hints, recorder);
         if self.waiting.is_empty() {
             self.timer = Timer::default();
@@ -92,10 +99,10 @@ impl Reports {
     }
 }
 
-fn hints(refusal: &Refusal, precision: Precision, guard: &Guard) -> Hints {
+fn hints(refusal: &Refusal, known: Hints, precision: Precision, guard: &Guard) -> Hints {
     let mut hints = Hints {
         is_lower_bound: precision == Precision::LowerBound,
-        ..Hints::default()
+        ..known
     };
     if refusal.direction == Direction::ToBroker {
         let address = refusal.address.as_deref().unwrap_or_default();

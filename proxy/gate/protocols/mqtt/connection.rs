@@ -50,6 +50,8 @@ pub(super) struct Connection {
     /// A longer delivery becomes the `long_delivery`. It is sizegate's own advertised size until then, or `u32::MAX`.
     pub(super) watched_from: u32,
     pub(super) long_delivery: Option<Box<LongDelivery>>,
+    /// The length of the longest SUBSCRIBE, UNSUBSCRIBE or AUTH that the broker was sent.
+    pub(super) longest_request: u32,
     /// Set if the client seems to be Paho Java 3.
     pub(super) paho_java: Option<Box<PahoJava>>,
 }
@@ -88,6 +90,7 @@ impl Connection {
             advertised: None,
             watched_from: u32::MAX,
             long_delivery: None,
+            longest_request: 0,
             paho_java: None,
         }
     }

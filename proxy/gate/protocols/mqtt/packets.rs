@@ -167,6 +167,9 @@ impl Connection {
                 self.pings.requested_earlier()
             }
             P::Pingreq => self.pings.requested(),
+            P::Subscribe | P::Unsubscribe | P::Auth => {
+                self.longest_request = self.longest_request.max(len as u32)
+            }
             P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
             _ => {}
         }
@@ -195,7 +198,7 @@ impl Connection {
                 let code = packet
                     .get(header.len + 2)
                     .ok_or(Halt::NeedMore(header.len + 3))?;
-                self.note_size_refusal(*code);
+                self.note_size_refusal(*code, 0);
             }
             _ => {}
         }
@@ -215,17 +218,19 @@ impl Connection {
             self.connack(version, header, packet, answer)?;
         }
         if let Some(reason) = reason {
-            self.note_size_refusal(reason);
+            self.note_size_refusal(reason, self.longest_request.into());
             self.disconnected(Side::Broker, disconnect_reason(reason));
         }
         Ok(len)
     }
 
     /// Records it if a reason code of the broker refuses a packet for its size.
-    fn note_size_refusal(&mut self, code: u8) {
+    fn note_size_refusal(&mut self, code: u8, longest_control: u64) {
         if code == PACKET_TOO_LARGE {
-            self.guard
-                .note_broker_limit(BrokerLimit::new(LimitSign::Refused, None));
+            self.guard.note_broker_limit(BrokerLimit {
+                longest_control,
+                ..BrokerLimit::new(LimitSign::Refused, None)
+            });
         }
     }
 

@@ -147,9 +147,8 @@ impl Link {
     pub(super) fn broker_limit(&self, sign: LimitSign) -> BrokerLimit {
         let address = self.address().filter(|_| !self.limit.is_by_message());
         BrokerLimit {
-            sign,
-            size: self.max_message_size,
             address: address.map(Into::into),
+            ..BrokerLimit::new(sign, self.max_message_size)
         }
     }
 

@@ -17,7 +17,7 @@ use super::super::{FollowUp, Halt};
 use super::Session;
 use crate::contract::{Meter, NotAccepted, Recorder, Report, Side};
 use crate::guard::Escalation;
-use crate::policy::Action;
+use crate::policy::{Action, OnOversize};
 
 impl Session {
     /// Decides on a frame of a delivery over its limit; `None` if the frame is forwarded.
@@ -32,6 +32,13 @@ impl Session {
         let jobs = self.jobs_of(incoming.from);
         let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
         cx.shared.reports.grow(link, delivery.size());
+        let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
+        if escalation == Some(Escalation::ReturnJobs)
+            && !delivery.is_refused()
+            && cx.guard.on_oversize() == OnOversize::Reject
+        {
+            cx.shared.reports.returns_job(link);
+        }
         if incoming.is_last() {
             let precision = match delivery.is_aborted() {
                 true => Precision::LowerBound,
@@ -50,7 +57,6 @@ impl Session {
             return drop();
         }
         let cause = delivery.cause(incoming.transfer)?;
-        let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
         if let (Some(Escalation::RollBack), Some(txn_id)) = (escalation, delivery.txn_id()) {
             cx.shared.transactions.add(txn_id, &cause);
         }

@@ -1,0 +1,173 @@
+//! The senders whose connections a broker keeps ending within a permitted message.
+//!
+//! That is all that MQTT 3 shows of the broker's own limit. A restart of the broker cuts uploads too, but all at once. So a
+//! cut counts again only if its connection began after the previous one.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use gate::policy::Policy;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::lock::lock;
+use crate::names::{ClientKey, ConnectionFields};
+use crate::traffic::{Note, ProblemReport};
+
+/// At most [`MAX_SENDERS`], the one with the oldest cut first.
+#[derive(Debug, Default)]
+pub(crate) struct Cuts(Mutex<Vec<RepeatedCut>>);
+
+/// The cuts of one user, or of one IP address without a user. A client id may change with each connection.
+#[derive(Clone, Debug)]
+pub(crate) struct RepeatedCut {
+    pub(crate) broker: Arc<str>,
+    /// The message of the latest one.
+    pub(crate) message: Note,
+    count: u64,
+    at: Instant,
+}
+
+impl Cuts {
+    /// Records the cut of a connection that began at `connected`.
+    #[cold]
+    pub(crate) fn record(
+        &self,
+        broker: &Arc<str>,
+        message: &Note,
+        fields: &ConnectionFields<'_>,
+        connected: Instant,
+    ) {
+        let mut cut = RepeatedCut {
+            broker: Arc::clone(broker),
+            message: message.clone(),
+            count: 1,
+            at: Instant::now(),
+        };
+        // The message may be older than the login.
+        cut.message.message.client = ClientKey::new(fields);
+        let mut cuts = self.current();
+        match cuts
+            .iter()
+            .enumerate()
+            .find(|(_, it)| it.sender() == cut.sender())
+        {
+            Some((_, earlier)) if connected < earlier.at => return,
+            Some((position, _)) => cut.count += cuts.remove(position).count,
+            // A fleet that is cut in turn must not displace each sender before its second cut.
+            None if cuts.len() == MAX_SENDERS => match cuts.iter().rposition(|it| it.count == 1) {
+                Some(position) => _ = cuts.remove(position),
+                None => return,
+            },
+            None => {}
+        }
+        if cut.count == MIN_REPEATED
+            && cuts.iter().filter(|it| it.count >= MIN_REPEATED).count() < MAX_SHOWN
+        {
+            cut.log(fields);
+        }
+        cuts.push(cut);
+    }
+
+    /// The newest first.
+    pub(crate) fn repeated(&self) -> Vec<RepeatedCut> {
+        let cuts = self.current();
+        cuts.iter()
+            .rev()
+            .filter(|it| it.count >= MIN_REPEATED)
+            .take(MAX_SHOWN)
+            .cloned()
+            .collect()
+    }
+
+    /// Forgets the messages that new limits refuse.
+    pub(crate) fn follow(&self, policy: &Arc<Policy>) {
+        self.current()
+            .retain(|it| it.message.limit_under(policy).allows(it.message.size));
+    }
+
+    /// Forgets the cuts of a broker that is away.
+    pub(super) fn forget(&self, broker: &str) {
+        self.current().retain(|it| *it.broker != *broker);
+    }
+
+    fn current(&self) -> MutexGuard<'_, Vec<RepeatedCut>> {
+        let mut cuts = lock(&self.0);
+        cuts.retain(|it| it.at.elapsed() < KEPT);
+        cuts
+    }
+}
+
+impl RepeatedCut {
+    pub(crate) const HINT: &str = "the likely cause is the broker's own size limit, so raise that or lower the rule; \
+        a duplicate client id or an expired keep-alive can do the same";
+
+    pub(crate) fn text(&self) -> String {
+        let Self {
+            broker,
+            message,
+            count,
+            ..
+        } = self;
+        let sender = self.name().unwrap_or_else(|| message.peer.to_string());
+        format!(
+            "the broker {broker} has ended {count} connections of {sender} within a permitted message, last of {} bytes to {}",
+            message.size, message.address
+        )
+    }
+
+    pub(crate) fn problem(&self) -> ProblemReport {
+        let Self {
+            broker, message, ..
+        } = self;
+        let text = format!(
+            "{} bytes to {}; likely over the own limit of {broker}",
+            message.size, message.address
+        );
+        ProblemReport {
+            client: self.name(),
+            peer: Some(message.peer),
+            count: self.count,
+            age_seconds: self.at.elapsed().as_secs(),
+            ..ProblemReport::new(KIND, &text)
+        }
+    }
+
+    fn name(&self) -> Option<String> {
+        let client = &self.message.client;
+        client.user.clone().or_else(|| client.client.clone())
+    }
+
+    fn sender(&self) -> (&str, Result<&str, IpAddr>) {
+        (
+            &self.broker,
+            self.message.client.user.as_deref().ok_or(self.message.peer),
+        )
+    }
+
+    fn log(&self, fields: &ConnectionFields<'_>) {
+        let Self {
+            broker, message, ..
+        } = self;
+        warn!(
+            connection = fields.connection,
+            peer = %fields.peer,
+            user = message.client.user.as_deref(),
+            client = message.client.client.as_deref(),
+            broker = &**broker,
+            address = message.address,
+            size = message.size,
+            hint = Self::HINT,
+            "{KIND}"
+        );
+    }
+}
+
+const KIND: &str = "broker cut permitted message";
+/// A broker that stops can accept and cut one more connection.
+const MIN_REPEATED: u64 = 3;
+const MAX_SENDERS: usize = 128;
+const MAX_SHOWN: usize = 16;
+/// As long as sizegate's own refusals are listed.
+const KEPT: Duration = Duration::from_secs(60 * 60);

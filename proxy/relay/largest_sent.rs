@@ -1,0 +1,63 @@
+//! The largest message that a connection has forwarded to its broker.
+//!
+//! A broker rarely says which message was over its limit. But it has taken all earlier ones, so the largest is the suspect.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::internal::{BrokerLimit, LimitSign};
+use gate::{Reason, VerdictKind};
+
+use crate::traffic::Note;
+
+#[derive(Debug, Default)]
+pub(super) struct LargestSent {
+    /// None if all were at most [`MAX_IGNORED`].
+    note: Option<Arc<Note>>,
+    /// The message is not complete before the connection has forwarded this many bytes.
+    end: u64,
+}
+
+impl LargestSent {
+    /// `forwarded` are the connection's bytes before the turn in which the message began.
+    pub(super) fn add(&mut self, note: Arc<Note>, forwarded: u64) {
+        if note.size > self.size() {
+            self.end = forwarded.saturating_add(note.size);
+            self.note = Some(note);
+        }
+    }
+
+    /// Gives a refusal without a number the address of its message, so that the right rule is blamed. `None` if the
+    /// broker has refused a packet that is no message.
+    pub(super) fn attribute(&self, mut shown: BrokerLimit) -> Option<BrokerLimit> {
+        if shown.longest_control > self.note.as_ref().map_or(USUAL_CONTROL, |it| it.size) {
+            return None;
+        }
+        if shown.sign == LimitSign::Refused && shown.size.is_none() && shown.address.is_none() {
+            shown.address = self.note.as_ref().map(|it| it.address.as_str().into());
+        }
+        Some(shown)
+    }
+
+    /// The permitted message within which the broker has ended the connection, if it has.
+    pub(super) fn cut(&self, reason: Reason, forwarded: u64, lost: u64) -> Option<&Note> {
+        let note = self
+            .note
+            .as_deref()
+            .filter(|it| it.verdict == VerdictKind::Allowed)?;
+        // The sockets can hold a whole message. A reset then shows that the broker has not read all of it.
+        let is_unread = (lost > 0 || reason == Reason::Reset) && note.at.elapsed() < MAX_REACTION;
+        (forwarded < self.end || is_unread).then_some(note)
+    }
+
+    fn size(&self) -> u64 {
+        self.note.as_ref().map_or(MAX_IGNORED, |it| it.size)
+    }
+}
+
+/// Hardly any broker has a lower limit, and a fleet with small messages then keeps no note for each device.
+const MAX_IGNORED: u64 = 1_000;
+/// An ordinary SUBSCRIBE is no longer, so it is no suspect.
+const USUAL_CONTROL: u64 = 256;
+/// The time in which a broker reads the head of a message that has reached its socket.
+const MAX_REACTION: Duration = Duration::from_secs(2);

@@ -1,0 +1,111 @@
+//! Checks the files as they are on the disk, because a restart would read these, and the dates of the certificates in use.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use certs::internal::{broker_fault, listener_fault, revocation_lists};
+use certs::{BrokerTls, ListenerTls};
+use gate::internal::provenance;
+use gate::policy::Policy;
+
+use super::{Check, Topic};
+use crate::cli::CommandLine;
+use crate::config::limits_file;
+use crate::lifecycle::{Expiry, FileReloader, certificate_lifetimes};
+
+/// The files of a running sizegate.
+#[derive(Clone, Debug)]
+pub(crate) struct SiteFiles {
+    clients: Vec<Arc<ListenerTls>>,
+    upstream: Option<Arc<BrokerTls>>,
+    /// The command line, if it names a limits file.
+    line: Option<Arc<CommandLine>>,
+}
+
+impl SiteFiles {
+    pub(crate) fn of(files: &FileReloader) -> Self {
+        Self {
+            clients: files.clients.clone(),
+            upstream: files.upstream.clone(),
+            line: files
+                .limits
+                .as_ref()
+                .map(|it| Arc::new(it.file.command_line().clone())),
+        }
+    }
+
+    /// A finding if the limits file is not in force.
+    pub(super) fn check_limits(&self, policy: &Policy) -> Option<Check> {
+        let in_force = provenance(policy);
+        let (line, path) = self.line.as_ref().zip(in_force.path.as_deref())?;
+        let text = limits_file::contents(path);
+        if text.as_ref().ok() == in_force.file.as_ref() {
+            return None;
+        }
+        Some(match limits_file::first_problem(line, &text) {
+            Some(fault) => Topic::Limits.fail(
+                format!("the limits file is faulty and was not reloaded: {fault}"),
+                CORRECT,
+            ),
+            None => Topic::Limits.fail(
+                format!(
+                    "the limits file {} has changed, and is not reloaded yet",
+                    path.display()
+                ),
+                "Send SIGHUP, or wait for --reload-interval.",
+            ),
+        })
+    }
+
+    /// None on a site without TLS files.
+    pub(super) fn check_tls(&self, now: SystemTime) -> Vec<Check> {
+        let faults = self
+            .clients
+            .iter()
+            .filter_map(|it| listener_fault(it))
+            .chain(self.upstream.as_deref().and_then(broker_fault));
+        let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
+        let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
+        let lifetimes = certificate_lifetimes(&self.clients, self.upstream.as_deref(), now);
+        for own in &lifetimes {
+            let has_successor = lifetimes
+                .iter()
+                .any(|it| (it.role, &it.file) == (own.role, &own.file) && it.not_after > now);
+            let expiry = Expiry::of(own, now);
+            let text = expiry.text(own);
+            checks.extend(match expiry {
+                Expiry::Distant => None,
+                Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
+                Expiry::Past if has_successor => Some(Topic::Tls.note(text).advise(
+                    "Other CAs in that file are valid. If no peer needs this one, remove it.",
+                )),
+                Expiry::Past => Some(Topic::Tls.fail(text, RENEW)),
+                Expiry::NotYetValid => Some(Topic::Tls.fail(
+                    text,
+                    "Check the clock, or use the earlier certificate until then.",
+                )),
+            });
+        }
+        let lists = self
+            .clients
+            .iter()
+            .flat_map(|it| revocation_lists(it))
+            .filter(|it| it.not_after < now);
+        for file in BTreeSet::from_iter(lists.map(|it| it.file)) {
+            let text = format!(
+                "a revocation list in {} has expired, and stays in force",
+                file.display()
+            );
+            checks.push(Topic::Tls.note(text).advise(RENEW));
+        }
+        if checks.is_empty() && !lifetimes.is_empty() {
+            checks
+                .push(Topic::Tls.ok("the TLS files are usable, and their certificates are valid"));
+        }
+        checks
+    }
+}
+
+const CORRECT: &str = "Correct the file and send SIGHUP. Until then, a restart would fail.";
+const RENEW: &str = "Renew it, and send SIGHUP or wait for --reload-interval.";

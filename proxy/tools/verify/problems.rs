@@ -1,0 +1,36 @@
+//! What each kind of problem in `top` means for the protection of the broker.
+
+use gate::policy::Mode;
+use gate::protocols::{OnUnknown, Settings};
+
+use super::{Check, Topic, sentence};
+use crate::traffic::{ProblemKind, ProblemReport};
+
+/// The match has no wildcard, so that a new kind cannot be forgotten.
+pub(super) fn check(
+    kind: &ProblemKind,
+    problem: &ProblemReport,
+    settings: &Settings,
+) -> Option<Check> {
+    use ProblemKind::*;
+    match kind {
+        RemoteGuest => Some(Topic::Logins.fail(
+            format!("the broker has accepted a remote guest from {}, which it saw as a local client", problem.peer?),
+            "Add --local-user guest, or delete that user. If remote clients need it, rename it. Then restart sizegate.",
+        )),
+        UncheckedWebSocket => {
+            let policy = &settings.policy;
+            let is_still_forwarded = settings.amqp10.on_opaque == OnUnknown::Forward || policy.only_observes() || policy.mode() == Mode::DryRun;
+            is_still_forwarded.then(|| Topic::Limits.fail("a WebSocket client was forwarded unread", sentence(&problem.text)))
+        }
+        OtherAddress => Some(Topic::OtherPorts.unknown(format!("the broker has named another address, {}", problem.text))),
+        // The check of that broker weighs it.
+        Mismatch { .. } => None,
+        // The files and their dates are checked as they are now.
+        LimitsNotReloaded | CertificatesNotReloaded | CertificateExpired | CertificateExpiresSoon => None,
+        // These pass only while no limit is enforced, which fails by itself.
+        UnknownForwarded | Malformed | ControlOversize => None,
+        // These concern clients, and let nothing past the limits.
+        ClientRejected | Ceiling | Tls | LoginRefused | Unresponsive | Evicted | LeftAtDelivery | JobKept | MissedRefusal | Quota(_) | MemoryShort | MemoryNearHigh => None,
+    }
+}

@@ -1,0 +1,72 @@
+//! The kinds of listed problems. A new one does not compile until `tools/verify/problems.rs` says what it means there.
+
+use std::fmt;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ProblemKind {
+    ClientRejected,
+    UnknownForwarded,
+    UncheckedWebSocket,
+    Malformed,
+    ControlOversize,
+    Ceiling,
+    Tls,
+    LoginRefused,
+    RemoteGuest,
+    Unresponsive,
+    Evicted,
+    OtherAddress,
+    LeftAtDelivery,
+    JobKept,
+    MissedRefusal,
+    MemoryShort,
+    MemoryNearHigh,
+    LimitsNotReloaded,
+    CertificatesNotReloaded,
+    CertificateExpired,
+    CertificateExpiresSoon,
+    /// This broker has not answered in a client's protocol.
+    Mismatch {
+        broker: Box<str>,
+        hint: Box<str>,
+    },
+    /// An event of a rate or a connection limit, by its name.
+    Quota(&'static str),
+}
+
+impl ProblemKind {
+    /// The message of its log line, and its name in `top` and in snapshots.
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Self::ClientRejected => "client rejected",
+            Self::UnknownForwarded => "unknown protocol forwarded",
+            Self::UncheckedWebSocket => "WebSocket not checked",
+            Self::Malformed => "malformed data received",
+            Self::ControlOversize => "control packet too large",
+            Self::Ceiling => "ceiling exceeded",
+            Self::Tls => "TLS failed",
+            Self::LoginRefused => "login refused",
+            Self::RemoteGuest => "remote guest accepted",
+            Self::Unresponsive => "client unresponsive",
+            Self::Evicted => "stalled connection closed",
+            Self::OtherAddress => "broker names another address",
+            Self::LeftAtDelivery => "client left at delivery",
+            Self::JobKept => "worker's channel closed",
+            Self::MissedRefusal => "sender may miss refusals",
+            Self::MemoryShort => "memory short",
+            Self::MemoryNearHigh => "memory near memory.high",
+            Self::LimitsNotReloaded => "limits not reloaded",
+            Self::CertificatesNotReloaded => "certificates not reloaded",
+            Self::CertificateExpired => "certificate expired",
+            Self::CertificateExpiresSoon => "certificate expires soon",
+            Self::Mismatch { .. } => "broker handshake failed",
+            Self::Quota(name) => name,
+        }
+    }
+}
+
+impl fmt::Display for ProblemKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
