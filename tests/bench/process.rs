@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use wire::mqtt::{Connect, DISCONNECT, Version::V311};
+use wire::mqtt::{Connect, DISCONNECT, Version::V311, sized_publish};
 
 use crate::ceilings::{Ceilings, collected};
 use crate::load::{Load, Pattern};
@@ -21,17 +21,20 @@ enum Case {
     /// A message of 1 KiB and its acknowledgement.
     RoundTrip(Kind),
     TlsRoundTrip,
+    /// An MQTT round trip, after other clients have filled the tables of `top`.
+    FullTables,
     /// CONNECT, CONNACK and DISCONNECT.
     Connection,
     LoggedConnection,
 }
 
 const MQTT: Kind = Kind::Mqtt(V311, 1);
-const CASES: [(&str, Case); 6] = [
+const CASES: [(&str, Case); 7] = [
     ("round-trip-mqtt", Case::RoundTrip(MQTT)),
     ("round-trip-amqp-0-9-1", Case::RoundTrip(Kind::Amqp091)),
     ("round-trip-amqp-1.0", Case::RoundTrip(Kind::Amqp10(false))),
     ("round-trip-tls", Case::TlsRoundTrip),
+    ("round-trip-full-tables", Case::FullTables),
     ("connection", Case::Connection),
     ("connection-logged", Case::LoggedConnection),
 ];
@@ -58,9 +61,8 @@ pub(crate) fn print_beside_peers() {
     );
     for (title, case) in CASES {
         let cell = |&name| match (case, name) {
-            (Case::LoggedConnection, "HAProxy" | "nginx" | BARE) | (Case::TlsRoundTrip, BARE) => {
-                String::new()
-            }
+            (Case::LoggedConnection | Case::FullTables, "HAProxy" | "nginx" | BARE)
+            | (Case::TlsRoundTrip, BARE) => String::new(),
             _ => format!("{:.0}", count(name, title, case)),
         };
         println!(
@@ -72,7 +74,7 @@ pub(crate) fn print_beside_peers() {
 
 fn count(name: &str, title: &str, case: Case) -> f64 {
     let [fewer, more] = match case {
-        Case::RoundTrip(_) | Case::TlsRoundTrip => [1_000, 5_000],
+        Case::RoundTrip(_) | Case::TlsRoundTrip | Case::FullTables => [1_000, 5_000],
         Case::Connection | Case::LoggedConnection => [500, 1_500],
     };
     let run = |repetitions| {
@@ -122,6 +124,9 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
         let traffic = Arc::new(Traffic::new(kind, 1 << 10));
         let sink = Sink::start(&traffic);
         let proxy = start(sink.address);
+        if case == Case::FullTables {
+            fill_tables(proxy.address);
+        }
         let load = Load {
             pattern: Pattern::RoundTrips,
             traffic: &traffic,
@@ -134,6 +139,22 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
         proxy.stop();
     }
     collected(&std::fs::read_to_string(log).unwrap())
+}
+
+/// Lets more users send to more topics than the tables can list.
+fn fill_tables(proxy: SocketAddr) {
+    for number in 0..600 {
+        let name = format!("tenant{number}");
+        let mut client = TcpStream::connect(proxy).unwrap();
+        let connect = Connect {
+            user: Some(&name),
+            ..Connect::new(V311, &name)
+        };
+        for packet in [connect.encode(), sized_publish(V311, 1, &name, 1_500)] {
+            client.write_all(&packet).unwrap();
+            client.read_exact(&mut [0; 4]).unwrap();
+        }
+    }
 }
 
 /// Plays both peers of a connection. Each step waits for the last, so that the number of turns does not depend on timing.

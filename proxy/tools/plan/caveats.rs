@@ -96,7 +96,10 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
     for class in observed.classes.iter().chain(subscribers) {
         let (note, own) = (&class.largest, change.then.send_limit(&class.largest));
         let Some(size) = class.broker_limit else {
-            notes.extend(needs_reminder(class, own.size.0).then(|| REMINDER.to_owned()));
+            let is_new = || change.now.send_limit(note).size != own.size;
+            notes.extend(
+                (needs_reminder(class, own.size.0) && is_new()).then(|| REMINDER.to_owned()),
+            );
             continue;
         };
         // MQTT names one limit for all topics, and AMQP 1.0 one for each link.

@@ -5,7 +5,7 @@
 //! room, it also tells which clients exist, and the largest message of each.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -77,17 +77,29 @@ impl<'a> HiddenMessages<'a> {
     ) {
         let Change { now, then, .. } = self.change;
         // A message that has passed only because of a dry run has had no limit.
-        let ends_dry_run = now.is_dry_run() && !then.is_dry_run();
-        let (unlimited, limited): (Vec<_>, Vec<_>) = self.classes().partition(|class| {
-            ends_dry_run
-                && (class.largest.verdict != VerdictKind::Allowed
-                    || class.first_reloads != self.observed.reloads)
-        });
-        self.doubt_classes(comparison, &limited, &is_open, doubts);
-        if !unlimited.is_empty() {
+        let had_no_limit = |class: &&SizeClass| {
+            class.largest.verdict != VerdictKind::Allowed
+                || class.first_reloads != self.observed.reloads
+        };
+        self.doubt_classes(
+            comparison,
+            &Vec::from_iter(self.classes()),
+            &is_open,
+            doubts,
+        );
+        if now.is_dry_run() {
+            // While the dry run goes on, the rules that it already has are no change.
+            let tried = now
+                .rules
+                .of(self.direction)
+                .iter()
+                .take_while(|_| then.is_dry_run());
+            let tried = HashSet::<_>::from_iter(tried.map(|it| RuleName::of(&it.limit().rule)));
+            let is_open = |it: &Limit| is_open(it) && !tried.contains(&RuleName::of(&it.rule));
+            let classes = Vec::from_iter(self.classes().filter(had_no_limit));
             self.doubt_classes(
                 &compare(&CompiledLimits::none(), then, self.direction),
-                &unlimited,
+                &classes,
                 &is_open,
                 doubts,
             );
@@ -154,8 +166,24 @@ impl<'a> HiddenMessages<'a> {
         }
     }
 
-    /// What is known about each of these rules.
-    pub(super) fn reach(&self, comparison: &Comparison<'_>, rules: &[&Rule]) -> Vec<Reach> {
+    /// What is known about each of these rules. A generated file may have too many to try, and the others stay unknown.
+    pub(super) fn reach(
+        &self,
+        comparison: &Comparison<'_>,
+        rules: &[&Rule],
+    ) -> impl Iterator<Item = Reach> {
+        let rows = 1 + self.observed.classes_of(self.direction).len() + self.observed.clients.len();
+        let tried = rules
+            .chunks(1 + MAX_TRIES / rows)
+            .next()
+            .map(|first| self.try_rules(comparison, first));
+        tried
+            .into_iter()
+            .flatten()
+            .chain(std::iter::repeat_with(|| Reach::Unknown))
+    }
+
+    fn try_rules(&self, comparison: &Comparison<'_>, rules: &[&Rule]) -> Vec<Reach> {
         let matching = |all: &mut dyn Iterator<Item = PartlyKnown<'_>>| {
             let mut matches = vec![false; rules.len()];
             for messages in all {
@@ -419,3 +447,5 @@ const COUNTED: Duration = Duration::from_secs(23 * 60 * 60);
 const MAX_DOUBTS: usize = 64;
 /// The most new rules for which an outranking one is searched.
 const MAX_RANKED: usize = 200;
+/// The most pairs of a new rule and a row of a table that are compared.
+const MAX_TRIES: usize = 400_000;

@@ -249,11 +249,11 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
     for size in [100, 500_000, 5_000_000] {
         node.send("u", "c", "a/b", size);
     }
-    node.0
-        .metrics
-        .traffic()
-        .problems()
-        .add("client rejected", &fields_of("u"), "text");
+    node.0.metrics.traffic().problems().add(
+        crate::traffic::ProblemKind::ClientRejected,
+        &fields_of("u"),
+        "text",
+    );
     let snapshot = node.0.snapshot();
     let mut leaves = vec![(
         String::new(),

@@ -164,7 +164,22 @@ impl Writer<'_> {
                 .iter()
                 .any(|class| needs_reminder(class, self.revision.size(it)))
         };
-        if self.revision.revised().into_iter().any(is_unusual) {
+        let named = self
+            .revision
+            .observations
+            .iter()
+            .filter_map(|it| it.class.broker_limit)
+            .max();
+        if let Some(named) = named.filter(|named| {
+            self.revision
+                .revised()
+                .into_iter()
+                .any(|it| self.revision.size(it) > *named)
+        }) {
+            self.end.push(format!(
+                "{REMARK} The broker has named a limit of {named} bytes. Some limits are higher, for a forwarded message or for clients that were named none."
+            ));
+        } else if self.revision.revised().into_iter().any(is_unusual) {
             self.end.push(format!("{REMARK} {REMINDER}"));
         }
         for rule in &self.revision.abandoned {
@@ -309,8 +324,8 @@ fn explain(line: &mut Line, revision: &Revision<'_>, target: Target) {
 
 /// The remarks on a size that does not follow from the largest sent message.
 fn reasons(revision: &Revision<'_>, target: Target) -> impl Iterator<Item = String> {
-    let ceiling = revision.binding_ceiling(target).map(|size| {
-        format!("{REMARK} The broker's own limit keeps this at {size} bytes. For more room, raise that first.")
+    let ceiling = revision.binding_ceiling(target).map(|_| {
+        format!("{REMARK} The broker's own limit keeps this from being higher. For more room, raise that first.")
     });
     copy_remark(revision.basis(target))
         .into_iter()

@@ -170,7 +170,11 @@ fn a_suggestion_stays_within_the_limit_that_the_broker_has_named() {
             30_000,
             ["--max-message-size 64Ki", "!many brokers"],
         ),
-        (Some(2_000_000), 2_000_004, ["user:app=2000004", "size 1Mi"]),
+        (
+            Some(2_000_000),
+            2_000_004,
+            ["user:app=2000004", "named a limit of 2000000"],
+        ),
         (None, 900_000, ["user:app=2Mi", "many brokers"]),
     ] {
         let mut site = Site {
@@ -219,4 +223,16 @@ fn a_worker_that_may_newly_send_less_than_its_jobs_is_named() {
         &["The worker rascal has received 1.5Mi"],
     );
     has(&site.plan(&site.suggest(None), None), &["!The worker"]);
+}
+
+#[test]
+fn a_new_rule_in_a_dry_run_is_tried_on_hidden_messages_over_their_limit() {
+    let mut site = Site::new("--max-message-size 10k\n--dry-run");
+    (0..250).for_each(|it| site.send("cam", &format!("cam/{it}"), 60_000 - it));
+    let raised = "--max-message-size 1Mi\n--dry-run\n";
+    has(&site.plan(raised, None), &[PASSES]);
+    has(
+        &site.plan(&format!("{raised}--limit address:cam/249=20k"), None),
+        &["Cannot tell"],
+    );
 }
