@@ -101,7 +101,7 @@ impl Cuts {
 
 impl RepeatedCut {
     pub(crate) const HINT: &str = "the likely cause is the broker's own size limit, so raise that or lower the rule; \
-        a duplicate client id or an expired keep-alive can do the same";
+        a duplicate client id, a keep-alive or several restarts can do the same; it is listed until an hour after the last cut";
 
     pub(crate) fn text(&self) -> String {
         let Self {

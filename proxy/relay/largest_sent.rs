@@ -16,13 +16,16 @@ pub(super) struct LargestSent {
     note: Option<Arc<Note>>,
     /// The message is not complete before the connection has forwarded this many bytes.
     end: u64,
+    /// The bytes that the client had been sent before it.
+    received: u64,
 }
 
 impl LargestSent {
-    /// `forwarded` are the connection's bytes before the turn in which the message began.
-    pub(super) fn add(&mut self, note: Arc<Note>, forwarded: u64) {
+    /// The pair has the connection's bytes before the turn in which the message began.
+    pub(super) fn add(&mut self, note: Arc<Note>, [sent, received]: [u64; 2]) {
         if note.size > self.size() {
-            self.end = forwarded.saturating_add(note.size);
+            self.end = sent.saturating_add(note.size);
+            self.received = received;
             self.note = Some(note);
         }
     }
@@ -40,14 +43,19 @@ impl LargestSent {
     }
 
     /// The permitted message within which the broker has ended the connection, if it has.
-    pub(super) fn cut(&self, reason: Reason, forwarded: u64, lost: u64) -> Option<&Note> {
+    pub(super) fn cut(
+        &self,
+        reason: Reason,
+        [sent, received]: [u64; 2],
+        lost: u64,
+    ) -> Option<&Note> {
         let note = self
             .note
             .as_deref()
             .filter(|it| it.verdict == VerdictKind::Allowed)?;
-        // The sockets can hold a whole message. A reset then shows that the broker has not read all of it.
-        let is_unread = (lost > 0 || reason == Reason::Reset) && note.at.elapsed() < MAX_REACTION;
-        (forwarded < self.end || is_unread).then_some(note)
+        // The sockets can hold a whole message. A reset without any answer then shows that the broker has not read it.
+        let is_unread = (lost > 0 || reason == Reason::Reset) && received == self.received;
+        ((sent < self.end || is_unread) && note.at.elapsed() < MAX_REACTION).then_some(note)
     }
 
     fn size(&self) -> u64 {
@@ -59,5 +67,5 @@ impl LargestSent {
 const MAX_IGNORED: u64 = 1_000;
 /// An ordinary SUBSCRIBE is no longer, so it is no suspect.
 const USUAL_CONTROL: u64 = 256;
-/// The time in which a broker reads the head of a message that has reached its socket.
-const MAX_REACTION: Duration = Duration::from_secs(2);
+/// A broker refuses a size at the head of its message. A later end has another cause, such as a restart.
+const MAX_REACTION: Duration = Duration::from_secs(10);

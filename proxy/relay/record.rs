@@ -209,8 +209,7 @@ impl ConnectionRecord {
         let traffic = self.metrics.traffic();
         traffic.add(&mut self.traffic, meter, fields);
         if let Some(note) = traffic.add_samples(&mut self.traffic, fields) {
-            let [sent, _] = self.carried;
-            self.largest_sent.add(note, sent);
+            self.largest_sent.add(note, self.carried);
         }
         if !shown.is_empty() {
             self.record_broker_limits(shown, gate);
@@ -278,14 +277,13 @@ impl ConnectionRecord {
 
     /// Records it if the broker has ended the connection within a message, and has given no reason.
     fn record_cut(&self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
-        let [sent, _] = self.carried;
         if ending.side == Some(Side::Broker)
             && matches!(ending.reason, Reason::Closed | Reason::Reset)
             && gate
                 .and_then(Facts::closed_by)
                 .is_none_or(|it| it.side == Side::Client)
             && let BrokerAnswer::Accepted(broker) = &self.answer
-            && let Some(message) = self.largest_sent.cut(ending.reason, sent, lost)
+            && let Some(message) = self.largest_sent.cut(ending.reason, self.carried, lost)
         {
             self.metrics.brokers().cuts().record(
                 broker,

@@ -191,6 +191,7 @@ fn an_exemption_fails_only_if_it_is_for_everybody() {
         ("user:*", "fail"),
         ("peer:0.0.0.0/0", "fail"),
         ("group:*/all", "fail"),
+        ("peer:::/0", "fail"),
         ("address:backup/#", "note"),
         ("user:a,address:#", "note"),
         ("peer:10.0.0.0/8", "note"),
@@ -206,6 +207,19 @@ fn an_exemption_fails_only_if_it_is_for_everybody() {
             &format!("{expected} --limit {selector}=0"),
         );
     }
+}
+
+#[test]
+fn a_site_may_limit_only_its_anonymous_clients() {
+    let conversation = Conversation::start(&["--max-message-size=1Mi", "--limit=user:*=0"]);
+    let (mut client, mut broker) = conversation.client(V311, "anonymous");
+    pass(
+        &mut client,
+        &mut broker,
+        &mqtt::sized_publish(V311, 0, "t", 50),
+        "a message",
+    );
+    expect(&conversation.sidecar, "limits", "note --limit user:*=0");
 }
 
 #[test]

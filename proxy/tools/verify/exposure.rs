@@ -31,8 +31,7 @@ pub(super) fn checks(
         let own = BTreeSet::from_iter(sockets.map(|it| (it.owner, it.address.port())));
         let open =
             Vec::from_iter(public().filter(|it| own.contains(&(it.owner, it.address.port()))));
-        let forwarded =
-            Vec::from_iter(public().filter(|it| published.contains(&it.address.port())));
+        let forwarded = Vec::from_iter(public().filter(|it| it.is_among(published)));
         checks.push(match open.first() {
             None if !forwarded.is_empty() => Topic::UpstreamPort.fail(
                 format!("Docker publishes the broker at {name} on {}, so clients can go around sizegate", joined(&forwarded)),
@@ -54,8 +53,8 @@ pub(super) fn checks(
         let port = socket.address.port();
         let is_of_user = upstreams.iter().any(|(owner, _)| *owner == socket.owner)
             && !upstreams.contains(&(socket.owner, port));
-        let is_of_container = brokers.iter().any(|it| it.also_published.contains(&port))
-            && !brokers.iter().any(|it| it.published.contains(&port));
+        let is_of_container = brokers.iter().any(|it| socket.is_among(&it.also_published))
+            && !brokers.iter().any(|it| socket.is_among(&it.published));
         if is_of_user || is_of_container {
             others.entry(port).or_default().push(socket);
         }

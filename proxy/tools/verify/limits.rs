@@ -1,23 +1,27 @@
 //! Checks that the limits in force bound the size of sent messages.
 
-use std::net::Ipv4Addr;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use gate::internal::default_limit;
-use gate::policy::{AddressSyntax, Direction, Identity, Mode, Policy};
+use gate::internal::{all_syntaxes, default_limit};
+use gate::policy::{Direction, Identity, Mode, Policy};
 
 use super::{Check, Status, Topic};
 use crate::cli::counted;
 use crate::names::without_signatures;
 use crate::tools::shared::draft::size_text;
+use crate::traffic::SizeClass;
 
-/// `syntaxes` are those of the site's protocols.
-pub(super) fn checks(policy: &Arc<Policy>, syntaxes: &[AddressSyntax]) -> Vec<Check> {
+/// `classes` show which kinds of clients the site has.
+pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> {
     let enforced = enforcement(policy);
-    match general_exemption(policy, syntaxes).filter(|_| enforced.status != Status::Fail) {
+    let exemption = PEERS
+        .into_iter()
+        .find_map(|peers| general_exemption(policy, classes, peers));
+    match exemption.filter(|_| enforced.status != Status::Fail) {
         Some(rule) => vec![Topic::Limits.fail(
             format!(
-                "{} lifts the limit for everybody, so the default never applies",
+                "{} lifts the limit for everybody",
                 without_signatures(&rule)
             ),
             "Give that rule a size, or narrow it to the clients that need it.",
@@ -27,30 +31,40 @@ pub(super) fn checks(policy: &Arc<Policy>, syntaxes: &[AddressSyntax]) -> Vec<Ch
 }
 
 /// The rule that exempts even strangers. It has many spellings, such as `address:+/#` or a group of `*`, so this asks the matcher.
-fn general_exemption(policy: &Arc<Policy>, syntaxes: &[AddressSyntax]) -> Option<Arc<str>> {
-    let strangers = [
-        ("qzx", "qzx/w", Ipv4Addr::new(192, 0, 2, 1)),
-        ("7Kv", "7Kv/a.b/c", Ipv4Addr::new(100, 64, 0, 1)),
-    ];
-    let mut rule = None;
-    for (&syntax, (name, address, peer)) in syntaxes
-        .iter()
-        .flat_map(|it| strangers.map(|stranger| (it, stranger)))
-    {
-        let who = Identity {
-            peer: Some(peer.into()),
-            vhost: Some(name),
-            user: Some(name),
-            client: Some(name),
-        };
-        let limits = policy.identify(&who, syntax);
-        let limit = limits.limit(Direction::ToBroker, address.as_bytes());
-        if limit.size.0 > 0 || limit == default_limit(policy, Direction::ToBroker) {
-            return None;
-        }
-        rule = Some(Arc::clone(&limit.rule));
+fn general_exemption(
+    policy: &Arc<Policy>,
+    classes: &[SizeClass],
+    peers: [&str; 2],
+) -> Option<Arc<str>> {
+    let mut kinds = HashSet::<_>::from_iter(
+        classes
+            .iter()
+            .map(|it| (it.largest.syntax, it.largest.client.user.is_some())),
+    );
+    if kinds.is_empty() {
+        kinds.extend(all_syntaxes().map(|it| (it, true)));
     }
-    rule
+    let mut rules = BTreeSet::new();
+    for (syntax, has_user) in kinds {
+        for ((name, address), peer) in [("qzx", "qzx/w"), ("7Kv", "7Kv/a.b/c")]
+            .into_iter()
+            .zip(peers)
+        {
+            let who = Identity {
+                peer: peer.parse().ok(),
+                vhost: Some(name),
+                user: has_user.then_some(name),
+                client: Some(name),
+            };
+            let limits = policy.identify(&who, syntax);
+            let limit = limits.limit(Direction::ToBroker, address.as_bytes());
+            if limit.size.0 > 0 || limit == default_limit(policy, Direction::ToBroker) {
+                return None;
+            }
+            rules.insert(Arc::clone(&limit.rule));
+        }
+    }
+    rules.pop_first()
 }
 
 /// Whether the size of sent messages is limited.
@@ -106,3 +120,5 @@ fn exemptions(policy: &Policy) -> Option<Check> {
         all => format!("{all} rules permit any size, such as {first}"),
     }))
 }
+/// Two distant addresses of each family. They are only compared with the rules.
+const PEERS: [[&str; 2]; 2] = [["192.0.2.1", "100.64.0.1"], ["2001:db8::1", "fd00::1"]];

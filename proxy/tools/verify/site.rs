@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use gate::internal::{LimitSign, all_syntaxes};
+use gate::internal::LimitSign;
 use gate::policy::{Direction, Policy};
 use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
@@ -60,14 +60,7 @@ impl Site {
             facts.metrics.brokers(),
             facts.metrics.traffic().problems().with_kinds(),
         );
-        let (mut syntaxes, classes) = (
-            all_syntaxes().to_vec(),
-            facts.metrics.traffic().size_classes(),
-        );
-        syntaxes.retain(|syntax| {
-            classes.is_empty() || classes.iter().any(|it| it.largest.syntax == *syntax)
-        });
-        let mut checks = limits::checks(policy, &syntaxes);
+        let mut checks = limits::checks(policy, &facts.metrics.traffic().size_classes());
         checks.extend(self.files.check_limits(policy));
         checks.extend(self.files.check_tls(SystemTime::now()));
         if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {

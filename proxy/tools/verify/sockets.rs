@@ -24,13 +24,15 @@ pub(super) struct LocatedBroker<'a> {
     /// Its addresses in this network namespace.
     pub(super) local: Vec<SocketAddr>,
     /// The ports here that Docker forwards to it, and those that it forwards to other ports of its container.
-    pub(super) published: Vec<u16>,
-    pub(super) also_published: Vec<u16>,
+    pub(super) published: Vec<PublishedPort>,
+    pub(super) also_published: Vec<PublishedPort>,
 }
 
 /// A port of Docker's userland proxy. Its socket is here, but its server is in another network.
-#[derive(Debug, PartialEq, Eq)]
-struct PublishedPort {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PublishedPort {
+    /// None for all addresses.
+    ip: Option<IpAddr>,
     port: u16,
     container: Option<SocketAddr>,
 }
@@ -43,7 +45,17 @@ enum Order {
     Mixed,
 }
 
+impl PublishedPort {
+    fn takes(&self, address: SocketAddr) -> bool {
+        self.port == address.port() && self.ip.is_none_or(|it| it == address.ip().to_canonical())
+    }
+}
+
 impl OpenPort {
+    pub(super) fn is_among(&self, published: &[PublishedPort]) -> bool {
+        published.iter().any(|it| it.takes(self.address))
+    }
+
     pub(super) fn is_at(&self, address: SocketAddr) -> bool {
         (self.address.ip(), self.address.port()) == (address.ip().to_canonical(), address.port())
     }
@@ -140,7 +152,7 @@ impl<'a> LocatedBroker<'a> {
                 .copied()
                 .filter(|it| is_own(it.ip().to_canonical())),
         );
-        let is_dialled = |it: &&PublishedPort| local.iter().any(|own| own.port() == it.port);
+        let is_dialled = |it: &&PublishedPort| local.iter().any(|own| it.takes(*own));
         let targets = Vec::from_iter(
             published
                 .iter()
@@ -148,19 +160,19 @@ impl<'a> LocatedBroker<'a> {
                 .filter_map(|it| it.container)
                 .chain(addresses.iter().copied()),
         );
-        let (own, others): (Vec<_>, Vec<_>) = published
+        let (own, others): (Vec<&PublishedPort>, Vec<_>) = published
             .iter()
             .partition(|it| is_dialled(it) || it.container.is_some_and(|to| targets.contains(&to)));
         let beside = others.iter().filter(|it| {
             it.container
                 .is_some_and(|to| targets.iter().any(|own| own.ip() == to.ip()))
         });
-        local.retain(|address| own.iter().all(|it| it.port != address.port()));
+        local.retain(|address| own.iter().all(|it| !it.takes(*address)));
         Self {
             name,
             local,
-            published: own.iter().map(|it| it.port).collect(),
-            also_published: beside.map(|it| it.port).collect(),
+            published: own.into_iter().copied().collect(),
+            also_published: beside.map(|it| **it).collect(),
         }
     }
 }
@@ -193,6 +205,9 @@ fn published_port(command: &str) -> Option<PublishedPort> {
         .parse()
         .ok()?;
     Some(PublishedPort {
+        ip: value("-host-ip")
+            .and_then(|it| it.parse::<IpAddr>().ok())
+            .filter(|it| !it.is_unspecified()),
         port,
         container: container(),
     })
@@ -266,6 +281,17 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_port_that_is_published_on_another_address_is_another_port() {
+        let port =
+            published_port(&"docker-proxy -host-ip 192.0.2.1 -host-port 1".replace(' ', "\0"))
+                .unwrap();
+        assert_eq!(
+            ["192.0.2.1:1", "127.0.0.1:1"].map(|it| port.takes(it.parse().unwrap())),
+            [true, false]
+        );
     }
 
     #[test]
