@@ -196,8 +196,15 @@ impl<S: Socket> Directions<S> {
     pub(super) fn reset(&mut self) {
         for side in SIDES {
             self.set(side, SocketOption::Abort);
-            *self.sockets.of_mut(side) = None;
+            self.set(side, SocketOption::Disconnect);
             self.of(side).free();
+        }
+    }
+
+    /// Closes both sockets. That allocates, because tokio makes a new list of closed sockets in each of its rounds.
+    pub(super) fn close_sockets(&mut self) {
+        for side in SIDES {
+            *self.sockets.of_mut(side) = None;
         }
     }
 

@@ -157,6 +157,7 @@ impl<S: Socket> Pump<S> {
             return Poll::Pending;
         }
         if self.closing.is_evicted() {
+            self.directions.close_sockets();
             self.record.incident(Incident::Evicted, Some(&*self.gate));
             self.handle(ClosingEvent::EvictionReported);
         }
@@ -249,6 +250,13 @@ impl<S: Socket> Pump<S> {
             && (self.is_chosen_stall(cx) || self.directions.memory() > too_much)
         {
             self.evict();
+        }
+        self.close_if_evicted();
+    }
+
+    fn close_if_evicted(&mut self) {
+        if self.closing.is_evicted() && self.shared.memory().may_close_sockets() {
+            self.directions.close_sockets();
         }
     }
 
@@ -511,6 +519,7 @@ impl<S: Socket> Pump<S> {
                 .set_at_latest(Deadline::Watch, now + watch.pause(awaits));
             if self.is_chosen_stall(cx) {
                 self.evict();
+                self.close_if_evicted();
                 return cx.waker().wake_by_ref();
             }
         }

@@ -110,6 +110,8 @@ pub(crate) enum SocketOption {
     Probe,
     /// Closing resets the connection, and frees its unsent bytes at once.
     Abort,
+    /// Resets the connection now, and frees its buffers in the kernel. The socket stays open.
+    Disconnect,
 }
 
 /// What TCP knows about a connection.

@@ -151,6 +151,11 @@ impl Socket for SocketStream {
             SocketOption::KeepAlive => SockRef::from(socket).set_keepalive(true),
             SocketOption::Probe => system::probe(socket),
             SocketOption::Abort => SockRef::from(socket).set_linger(Some(Duration::ZERO)),
+            #[cfg(target_os = "linux")]
+            SocketOption::Disconnect => rustix::net::connect_unspec(socket).map_err(Into::into),
+            // Only Linux has the memory limits for which this is needed.
+            #[cfg(not(target_os = "linux"))]
+            SocketOption::Disconnect => Ok(()),
         };
     }
 }

@@ -210,6 +210,15 @@ impl Memory {
         self.emergency().inspect(|_| cx.waker().wake_by_ref())
     }
 
+    /// Whether reset sockets may be closed during an emergency. That allocates, so above the limit it waits, unless the
+    /// resets alone make no more difference.
+    pub(crate) fn may_close_sockets(&self) -> bool {
+        self.emergency() != Some(FULL_SOCKETS)
+            || self
+                .under_limit()
+                .is_none_or(|it| self.used_of(it) < it.available())
+    }
+
     /// Runs a task, but not during an emergency.
     pub(crate) fn outside_emergencies<T>(
         self: Arc<Self>,

@@ -1,6 +1,8 @@
 //! A relay between in-memory pipes, with a paused clock.
 
 mod closing;
+#[cfg(all(target_os = "linux", not(portable)))]
+mod emergency;
 mod ends;
 mod greetings;
 mod losses;

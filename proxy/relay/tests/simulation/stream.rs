@@ -200,7 +200,7 @@ impl Socket for TestStream {
                 }
                 SocketOption::KeepAlive => end.has_keepalive = true,
                 SocketOption::Probe => (end.has_keepalive, end.probes) = (true, true),
-                SocketOption::Abort => end.aborts = true,
+                SocketOption::Abort | SocketOption::Disconnect => end.aborts = true,
             }
             end.wake();
         });

@@ -1,0 +1,64 @@
+//! Above its memory limit, the kernel kills a process at the first touch of a page. This uses real sockets, because
+//! tokio allocates for them.
+
+use std::io::ErrorKind;
+use std::task::{Context, Waker};
+
+use support::mqtt::{Connect, Version::V311};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::relay::{dial_once, relay};
+use super::*;
+use crate::memory::tests::{TestGauge, percent};
+use crate::transport::SocketStream;
+
+#[tokio::test]
+async fn connections_are_reset_without_an_allocation_while_the_use_is_over_the_limit() {
+    let (memory, gauge) = TestGauge::memory();
+    let shared = with_memory(Setting::default().shared(), memory);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let pair = async || {
+        let far = TcpStream::connect(listener.local_addr().unwrap())
+            .await
+            .unwrap();
+        (SocketStream::Plain(listener.accept().await.unwrap().0), far)
+    };
+    let (mut relays, mut peers) = (Vec::new(), Vec::new());
+    let connect = Connect::new(V311, "c").encode();
+    for _ in 0..40 {
+        let ((near_client, mut client), (near_broker, broker)) = (pair().await, pair().await);
+        let mut task = Box::pin(relay(&shared, near_client, dial_once(near_broker)));
+        let broker = tokio::select! {
+            () = &mut task => panic!("the relay has ended"),
+            broker = log_in(&mut client, async { broker }, &connect, V311.connack()) => broker,
+        };
+        // The relay takes no turn, so this stays in its socket.
+        client.write_all(&[0; 30_000]).await.unwrap();
+        relays.push(task);
+        peers.extend([client, broker]);
+    }
+    tokio::time::pause();
+    gauge.set_and_wait(percent(103)).await;
+    let allocations = allocation_counter::measure(|| {
+        for task in &mut relays {
+            assert!(
+                task.as_mut()
+                    .poll(&mut Context::from_waker(Waker::noop()))
+                    .is_pending()
+            );
+        }
+    });
+    assert_eq!(allocations.count_total, 0);
+    gauge.set_and_wait(0).await;
+    tokio::time::resume();
+    for mut peer in peers {
+        let read = tokio::time::timeout(Duration::from_secs(30), peer.read_u8()).await;
+        assert_eq!(
+            read.expect("a reset").unwrap_err().kind(),
+            ErrorKind::ConnectionReset
+        );
+    }
+    for task in relays {
+        task.await;
+    }
+}
