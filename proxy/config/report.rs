@@ -21,6 +21,12 @@ impl Config {
         // No value of the flag means this. If it were typed, `close` would apply at once, and `forward` under a limit too.
         let forwards_unknown = tolerates_unknown(&self.settings.policy);
         flags.retain(|flag| !(forwards_unknown && flag.starts_with("--on-unknown ")));
+        // Without a CA, this default requires nothing.
+        if self.routes().all(|it| it.client_auth.is_none())
+            && self.typed.iter().all(|it| it.flag != "--tls-client-auth")
+        {
+            flags.retain(|flag| !flag.starts_with("--tls-client-auth "));
+        }
         let mut lines = vec!["flags in effect:".to_owned()];
         lines.extend(flags.iter().map(|flag| format!("  {flag}")));
         if let Some(file) = &self.limits_file {

@@ -323,7 +323,9 @@ fn the_report_has_every_flag_and_is_the_configuration_again() {
         assert_eq!(again, report);
         let forwards_unknown = report.contains("unknown protocol are forwarded");
         let always = |flag: &&cli::Flag| {
-            flag.default.is_some() && !(forwards_unknown && flag.name == "--on-unknown")
+            flag.default.is_some()
+                && flag.name != "--tls-client-auth"
+                && !(forwards_unknown && flag.name == "--on-unknown")
         };
         for flag in flags().iter().filter(always) {
             assert!(
