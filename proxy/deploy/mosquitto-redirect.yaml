@@ -117,7 +117,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.7
+          image: registry.example/sizegate:0.1.8
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

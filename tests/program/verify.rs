@@ -378,6 +378,11 @@ fn only_repeated_cuts_are_a_warning_and_only_a_known_limit_makes_them_a_finding(
     };
     // A restart of the broker cuts all uploads at once.
     assert_eq!([9, 1, 1, 1].map(&mut cut), [0, 0, 1, 1]);
+    let line = sidecar.nth_line("broker cut permitted message", 1);
+    assert_eq!(
+        ["client", "address", "size"].map(|key| field(&line, key)),
+        ["cam", "video", "2500000"]
+    );
     expect(sidecar, "broker-refusal", "unknown");
     assert!(printed(sidecar, &["top", "--once"]).contains("2500000 bytes to video"));
     let connack = mqtt::packet(

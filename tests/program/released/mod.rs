@@ -1,7 +1,7 @@
 //! What worked with a released commit still works.
 //!
 //! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
-//! `snapshots` has one file for each version of that format.
+//! `snapshots` has one file for each version of that format, and for each release that has added fields.
 
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
 mod commit_458c18b {
@@ -43,7 +43,7 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 10] = [
+const RELEASES: [&str; 11] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -54,6 +54,7 @@ const RELEASES: [&str; 10] = [
     "version_0_1_5",
     "version_0_1_6",
     "version_0_1_7",
+    "version_0_1_8",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -236,8 +237,9 @@ fn plan_and_verify_keep_their_json_keys() {
         let output = program().args(words).arg("--json").output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-        let keys =
-            fs::read_to_string(format!("{FOLDER}/version_0_1_7/{}-keys.txt", words[0])).unwrap();
+        let keys = ["version_0_1_7", "version_0_1_8"]
+            .map(|it| fs::read_to_string(format!("{FOLDER}/{it}/{}-keys.txt", words[0])).unwrap())
+            .concat();
         for pointer in keys.lines() {
             assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
         }
@@ -347,5 +349,38 @@ fn the_first_version_of_a_snapshot_opens() {
     ] {
         let mut lines = suggestion.lines();
         assert!(lines.any(|it| it.starts_with(line)), "{suggestion}");
+    }
+}
+
+#[test]
+fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
+    let file = format!("{FOLDER}/snapshots/version-1-dated.json");
+    let printed = |words: &[&str]| {
+        String::from_utf8(
+            program()
+                .args(words)
+                .args(["--from", &file])
+                .output()
+                .unwrap()
+                .stdout,
+        )
+        .unwrap()
+    };
+    let report: Value = serde_json::from_str(&printed(&["top", "--json"])).unwrap();
+    for pointer in include_str!("version_0_1_8/top-keys.txt").lines() {
+        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
+    }
+    let [size, snapshot] = [
+        "/by_address/0/largest_age_seconds",
+        "/sources/0/age_seconds",
+    ]
+    .map(|it| report.pointer(it).unwrap().as_u64());
+    assert!(size > snapshot, "{report}");
+    let suggestion = printed(&["suggest"]);
+    for part in [
+        "\n--limit user:camera=2000000",
+        "# --limit address:bridge/devices=2000000",
+    ] {
+        assert!(suggestion.contains(part), "{suggestion}");
     }
 }
