@@ -196,6 +196,8 @@ impl<S: Socket> Directions<S> {
     pub(super) fn reset(&mut self) {
         for side in SIDES {
             self.set(side, SocketOption::Abort);
+            // Older kernels keep charging the segments that have arrived out of order until a second call.
+            self.set(side, SocketOption::Disconnect);
             self.set(side, SocketOption::Disconnect);
             self.of(side).free();
         }

@@ -211,12 +211,15 @@ impl Memory {
     }
 
     /// Whether reset sockets may be closed during an emergency. That allocates, so above the limit it waits, unless the
-    /// resets alone make no more difference.
+    /// resets alone make no more difference. The closes then have the rest of the stage to take effect.
     pub(crate) fn may_close_sockets(&self) -> bool {
-        self.emergency() != Some(FULL_SOCKETS)
-            || self
-                .under_limit()
-                .is_none_or(|it| self.used_of(it) < it.available())
+        self.under_limit().is_none_or(|limited| {
+            self.used_of(limited) < limited.available()
+                || limited
+                    .shortage()
+                    .last_change
+                    .is_none_or(|(at, _)| at.elapsed() >= EMERGENCY_STAGE / 3)
+        })
     }
 
     /// Runs a task, but not during an emergency.

@@ -62,3 +62,15 @@ async fn connections_are_reset_without_an_allocation_while_the_use_is_over_the_l
         task.await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn sockets_are_closed_well_before_smaller_connections_are_reset() {
+    let (memory, gauge) = TestGauge::memory();
+    gauge.set_and_wait(percent(103)).await;
+    let first_stage = memory.emergency();
+    assert!(!memory.may_close_sockets());
+    tokio::time::advance(Duration::from_millis(200)).await;
+    assert!(memory.may_close_sockets());
+    tokio::time::advance(Duration::from_millis(300)).await;
+    assert_eq!(memory.emergency(), first_stage);
+}
