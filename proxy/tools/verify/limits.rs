@@ -15,10 +15,7 @@ use crate::traffic::SizeClass;
 /// `classes` show which kinds of clients the site has.
 pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> {
     let enforced = enforcement(policy);
-    let exemption = PEERS
-        .into_iter()
-        .find_map(|peers| general_exemption(policy, classes, peers));
-    match exemption.filter(|_| enforced.status != Status::Fail) {
+    match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
         Some(rule) => vec![Topic::Limits.fail(
             format!(
                 "{} lifts the limit for everybody",
@@ -31,30 +28,30 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
 }
 
 /// The rule that exempts even strangers. It has many spellings, such as `address:+/#` or a group of `*`, so this asks the matcher.
-fn general_exemption(
-    policy: &Arc<Policy>,
-    classes: &[SizeClass],
-    peers: [&str; 2],
-) -> Option<Arc<str>> {
-    let mut kinds = HashSet::<_>::from_iter(
-        classes
-            .iter()
-            .map(|it| (it.largest.syntax, it.largest.client.user.is_some())),
-    );
+fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<str>> {
+    let notes = classes.iter().map(|it| &it.largest);
+    let mut kinds = HashSet::<_>::from_iter(notes.map(|it| {
+        (
+            it.syntax,
+            [
+                it.client.user.is_some(),
+                it.client_id().is_some(),
+                it.peer.is_ipv4(),
+            ],
+        )
+    }));
     if kinds.is_empty() {
-        kinds.extend(all_syntaxes().map(|it| (it, true)));
+        kinds.extend(all_syntaxes().map(|it| (it, [true; 3])));
     }
     let mut rules = BTreeSet::new();
-    for (syntax, has_user) in kinds {
-        for ((name, address), peer) in [("qzx", "qzx/w"), ("7Kv", "7Kv/a.b/c")]
-            .into_iter()
-            .zip(peers)
-        {
+    for (syntax, [has_user, has_id, is_ipv4]) in kinds {
+        for [name, address, ipv4, ipv6] in STRANGERS {
+            let peer = if is_ipv4 { ipv4 } else { ipv6 };
             let who = Identity {
                 peer: peer.parse().ok(),
                 vhost: Some(name),
                 user: has_user.then_some(name),
-                client: Some(name),
+                client: has_id.then_some(name),
             };
             let limits = policy.identify(&who, syntax);
             let limit = limits.limit(Direction::ToBroker, address.as_bytes());
@@ -120,5 +117,8 @@ fn exemptions(policy: &Policy) -> Option<Check> {
         all => format!("{all} rules permit any size, such as {first}"),
     }))
 }
-/// Two distant addresses of each family. They are only compared with the rules.
-const PEERS: [[&str; 2]; 2] = [["192.0.2.1", "100.64.0.1"], ["2001:db8::1", "fd00::1"]];
+/// Two made-up senders that have nothing in common. They are only compared with the rules.
+const STRANGERS: [[&str; 4]; 2] = [
+    ["qzx", "qzx/w", "192.0.2.1", "2001:db8::1"],
+    ["7Kv", "7Kv/a.b/c", "100.64.0.1", "fd00::1"],
+];
