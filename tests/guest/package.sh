@@ -23,7 +23,7 @@ scene_the_guide_protects_mosquitto() {
     quote $page 'listener 1884' >>/etc/mosquitto/conf.d/site.conf
     follow $page 'enable --now'
     eventually prints 'listening .*limits="none"' follow $page journalctl
-    diff <(follow $page 'sizegate verify' | grep -E '^FAIL|only local|no other port') <(quote $page 'is only local')
+    diff <(follow $page 'sizegate verify' | grep -E '^FAIL|only local|no other TCP port') <(quote $page 'is only local')
     prints 'not authorised' as_operator "$(quote $page '-P wrong' | sed -n 1s/broker.example/127.0.0.1/p)"
 
     mosquitto_pub "${login[@]}" -q 1 -t demo -m hello
