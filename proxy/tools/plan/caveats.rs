@@ -9,7 +9,7 @@ use gate::policy::{AddressSyntax, Limit};
 use super::change::Change;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
-use crate::tools::shared::observed::Observed;
+use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::text::{bytes, last_seen};
 use crate::traffic::{Note, ProblemKind, SizeClass};
 
@@ -135,7 +135,7 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
             observed
                 .iter()
                 .any(|it| it.has_only_peaks && it.window.is_some()),
-            "Before 0.1.8, sizegate did not date its sizes, so they all count as seen at the time of the snapshot.",
+            UNDATED,
         ),
         (
             change.replaces_flags,

@@ -86,3 +86,6 @@ pub(crate) struct Oversized {
     /// The node that has seen them, if they are from a snapshot.
     pub(crate) node: Option<String>,
 }
+
+/// The warning about `--since` for older observations.
+pub(crate) const UNDATED: &str = "A sizegate before 0.1.8 is too old to date its sizes, so they all count as seen at the time of its snapshot.";

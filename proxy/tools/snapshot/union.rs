@@ -17,7 +17,7 @@ use super::format::{Limits, Source};
 use super::load::{Loader, count, text};
 use crate::config::limits_file::settings_of;
 use crate::telemetry::Sums;
-use crate::tools::shared::observed::Observed;
+use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::shared::text::printable;
 use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
@@ -54,7 +54,10 @@ pub(super) fn unite(
             )
         })?;
     let are_same = Vec::from_iter(files.iter().map(|it| are_same(&it.snapshot.limits, limits)));
-    let warnings = warnings(limits, &sources, &are_same);
+    let mut warnings = warnings(limits, &sources, &are_same);
+    if since.is_some() && files.iter().any(|it| it.snapshot.deliveries.is_none()) {
+        warnings.push(UNDATED.to_owned());
+    }
 
     let has_enforcing_node = files.iter().any(|it| !it.snapshot.limits.dry_run);
     let mut nodes = HashSet::new();

@@ -340,6 +340,7 @@ fn the_first_version_of_a_snapshot_opens() {
     for pointer in include_str!("version_0_1_6/top-keys.txt").lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
     }
+    assert!(printed(&["suggest", "--since=30d", "--from"]).contains("too old to date its sizes"));
     let suggestion = printed(&["suggest", "--from"]);
     for line in [
         "# Backups are large.",
