@@ -94,7 +94,7 @@ impl<'a> ParsedCertificate<'a> {
     }
 
     /// Whether it ends with its key and its signature, as version 1 must, and names one algorithm in both places.
-    /// `der` is what it was read from.
+    /// `der` is the whole certificate.
     pub(crate) fn is_bare(&self, der: &[u8]) -> bool {
         let signature = self.signed.signature;
         consists_of(der, &[Tag::Sequence])

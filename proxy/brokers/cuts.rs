@@ -110,7 +110,9 @@ impl RepeatedCut {
             count,
             ..
         } = self;
-        let sender = self.name().unwrap_or_else(|| message.peer.to_string());
+        let sender = message
+            .client_name()
+            .unwrap_or_else(|| message.peer.to_string());
         format!(
             "the broker {broker} has ended {count} connections of {sender} within a permitted message, last of {} bytes to {}",
             message.size, message.address
@@ -126,17 +128,12 @@ impl RepeatedCut {
             message.size, message.address
         );
         ProblemReport {
-            client: self.name(),
+            client: message.client_name(),
             peer: Some(message.peer),
             count: self.count,
             age_seconds: self.at.elapsed().as_secs(),
             ..ProblemReport::new(KIND, &text)
         }
-    }
-
-    fn name(&self) -> Option<String> {
-        let client = &self.message.client;
-        client.user.clone().or_else(|| client.client.clone())
     }
 
     fn sender(&self) -> (&str, Result<&str, IpAddr>) {

@@ -6,7 +6,7 @@ use gate::internal::tolerates_unknown;
 use gate::policy::Mode;
 
 use super::Config;
-use crate::cli::{in_effect, typed_flags};
+use crate::cli::{TLS_CLIENT_AUTH, in_effect, typed_flags};
 
 impl Config {
     /// Every setting as a flag, followed by the table of limits; without a final line feed.
@@ -23,7 +23,7 @@ impl Config {
         flags.retain(|flag| !(forwards_unknown && flag.starts_with("--on-unknown ")));
         // Without a CA, this default requires nothing.
         if self.routes().all(|it| it.client_auth.is_none())
-            && self.typed.iter().all(|it| it.flag != "--tls-client-auth")
+            && self.typed.iter().all(|it| it.flag != TLS_CLIENT_AUTH)
         {
             flags.retain(|flag| !flag.starts_with("--tls-client-auth "));
         }

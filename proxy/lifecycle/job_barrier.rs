@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::task::Context;
 
 use gate::internal::{QueueId, Termination};
@@ -16,6 +16,8 @@ use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use crate::lock::lock;
 
 /// Counts the connections. Each counts from its start, because it may learn of the shutdown late.
 #[derive(Debug)]
@@ -61,17 +63,13 @@ impl JobBarrier {
             stops: None,
         }
     }
-
-    fn queues(&self) -> MutexGuard<'_, HashMap<QueueId, usize>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl BarrierMember {
     /// Tells the gate of the shutdown, and reports its queues.
     pub(crate) fn report(&mut self, barrier: &JobBarrier, gate: &mut dyn Termination) {
         for queue in gate.watch_for_workers() {
-            *barrier.queues().entry(queue).or_default() += 1;
+            *lock(&barrier.queues).entry(queue).or_default() += 1;
         }
         if gate.is_worker() {
             let tracker = barrier.unreported.clone();
@@ -103,7 +101,7 @@ impl BarrierMember {
         self.unreported = None;
         let mut is_over = |wait: &mut Wait| wait.as_mut().poll(cx).is_ready();
         if self.reports.take_if(&mut is_over).is_some() {
-            gate.stop_sparing(&|queue| barrier.queues().get(&queue) > Some(&1));
+            gate.stop_sparing(&|queue| lock(&barrier.queues).get(&queue) > Some(&1));
             return true;
         }
         let has_reports = self.reports.is_none();

@@ -156,6 +156,11 @@ impl SizeClass {
     }
 }
 
+/// Whether the sampler may leave out messages of the class of this size.
+pub(crate) fn is_sampled(direction: Direction, size: u64) -> bool {
+    smallest_similar(size) <= *MAX_UNSAMPLED.of(direction)
+}
+
 /// Whether a message of this size may have come within some time, if its latest sample is from `last_seen`.
 pub(super) fn is_within(
     last_seen: Instant,
@@ -163,8 +168,11 @@ pub(super) fn is_within(
     size: u64,
     time: Duration,
 ) -> bool {
-    let is_sampled = smallest_similar(size) <= *MAX_UNSAMPLED.of(direction);
-    let unseen = Duration::from_secs(if is_sampled { RENEWAL.into() } else { 0 });
+    let unseen = Duration::from_secs(if is_sampled(direction, size) {
+        RENEWAL.into()
+    } else {
+        0
+    });
     last_seen.elapsed() <= time.saturating_add(unseen)
 }
 

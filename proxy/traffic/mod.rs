@@ -49,7 +49,7 @@ use gate::policy::Policy;
 use gate::{Direction, Meter, Refusal, VerdictKind};
 use tokio::time::Instant;
 
-pub(crate) use class::SizeClass;
+pub(crate) use class::{SizeClass, is_sampled};
 pub(crate) use classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
 };

@@ -133,6 +133,14 @@ impl Note {
         self.client.user.as_deref().filter(|_| self.is_verified)
     }
 
+    /// The name of its client in a sentence: the user, or else the client id.
+    pub(crate) fn client_name(&self) -> Option<String> {
+        self.client
+            .user
+            .clone()
+            .or_else(|| self.client.client.clone())
+    }
+
     /// The client id, if rules match it.
     pub(crate) fn client_id(&self) -> Option<&str> {
         self.client.client.as_deref().filter(|_| self.has_own_id)

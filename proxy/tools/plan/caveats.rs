@@ -58,7 +58,7 @@ pub(super) fn about_counting(change: &Change) -> Option<&'static str> {
     (now != then).then_some("the file changes --mqtt-size, --amqp-size or --mqtt-vhost, but sizes and names were recorded as they are read today.")
 }
 
-/// A sentence about a delivered message whose publish was not seen, if the new limits would refuse that.
+/// A sentence about a message that was only delivered, if the new limits would refuse its publish.
 pub(super) fn about_delivery(change: &Change, class: &SizeClass) -> Option<String> {
     let (note, limit) = (&class.largest, change.then.send_limit(&class.largest));
     (!limit.allows(note.size)).then(|| {
@@ -79,7 +79,7 @@ fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
     let mut named = HashSet::new();
     Vec::from_iter(observed.job_copies.iter().filter_map(|class| {
         let (note, limit) = (&class.largest, lowered_send_limit(change, &class.largest)?);
-        let name = note.client.user.clone().or_else(|| note.client.client.clone()).unwrap_or_else(|| note.peer.to_string());
+        let name = note.client_name().unwrap_or_else(|| note.peer.to_string());
         let (job, limit) = (bytes(class.seen_size()), size_text(limit.size.0));
         named.insert(name.clone()).then(|| {
             format!("The worker {name} has received {job}, and may newly send only {limit}. It may be unable to retry or copy such a job.")

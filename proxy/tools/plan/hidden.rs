@@ -18,7 +18,7 @@ use gate::{Direction, VerdictKind};
 use super::change::{Change, CompiledLimits};
 use crate::tools::shared::observed::Observed;
 use crate::traffic::shape::{is_unsafe, shape};
-use crate::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, smallest_similar};
+use crate::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
 
 /// The messages of one process in one direction.
 pub(super) struct HiddenMessages<'a> {
@@ -88,7 +88,7 @@ impl<'a> HiddenMessages<'a> {
             doubts,
         );
         if now.is_dry_run() {
-            // While the dry run goes on, the rules that it already has are no change.
+            // If the dry run continues, only its new rules can cause a doubt.
             let tried = now
                 .rules
                 .of(self.direction)
@@ -260,8 +260,8 @@ impl<'a> HiddenMessages<'a> {
     /// Whether a class also stands for smaller messages to any address.
     fn is_sample(&self, class: &SizeClass) -> bool {
         let note = &class.largest;
-        let is_small = note.verdict == VerdictKind::Allowed
-            && smallest_similar(note.size) <= *MAX_UNSAMPLED.of(self.direction);
+        let is_small =
+            note.verdict == VerdictKind::Allowed && is_sampled(self.direction, note.size);
         is_small && !self.has_all_samples
             || self.direction == Direction::ToClient && self.observed.has_only_peaks
     }
@@ -371,10 +371,9 @@ impl<'a> HiddenMessages<'a> {
     }
 }
 
-/// The message of a note alone.
+/// The one message that a note describes.
 fn noted(note: &Note) -> PartlyKnown<'_> {
     PartlyKnown {
-        direction: note.direction,
         syntax: note.syntax,
         who: note.identity(),
         hidden: note.hidden_names(),
@@ -403,7 +402,7 @@ fn pattern_of(class: &SizeClass) -> Option<AddressPattern> {
     }
 }
 
-/// Why nobody knows whether a lower limit refuses one of these messages.
+/// Why it is unknown whether a lower limit refuses one of these messages.
 fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>) -> String {
     let (cause, hidden) = (RuleName::of(&lowering.cause.rule), messages.hidden);
     let (RuleName::Default(name)

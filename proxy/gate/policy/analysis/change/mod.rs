@@ -31,7 +31,7 @@ pub struct Comparison<'a> {
     now: RuleTable<'a>,
     then: RuleTable<'a>,
     members: Members<'a>,
-    /// Whether the rules that both have stand in another order, which decides between equals.
+    /// Whether their common rules have another order. The order decides between rules of equal precedence.
     is_reordered: bool,
 }
 
@@ -47,7 +47,7 @@ pub struct Lowering<'a> {
 /// Whether a rule decides on some messages.
 #[derive(Clone, Copy, Debug)]
 pub enum RuleReach<'a> {
-    /// It matches none of them.
+    /// The rule matches none of the messages.
     Unmatched,
     /// It matches them, but this rule has precedence.
     Outranked(&'a Limit),

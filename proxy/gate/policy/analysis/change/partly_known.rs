@@ -9,7 +9,7 @@ use crate::policy::matcher::precedence::Precedence;
 use crate::policy::matcher::rule_set::RuleId;
 use crate::policy::pattern::{AddressMap, Fit};
 use crate::policy::rules::rule::AnyRule;
-use crate::policy::{AddressPattern, AddressSyntax, Direction, Identity, Policy, Rule, Selector};
+use crate::policy::{AddressPattern, AddressSyntax, Identity, Policy, Rule, Selector};
 
 /// The names in which some messages may differ from the one that stands for them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,8 +39,6 @@ impl HiddenNames {
 /// Some messages, by one example.
 #[derive(Clone, Debug)]
 pub struct PartlyKnown<'a> {
-    /// Their direction.
-    pub direction: Direction,
     /// How their addresses are read.
     pub syntax: AddressSyntax,
     /// The client of the example.

@@ -188,7 +188,7 @@ impl Consumers {
         self.any_may_be_no_ack
     }
 
-    /// Passes the tags of those that are still to be cancelled to `cancel`.
+    /// Calls `cancel` with the tag of each consumer that still has to be cancelled.
     pub(crate) fn stop(&mut self, scope: StopScope, mut cancel: impl FnMut(ConsumerTag<'_>)) {
         for (tag, consumer) in &mut self.known {
             let is_meant = scope == StopScope::All || consumer.supply != Supply::Other;
