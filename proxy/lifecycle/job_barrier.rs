@@ -5,7 +5,11 @@
 //!
 //! Each connection first *reports* the queues of its spared consumers. When all have reported, it stops those that
 //! share a queue. When all have stopped, the jobs return.
+//!
+//! A connection that still has a spared consumer closes first. Another one may hold an unreported job of that queue, such
+//! as one that has crossed its cancel.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Mutex;
@@ -24,6 +28,7 @@ use crate::lock::lock;
 pub(crate) struct JobBarrier {
     unreported: TaskTracker,
     unstopped: TaskTracker,
+    sparing: TaskTracker,
     /// How often each queue has been reported.
     queues: Mutex<HashMap<QueueId, usize>>,
 }
@@ -32,6 +37,8 @@ pub(crate) struct JobBarrier {
 pub(crate) struct BarrierMember {
     unreported: Option<TaskTrackerToken>,
     unstopped: Option<TaskTrackerToken>,
+    /// None unless it has a consumer that only its close stops.
+    sparing: Option<TaskTrackerToken>,
     /// None unless it is a worker that waits for the reports of the others.
     reports: Option<Wait>,
     /// None unless its close waits.
@@ -42,13 +49,15 @@ type Wait = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
 impl Default for JobBarrier {
     fn default() -> Self {
-        let (unreported, unstopped) = (TaskTracker::new(), TaskTracker::new());
+        let [unreported, unstopped, sparing] = [(); 3].map(|()| TaskTracker::new());
         // A closed tracker still counts new tokens, and wakes its waiters whenever none is left.
         unreported.close();
         unstopped.close();
+        sparing.close();
         Self {
             unreported,
             unstopped,
+            sparing,
             queues: Mutex::default(),
         }
     }
@@ -59,6 +68,7 @@ impl JobBarrier {
         BarrierMember {
             unreported: Some(self.unreported.token()),
             unstopped: Some(self.unstopped.token()),
+            sparing: None,
             reports: None,
             stops: None,
         }
@@ -79,8 +89,12 @@ impl BarrierMember {
 
     /// Holds the close until all connections have stopped, at most until `deadline`.
     pub(crate) fn wait(&mut self, barrier: &JobBarrier, deadline: Instant) {
-        let tracker = barrier.unstopped.clone();
-        let wait = async move { _ = timeout_at(deadline, tracker.wait()).await };
+        let (unstopped, sparing) = (barrier.unstopped.clone(), barrier.sparing.clone());
+        let both = async move {
+            unstopped.wait().await;
+            sparing.wait().await;
+        };
+        let wait = async move { _ = timeout_at(deadline, both).await };
         // A peer that always has more input uses up each time slice. The deadline must still pass.
         self.stops = Some(Box::pin(unconstrained(wait)));
     }
@@ -101,17 +115,26 @@ impl BarrierMember {
         self.unreported = None;
         let mut is_over = |wait: &mut Wait| wait.as_mut().poll(cx).is_ready();
         if self.reports.take_if(&mut is_over).is_some() {
-            gate.stop_sparing(&|queue| lock(&barrier.queues).get(&queue) > Some(&1));
+            let spares = Cell::new(false);
+            gate.stop_sparing(&|queue| {
+                let is_shared = lock(&barrier.queues).get(&queue) > Some(&1);
+                spares.set(spares.get() || !is_shared);
+                is_shared
+            });
+            self.sparing = spares.get().then(|| barrier.sparing.token());
             return true;
         }
+        self.sparing
+            .take_if(|_| self.stops.is_none() && gate.ending().is_some() && !gate.may_get_jobs());
         let has_reports = self.reports.is_none();
         self.unstopped
             .take_if(|_| has_reports && !gate.may_get_jobs());
         // A worker without jobs frees its exclusive queues and its JMS client id without waiting for the others.
         let has_stopped = self.unstopped.is_none() || has_reports && gate.stops_in_silence();
+        let is_first = || self.sparing.is_some() && barrier.unstopped.is_empty();
         let released = self
             .stops
-            .take_if(|wait| has_stopped && !gate.may_return_jobs() || is_over(wait));
+            .take_if(|wait| has_stopped && !gate.may_return_jobs() || is_over(wait) || is_first());
         if released.is_some() {
             gate.return_jobs();
         }

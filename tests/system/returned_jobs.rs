@@ -60,6 +60,26 @@ fn jobs_of_basic_get_return_once_beside_idle_consumers() {
     }
 }
 
+/// The only consumer of AMQP 0-9-1 is not cancelled, so it has to close before the others return their jobs.
+#[test]
+fn jobs_return_once_beside_a_consumer_that_is_not_cancelled() {
+    let broker = RabbitMq::shared(Release::V4);
+    for limits in LIMITS {
+        let mut sidecar = Sidecar::start(broker.address, &[limits, &[LONG_LINGER]].concat());
+        let mut queue = QuorumQueue::declare(broker, DEFAULT_DELIVERY_LIMIT);
+        let mut workers = Vec::from_iter((0..8).map(|_| Worker::attach(&sidecar, &queue, 1)));
+        let mut spared = Worker::consume(&sidecar, &queue, 20);
+        queue.publish(9);
+        queue.wait_until_delivered();
+        assert!(!spared.next_job_is_redelivered());
+        workers.push(spared);
+
+        let code = shut_down(&mut sidecar, workers);
+        expect_one_return(&mut queue, 9, &format!("{limits:?}"));
+        assert_eq!(code, Some(0), "{limits:?}");
+    }
+}
+
 /// Under an alarm, RabbitMQ stops reading from a connection that publishes. So it never answers that worker's cancel.
 #[test]
 fn a_worker_that_an_alarm_blocks_prevents_neither_the_exit_nor_the_return_of_other_jobs() {
