@@ -232,7 +232,7 @@ fn connections_borrow_while_they_are_fast_and_repay_when_quiet_or_closed() {
     conversation.sidecar.metric_becomes(USED, &[], 0.0);
 }
 
-/// The bytes in the sockets of sizegate.
+/// The bytes that wait in the sockets of sizegate.
 fn queued_bytes(conversation: &Conversation) -> usize {
     let [listener, broker] = [conversation.sidecar.listen(), conversation.broker.address]
         .map(|address| format!(":{:04X}", address.port()));
@@ -241,10 +241,19 @@ fn queued_bytes(conversation: &Conversation) -> usize {
     // A row can appear twice while other tests open sockets.
     let queues: BTreeMap<_, _> = rows
         .filter(|row: &Vec<_>| row[1].ends_with(&listener) || row[2].ends_with(&broker))
-        .map(|row| ((row[1], row[2]), row[4]))
+        .map(|row| ((row[1], row[2]), waiting_bytes(row[4], row[5])))
         .collect();
-    let queues = queues.values().flat_map(|both| both.split(':'));
-    queues
-        .map(|it| usize::from_str_radix(it, 16).unwrap())
-        .sum()
+    queues.values().sum()
+}
+
+/// A send queue also counts what its receiver has, but has not acknowledged. A stalled receiver delays that for 40 ms, so
+/// the queue counts only while nothing is in flight.
+fn waiting_bytes(queues: &str, timer: &str) -> usize {
+    const RETRANSMIT_TIMER: &str = "01:";
+    let (send, receive) = queues.split_once(':').unwrap();
+    let [send, receive] = [send, receive].map(|it| usize::from_str_radix(it, 16).unwrap());
+    match timer.starts_with(RETRANSMIT_TIMER) {
+        true => receive,
+        false => receive + send,
+    }
 }
