@@ -98,6 +98,22 @@ async fn both_sides_get_signs_of_life_when_the_read_ahead_is_full() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_client_that_pauses_before_its_connect_is_answered_like_paho_java() {
+    for (pause, expected) in [(0, 15), (300, 117)] {
+        let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
+        let bench = Setting::default().join(with_memory(shared, Memory::unlimited(Some(2 << 20))));
+        sleep(Duration::from_millis(pause)).await;
+        let connect = b"\x10\x0D\0\x04MQTT\x04\x02\0\x3C\0\x01c";
+        let (bench, _broker) = bench.connected(connect, CONNACK_V311).await;
+        let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
+        tokio::spawn(async move { to_relay.write_all(&large().repeat(4_000)).await });
+        let start = Instant::now();
+        expect(&mut from_relay, &[0xD0, 0]).await;
+        assert_eq!(start.elapsed().as_secs(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_backlog_is_debt_which_holds_logins_beyond_a_minute_and_ends_at_two() {
     for (messages, expected) in [(41, [0, 40]), (81, [20, 60])] {
         let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);

@@ -23,7 +23,8 @@ public final class UsePaho3 extends Driver implements MqttCallback {
             options.setSocketFactory(tls(ca).getSocketFactory());
         }
         String url = "%s://%s:%d".formatted(ca == null ? "tcp" : "ssl", host, port);
-        client = new MqttAsyncClient(url, "java-" + ProcessHandle.current().pid(), new MemoryPersistence());
+        // sizegate also recognizes this library by a pause before its CONNECT, but a busy machine often skips that.
+        client = new MqttAsyncClient(url, MqttAsyncClient.generateClientId(), new MemoryPersistence());
         client.setCallback(this);
         client.connect(options).waitForCompletion();
     }
