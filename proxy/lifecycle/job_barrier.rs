@@ -7,7 +7,8 @@
 //! share a queue. When all have stopped, the jobs return.
 //!
 //! A connection that still has a spared consumer closes first. Another one may hold an unreported job of that queue, such
-//! as one that has crossed its cancel.
+//! as one that has crossed its cancel. That would cost only one more return, so no worker waits for that connection's
+//! upload: it would keep its exclusive queues meanwhile.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -37,7 +38,9 @@ pub(crate) struct JobBarrier {
 pub(crate) struct BarrierMember {
     unreported: Option<TaskTrackerToken>,
     unstopped: Option<TaskTrackerToken>,
-    /// None unless it has a consumer that only its close stops.
+    /// Whether it has a consumer that only its close stops.
+    spares: bool,
+    /// None unless that close is due, and has no answer yet.
     sparing: Option<TaskTrackerToken>,
     /// None unless it is a worker that waits for the reports of the others.
     reports: Option<Wait>,
@@ -68,6 +71,7 @@ impl JobBarrier {
         BarrierMember {
             unreported: Some(self.unreported.token()),
             unstopped: Some(self.unstopped.token()),
+            spares: false,
             sparing: None,
             reports: None,
             stops: None,
@@ -121,11 +125,14 @@ impl BarrierMember {
                 spares.set(spares.get() || !is_shared);
                 is_shared
             });
-            self.sparing = spares.get().then(|| barrier.sparing.token());
+            self.spares = spares.get();
             return true;
         }
+        if self.spares && self.is_waiting() {
+            self.sparing.get_or_insert_with(|| barrier.sparing.token());
+        }
         self.sparing
-            .take_if(|_| self.stops.is_none() && gate.ending().is_some() && !gate.may_get_jobs());
+            .take_if(|_| self.stops.is_none() && !gate.may_get_jobs());
         let has_reports = self.reports.is_none();
         self.unstopped
             .take_if(|_| has_reports && !gate.may_get_jobs());

@@ -47,6 +47,26 @@ async fn the_closes_wait_for_the_last_stop_or_for_their_time() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_close_waits_for_that_of_a_spared_consumer_but_not_for_its_upload() {
+    for (last_words, expected) in [(heartbeat(), 2), (Message::on(1, 10).publish_head(), 0)] {
+        let shared = Setting::default().shared();
+        let (mut spared, mut its_broker) =
+            connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+        spared.client.write_all(&last_words).await.unwrap();
+        expect(&mut its_broker, &last_words).await;
+        let (_other, mut broker) =
+            connect(&shared, consume(1, "c", false, true), heartbeat()).await;
+        let begin = Instant::now();
+        shared.lifecycle.begin_drain(10 * LINGER);
+        expect(&mut broker, &cancel(1, "c", false)).await;
+        let crossing = [deliver(10, "c", 1), cancel_ok(1, "c")].concat();
+        broker.write_all(&crossing).await.unwrap();
+        expect(&mut broker, &close(200, "sizegate is shutting down")).await;
+        assert_eq!(begin.elapsed().as_secs(), expected);
+    }
+}
+
 /// A client with an open channel that has made this request and got this answer, and the broker's end.
 async fn connect(
     shared: &Arc<RelayContext>,
