@@ -224,6 +224,7 @@ impl Sidecar {
             shared.connect_timeout,
         );
         spawn(shared, Arc::clone(&brokers).keep_current());
+        spawn(shared, Arc::clone(&brokers).look_for_restarts());
         // Before readiness is reported, so that a client that connects then finds the port of a running broker open.
         let starts = JoinSet::from_iter(self.watches.into_iter().map(BrokerWatch::start));
         for watch in starts.join_all().await {

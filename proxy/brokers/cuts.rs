@@ -1,13 +1,16 @@
 //! The senders whose connections a broker keeps ending within a permitted message.
 //!
 //! That is all that MQTT 3 shows of the broker's own limit. A restart of the broker cuts uploads too, but all at once. So a
-//! cut counts again only if its connection began after the previous one.
+//! cut counts again only if its connection began after the previous one. And the cuts are forgotten when the broker's port
+//! is found closed, for which it is checked after a cut.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use gate::policy::Policy;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -15,9 +18,16 @@ use crate::lock::lock;
 use crate::names::{ClientKey, ConnectionFields};
 use crate::traffic::{Note, ProblemReport};
 
-/// At most [`MAX_SENDERS`], the one with the oldest cut first.
 #[derive(Debug, Default)]
-pub(crate) struct Cuts(Mutex<Vec<RepeatedCut>>);
+pub(crate) struct Cuts {
+    /// At most [`MAX_SENDERS`], the one with the oldest cut first.
+    senders: Mutex<Vec<RepeatedCut>>,
+    /// The brokers whose ports are to be checked.
+    doubtful: Mutex<BTreeSet<Arc<str>>>,
+    doubts: Notify,
+    /// When a broker was last found stopped. A client can linger, so its cut may be recorded only after that.
+    last_stop: Mutex<Option<Instant>>,
+}
 
 /// The cuts of one user, or of one IP address without a user. A client id may change with each connection.
 #[derive(Clone, Debug)]
@@ -39,6 +49,9 @@ impl Cuts {
         fields: &ConnectionFields<'_>,
         connected: Instant,
     ) {
+        if lock(&self.last_stop).is_some_and(|stop| connected < stop) {
+            return;
+        }
         let mut cut = RepeatedCut {
             broker: Arc::clone(broker),
             message: message.clone(),
@@ -70,6 +83,23 @@ impl Cuts {
         cuts.push(cut);
     }
 
+    /// Asks for a check whether a broker that has just cut a message is stopping.
+    #[cold]
+    pub(crate) fn doubt(&self, broker: &Arc<str>) {
+        // A sender that resends for ever must not cause checks for ever.
+        let is_known = |it: &RepeatedCut| it.broker == *broker && it.count >= MIN_REPEATED;
+        if !self.current().iter().any(is_known) {
+            lock(&self.doubtful).insert(Arc::clone(broker));
+            self.doubts.notify_one();
+        }
+    }
+
+    /// Waits for such a request, and returns the brokers of all since the last call.
+    pub(crate) async fn next_doubtful(&self) -> BTreeSet<Arc<str>> {
+        self.doubts.notified().await;
+        std::mem::take(&mut lock(&self.doubtful))
+    }
+
     /// The newest first.
     pub(crate) fn repeated(&self) -> Vec<RepeatedCut> {
         let cuts = self.current();
@@ -88,12 +118,13 @@ impl Cuts {
     }
 
     /// Forgets the cuts of a broker that is away.
-    pub(super) fn forget(&self, broker: &str) {
+    pub(crate) fn forget(&self, broker: &str) {
+        *lock(&self.last_stop) = Some(Instant::now());
         self.current().retain(|it| *it.broker != *broker);
     }
 
     fn current(&self) -> MutexGuard<'_, Vec<RepeatedCut>> {
-        let mut cuts = lock(&self.0);
+        let mut cuts = lock(&self.senders);
         cuts.retain(|it| it.at.elapsed() < KEPT);
         cuts
     }
@@ -101,7 +132,7 @@ impl Cuts {
 
 impl RepeatedCut {
     pub(crate) const HINT: &str = "the likely cause is the broker's own size limit, so raise that or lower the rule; \
-        a duplicate client id, a keep-alive or several restarts can do the same; it is listed until an hour after the last cut";
+        a duplicate client id or a keep-alive can do the same; it is listed until an hour after the last cut";
 
     pub(crate) fn text(&self) -> String {
         let Self {

@@ -218,13 +218,16 @@ impl<S: Socket> Pump<S> {
 
     /// Reports a broker that has ended the connection by itself, because that is the first sign of a broker that stops.
     #[cold]
-    fn report_broker_leaving(&self) {
+    fn report_broker_leaving(&mut self) {
         // After a close in the protocol, the order in which the sockets close says little.
         let first = self.gate.closed_by().map(|close| close.side);
         if self.closing.has_left(Side::Broker)
             && first.or(self.closing.ending().side) == Some(Side::Broker)
         {
             self.shared.metrics.brokers().report_sign_of_outage();
+            if first.is_none() {
+                self.record.broker_left_silently();
+            }
         }
     }
 

@@ -52,6 +52,8 @@ pub(super) struct ConnectionRecord {
     seems_local: bool,
     /// Whether the outcome of the login has been handled.
     has_login_outcome: bool,
+    /// Whether the end of the broker's stream has been handled.
+    has_broker_left: bool,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
     answer: BrokerAnswer,
@@ -131,6 +133,7 @@ impl ConnectionRecord {
             is_behind_mesh: false,
             seems_local: false,
             has_login_outcome: false,
+            has_broker_left: false,
             is_closed: false,
             answer: BrokerAnswer::Unknown,
         })
@@ -272,6 +275,19 @@ impl ConnectionRecord {
                     .limits()
                     .record(broker, &limit, &fields, limits);
             }
+        }
+    }
+
+    /// Has the broker's port checked if this end may be a cut. A restart can be over before the client has left.
+    pub(super) fn broker_left_silently(&mut self) {
+        if !std::mem::replace(&mut self.has_broker_left, true)
+            && let BrokerAnswer::Accepted(broker) = &self.answer
+            && self
+                .largest_sent
+                .cut(Reason::Reset, self.carried, 0)
+                .is_some()
+        {
+            self.metrics.brokers().cuts().doubt(broker);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Probes of the brokers, without a client: on demand, and regularly while a broker is unreachable.
+//! Probes of the brokers, without a client: on demand, after a cut, and regularly while a broker is unreachable.
 //!
 //! The usual probe is a port check, which a broker does not notice. Only a handshake shows that TLS
 //! works, but brokers log it, so handshakes are rare.
@@ -17,14 +17,14 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::rustls::SignatureScheme;
 use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::sign::CertifiedKey;
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use super::socket::DialPurpose;
 use super::{ConnectError, Route, connect_to_any, negotiate};
 use crate::brokers::{BrokerState, BrokerStates};
 use crate::config::Upstream;
 use crate::lock::lock;
-use crate::transport::{ClientOrigin, HandshakeError, Hop, fault};
+use crate::transport::{ClientOrigin, HandshakeError, Hop, IS_LINUX, fault, is_gvisor};
 
 /// Finds out whether the brokers of all listeners are reachable.
 #[derive(Debug)]
@@ -80,6 +80,46 @@ impl BrokerProbes {
             sleep(RECHECK_PAUSE).await;
             self.start_due_probes(self.states.expected_back());
         }
+    }
+
+    /// Tells a restart from a broker that cuts a message. No client may dial while a quick restart keeps the port closed.
+    ///
+    /// A broker may close its port only after its clients, so it is checked several times, with growing pauses. The
+    /// results leave the broker's health alone: it would count as unreachable until the next probe.
+    pub(crate) async fn look_for_restarts(self: Arc<Self>) {
+        let cuts = self.states.cuts();
+        loop {
+            let mut brokers = cuts.next_doubtful().await;
+            let mut pause = MIN_CUT_PAUSE;
+            while pause < MAX_CUT_PAUSE {
+                for broker in brokers.clone() {
+                    if self.is_port_closed(&broker).await {
+                        cuts.forget(&broker);
+                        brokers.remove(&broker);
+                        debug!(broker = &*broker, "broker stopped");
+                    }
+                }
+                match timeout(pause, cuts.next_doubtful()).await {
+                    Ok(further) => {
+                        brokers.extend(further);
+                        pause = MIN_CUT_PAUSE;
+                    }
+                    Err(_) => pause *= 2,
+                }
+            }
+        }
+    }
+
+    async fn is_port_closed(&self, broker: &str) -> bool {
+        // Elsewhere, the broker would log each check.
+        if !IS_LINUX || is_gvisor() {
+            return false;
+        }
+        let Some((_, upstream)) = self.route_to(broker) else {
+            return false;
+        };
+        let check = timeout(MAX_WAIT, connect_to_any(&upstream, DialPurpose::PortCheck));
+        matches!(check.await, Ok(Err(error)) if !error.is_local())
     }
 
     /// Returns the histories of these brokers.
@@ -244,6 +284,10 @@ const MAX_WAIT: Duration = Duration::from_millis(750);
 const RECHECK_PAUSE: Duration = Duration::from_secs(5);
 /// The shortest time between two probes of a broker.
 const PROBE_PAUSE: Duration = Duration::from_millis(500);
+/// The first pause between two checks after a cut. mosquitto restarts within a few milliseconds.
+const MIN_CUT_PAUSE: Duration = Duration::from_millis(2);
+/// The checks end at this pause. By then, a broker that stops has closed its port.
+const MAX_CUT_PAUSE: Duration = Duration::from_secs(2);
 /// The shortest time between two TLS handshakes with a reachable broker.
 const HANDSHAKE_PAUSE: Duration = Duration::from_secs(60);
 /// The pause between two handshakes with a broker whose port is open, but with which TLS has failed.

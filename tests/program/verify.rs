@@ -2,6 +2,7 @@
 //! only the system tests check those.
 
 use std::fs;
+use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
@@ -13,7 +14,7 @@ use crate::support::mqtt::{
     Version::{V5, V311},
 };
 use crate::support::{
-    Certificates, Conversation, Sidecar, amqp091, field, free_port, greeting, pass, program,
+    Certificates, Conversation, Peer, Sidecar, amqp091, field, free_port, greeting, pass, program,
 };
 
 /// The status and the text of each check on a topic, one on each line.
@@ -391,4 +392,30 @@ fn only_repeated_cuts_are_a_warning_and_only_a_known_limit_makes_them_a_finding(
     );
     conversation.play(&[(Client, Connect::new(V5, "c").encode()), (Broker, connack)]);
     expect(sidecar, "broker-refusal", "fail");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn restarts_that_no_client_notices_are_no_repeated_cuts() {
+    let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
+    let sidecar = Sidecar::start(address, &["--max-message-size=4Mi", "--log-level=debug"]);
+    let connect = Connect::new(V311, "cam").encode();
+    let message = mqtt::sized_publish(V311, 1, "video", 2_500_000);
+    for restarts in 1..=3 {
+        let listener = TcpListener::bind(address).unwrap();
+        let mut client = Peer::connect(sidecar.listen());
+        client.send(&connect);
+        let mut broker = Peer::new(listener.accept().unwrap().0, "broker");
+        broker.expect(&connect, "CONNECT");
+        pass(&mut broker, &mut client, &V311.connack(), "CONNACK");
+        pass(&mut client, &mut broker, &message[..1_000], "the head");
+        drop(broker);
+        client.expect_gone("the cut");
+        drop(listener);
+        sidecar.nth_line("broker stopped", restarts);
+        drop(client);
+        sidecar.nth_line("connection closed", restarts);
+    }
+    let top = printed(&sidecar, &["top", "--once"]);
+    assert!(top.contains("PROBLEMS: none"), "{top}");
 }
