@@ -259,7 +259,7 @@ fn a_job_that_outlasts_the_drain_timeout_ends_with_a_close_to_the_broker() {
 }
 
 /// A client that holds the job 0, and the broker's end.
-fn worker(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
+pub fn worker(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
     let (mut client, mut broker) = conversation.greeted(protocol);
     if protocol == "amqp10" {
         let attach = [amqp10::attach_receiver(JOBS), amqp10::flow(JOBS, 100)].concat();

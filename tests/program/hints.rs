@@ -183,3 +183,17 @@ fn a_close_that_keeps_a_job_names_the_flag_against_it() {
         );
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_end_of_a_session_that_keeps_a_job_names_that_flag_too() {
+    for flags in [&[][..], &["--on-oversize=detach"]] {
+        let (line, _) = refuse(flags, |conversation| {
+            let (mut client, broker) = crate::drain::worker(conversation, "amqp10");
+            client.send(amqp10::transfer(LINK, 0, true, &amqp10::message(200)));
+            Box::new((client, broker))
+        });
+        let names_flag = field(&line, "hint").contains("=reject");
+        assert_eq!(names_flag, flags.is_empty(), "{line}");
+    }
+}
