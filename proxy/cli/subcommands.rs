@@ -121,6 +121,10 @@ pub(crate) struct VerifyArgs {
     #[argh(option, arg_name = "PORT", from_str_fn(port))]
     pub(crate) allow_port: Vec<u16>,
 
+    /// accept that remote clients log in as guest, because the broker admits them without sizegate too
+    #[argh(switch)]
+    pub(crate) allow_guest: bool,
+
     /// print the checks as JSON
     #[argh(switch)]
     pub(crate) json: bool,

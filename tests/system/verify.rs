@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::network::isolated;
 use crate::support::{
-    Driver, Mosquitto, RabbitMq, Release, Running, Sidecar, field, program, wait_for,
+    Driver, Mosquitto, Peer, RabbitMq, Release, Running, Sidecar, field, mqtt, program, wait_for,
 };
 
 #[test]
@@ -179,6 +179,33 @@ fn a_rule_above_rabbitmqs_max_message_size_is_a_finding_in_both_protocols() {
     });
 }
 
+#[test]
+fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
+    isolated(|| {
+        let log_in = || {
+            let sidecar = sidecar(&format!("{FITTING} --proxy-protocol-from 127.0.0.1/32"));
+            let mut client = Peer::connect(LISTENER.parse().unwrap());
+            client.send("PROXY TCP4 192.0.2.7 192.0.2.1 1000 1883\r\n");
+            client.send(mqtt::packet(
+                0x10,
+                b"\0\x04MQTT\x04\xC2\0\0\0\x01c\0\x05guest\0\x05guest",
+            ));
+            sidecar.nth_line("remote guest accepted", 1);
+            sidecar
+        };
+        let site = (mosquitto(LOCAL), log_in());
+        verify("").passes_with("logins", "note");
+        drop(site);
+
+        let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\ndistribution.listener.interface = 127.0.0.1\n";
+        let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
+        wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
+        let _sidecar = log_in();
+        verify("").finds(&[("logins", "remote guest")]);
+        verify("--allow-guest").passes_with("logins", "note");
+    });
+}
+
 /// The result of `sizegate verify --json`.
 #[derive(Debug)]
 struct Report {
@@ -239,6 +266,7 @@ fn publish(user: &str, size: usize) {
     Running::start("mosquitto_pub", &Vec::from_iter(arguments.split(' '))).finish();
 }
 
+const LISTENER: &str = "127.0.0.1:1883";
 const UPSTREAM: &str = "127.0.0.1:1884";
 const LOCAL: &str = "listener 1884 127.0.0.1";
 

@@ -276,7 +276,9 @@ impl Guard {
         match self.login {
             LoginState::Refused(why) => Some(LoginOutcome::Refused(why)),
             _ if !self.admission.is_accepted() => None,
-            LoginState::Forwarded { is_guest: true, .. } => Some(LoginOutcome::AcceptedAsGuest),
+            LoginState::Forwarded { is_guest: true, .. } if self.broker.may_keep_guest_local() => {
+                Some(LoginOutcome::AcceptedAsGuest)
+            }
             _ => Some(LoginOutcome::Accepted),
         }
     }

@@ -72,7 +72,7 @@ pub(super) fn checks(
 }
 
 /// The socket that takes a connection to a local address: the most specific one.
-fn serving(address: SocketAddr, listening: &BTreeSet<OpenPort>) -> Option<&OpenPort> {
+pub(super) fn serving(address: SocketAddr, listening: &BTreeSet<OpenPort>) -> Option<&OpenPort> {
     let ip = address.ip().to_canonical();
     let on_port = || {
         listening

@@ -8,9 +8,11 @@
 //! | `problems` | the server | says what each problem of `top` means |
 //! | `sockets` | the command | reads the listening sockets, which would delay the server's clients |
 //! | `exposure` | the command | finds the ports among them by which a client can go around sizegate |
+//! | `guest` | the command | finds out whether a remote `guest` is an ordinary user |
 
 mod exposure;
 mod files;
+mod guest;
 mod limits;
 mod problems;
 mod site;
@@ -74,15 +76,16 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
                 .advise("Restart it with this version."),
         );
     }
+    if args.allow_guest {
+        guest::accept(&mut checks, "--allow-guest accepts that");
+    }
     match sockets::listening() {
         Ok(mut listening) => {
             // In a pod, sizegate may have the broker's user.
             listening.retain(|it| !site.own_ports.iter().any(|own| it.is_at(*own)));
-            checks.extend(exposure::checks(
-                &sockets::locate(&site.upstreams),
-                &listening,
-                &args.allow_port,
-            ));
+            let brokers = sockets::locate(&site.upstreams);
+            guest::accept_at_mosquitto(&mut checks, &brokers, &listening);
+            checks.extend(exposure::checks(&brokers, &listening, &args.allow_port));
         }
         Err(error) => checks.push(
             Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),

@@ -16,7 +16,7 @@ pub(super) fn check(
     match kind {
         RemoteGuest => Some(Topic::Logins.fail(
             format!("the broker has accepted a remote guest from {}, which it saw as a local client", problem.peer?),
-            "For RabbitMQ, add --local-user guest, or delete that user. If guest is meant for remote clients, rename it. Then restart sizegate.",
+            "For RabbitMQ, add --local-user guest, or delete that user, and then restart sizegate. If guest is meant for remote clients, run verify with --allow-guest.",
         )),
         UncheckedWebSocket => {
             let policy = &settings.policy;

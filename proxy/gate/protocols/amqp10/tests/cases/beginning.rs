@@ -88,3 +88,26 @@ fn a_session_may_begin_on_a_channel_whose_end_the_broker_has_not_answered() {
     raw.is_kept(Side::Client, &message(1, 101));
     assert_eq!(raw.refused(), [101]);
 }
+
+#[test]
+fn guest_is_an_ordinary_user_of_artemis_and_broker_j() {
+    use crate::contract::LoginOutcome::{Accepted, AcceptedAsGuest};
+    for (product, expected) in [
+        ("RabbitMQ", AcceptedAsGuest),
+        ("new", AcceptedAsGuest),
+        ("apache-activemq-artemis", Accepted),
+        ("qpid", Accepted),
+    ] {
+        let mut raw = Raw::new(Terms::USUAL);
+        for side in SIDES {
+            raw.passes(side, &ProtocolHeader::SASL.octets());
+        }
+        let init = written(|out| encode::sasl_init(out, "PLAIN", Some(b"\0guest\0guest"), None));
+        raw.passes(Side::Client, &init);
+        raw.passes(Side::Broker, &written(|out| encode::sasl_outcome(out, 0)));
+        raw.passes(Side::Client, &hello(None, None));
+        assert_eq!(raw.gate.gate.login_outcome(), None);
+        raw.passes(Side::Broker, &hello_with("product", &text(product)));
+        assert_eq!(raw.gate.gate.login_outcome(), Some(expected), "{product}");
+    }
+}
