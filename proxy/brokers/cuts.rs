@@ -25,8 +25,6 @@ pub(crate) struct Cuts {
     /// The brokers whose ports are to be checked.
     doubtful: Mutex<BTreeSet<Arc<str>>>,
     doubts: Notify,
-    /// When a broker was last found stopped. A client can linger, so its cut may be recorded only after that.
-    last_stop: Mutex<Option<Instant>>,
 }
 
 /// The cuts of one user, or of one IP address without a user. A client id may change with each connection.
@@ -49,9 +47,6 @@ impl Cuts {
         fields: &ConnectionFields<'_>,
         connected: Instant,
     ) {
-        if lock(&self.last_stop).is_some_and(|stop| connected < stop) {
-            return;
-        }
         let mut cut = RepeatedCut {
             broker: Arc::clone(broker),
             message: message.clone(),
@@ -119,7 +114,6 @@ impl Cuts {
 
     /// Forgets the cuts of a broker that is away.
     pub(crate) fn forget(&self, broker: &str) {
-        *lock(&self.last_stop) = Some(Instant::now());
         self.current().retain(|it| *it.broker != *broker);
     }
 
