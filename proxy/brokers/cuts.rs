@@ -22,7 +22,7 @@ use crate::traffic::{Note, ProblemReport};
 pub(crate) struct Cuts {
     /// At most [`MAX_SENDERS`], the one with the oldest cut first.
     senders: Mutex<Vec<RepeatedCut>>,
-    /// The brokers whose ports are to be checked.
+    /// The brokers that need a port check.
     doubtful: Mutex<BTreeSet<Arc<str>>>,
     doubts: Notify,
 }

@@ -211,7 +211,7 @@ pub(super) fn imply_tls(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
     if let Some(bare) = plain.iter().find(|url| !url.contains("://")) {
         let bare = without_password(bare);
         return Err(format!(
-            "--upstream {bare:?}: expected a scheme, because another broker has TLS: mqtts:// or amqps:// with TLS, \
+            "--upstream {bare:?}: expected a scheme, because another upstream has TLS: mqtts:// or amqps:// with TLS, \
              and mqtt:// or amqp:// without"
         ));
     }

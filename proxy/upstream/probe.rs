@@ -85,7 +85,7 @@ impl BrokerProbes {
     /// Tells a restart from a broker that cuts a message. No client may dial while a quick restart keeps the port closed.
     ///
     /// A broker may close its port only after its clients, so it is checked several times, with growing pauses. The
-    /// results leave the broker's health alone: it would count as unreachable until the next probe.
+    /// results do not change the broker's health, because it would count as unreachable until the next probe.
     pub(crate) async fn look_for_restarts(self: Arc<Self>) {
         let cuts = self.states.cuts();
         loop {

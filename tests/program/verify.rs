@@ -407,7 +407,7 @@ fn restarts_that_no_client_notices_are_no_repeated_cuts() {
         client.send(&connect);
         let mut broker = Peer::new(listener.accept().unwrap().0, "broker");
         broker.expect(&connect, "CONNECT");
-        pass(&mut broker, &mut client, &V311.connack(), "CONNACK");
+        pass(&mut broker, &mut client, V311.connack(), "CONNACK");
         pass(&mut client, &mut broker, &message[..1_000], "the head");
         drop(broker);
         client.expect_gone("the cut");

@@ -1,4 +1,4 @@
-//! Tells an ordinary user named `guest` from RabbitMQ's, whose password is public.
+//! Tells an ordinary user named `guest` from RabbitMQ's, which has a public password.
 //!
 //! MQTT does not name its broker, so the server reports each remote `guest` as a failure. Only the operator's word or the
 //! broker's process lifts it. A wrong guess here would pass an open broker.

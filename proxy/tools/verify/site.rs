@@ -189,7 +189,11 @@ fn own_limit(broker: &str, brokers: &BrokerStates, policy: &Policy) -> Vec<Check
         let text = format!(
             "{broker} has named no limit of its own; a broker can name it only to clients of MQTT 5.0 and AMQP 1.0"
         );
-        return vec![Topic::BrokerLimit.unknown(text)];
+        return vec![
+            Topic::BrokerLimit
+                .unknown(text)
+                .advise("Check that its configuration permits your largest limit."),
+        ];
     };
     let mut rules = policy
         .usage()
