@@ -15,10 +15,11 @@ use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Mutex;
 use std::task::Context;
+use std::time::Duration;
 
 use gate::internal::{QueueId, Termination};
 use tokio::task::coop::unconstrained;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -96,7 +97,7 @@ impl BarrierMember {
         let (unstopped, sparing) = (barrier.unstopped.clone(), barrier.sparing.clone());
         let both = async move {
             unstopped.wait().await;
-            sparing.wait().await;
+            _ = timeout(MAX_SPARED_CLOSE, sparing.wait()).await;
         };
         let wait = async move { _ = timeout_at(deadline, both).await };
         // A peer that always has more input uses up each time slice. The deadline must still pass.
@@ -148,3 +149,6 @@ impl BarrierMember {
         released.is_some()
     }
 }
+
+/// The answer to a spared consumer's close can be stuck behind deliveries that a busy worker does not read.
+const MAX_SPARED_CLOSE: Duration = Duration::from_millis(300);

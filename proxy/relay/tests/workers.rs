@@ -48,8 +48,8 @@ async fn the_closes_wait_for_the_last_stop_or_for_their_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_close_waits_for_that_of_a_spared_consumer_but_not_for_its_upload() {
-    for (last_words, expected) in [(heartbeat(), 2), (Message::on(1, 10).publish_head(), 0)] {
+async fn a_close_waits_briefly_for_that_of_a_spared_consumer_but_not_for_its_upload() {
+    for (last_words, expected) in [(heartbeat(), 300), (Message::on(1, 10).publish_head(), 0)] {
         let shared = Setting::default().shared();
         let (mut spared, mut its_broker) =
             connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
@@ -63,7 +63,7 @@ async fn a_close_waits_for_that_of_a_spared_consumer_but_not_for_its_upload() {
         let crossing = [deliver(10, "c", 1), cancel_ok(1, "c")].concat();
         broker.write_all(&crossing).await.unwrap();
         expect(&mut broker, &close(200, "sizegate is shutting down")).await;
-        assert_eq!(begin.elapsed().as_secs(), expected);
+        assert_eq!(begin.elapsed().as_millis(), expected);
     }
 }
 
