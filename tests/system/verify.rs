@@ -200,6 +200,7 @@ fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
         let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\ndistribution.listener.interface = 127.0.0.1\n";
         let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
         wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
+        let _of_the_same_user = Mosquitto::start("user root");
         let _sidecar = log_in();
         verify("").finds(&[("logins", "remote guest")]);
         verify("--allow-guest").passes_with("logins", "note");

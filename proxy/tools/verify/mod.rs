@@ -18,6 +18,8 @@ mod problems;
 mod site;
 mod sockets;
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::files::SiteFiles;
@@ -80,11 +82,14 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         guest::accept(&mut checks, "--allow-guest accepts that");
     }
     match sockets::listening() {
-        Ok(mut listening) => {
+        Ok(inodes) => {
+            let mut listening = BTreeSet::from_iter(inodes.keys().copied());
             // In a pod, sizegate may have the broker's user.
             listening.retain(|it| !site.own_ports.iter().any(|own| it.is_at(*own)));
             let brokers = sockets::locate(&site.upstreams);
-            guest::accept_at_mosquitto(&mut checks, &brokers, &listening);
+            guest::accept_at_mosquitto(&mut checks, &brokers, |address| {
+                inodes.get(exposure::serving(address, &listening)?).copied()
+            });
             checks.extend(exposure::checks(&brokers, &listening, &args.allow_port));
         }
         Err(error) => checks.push(

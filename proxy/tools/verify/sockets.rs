@@ -1,7 +1,7 @@
 //! Reads the listening TCP sockets of this network namespace, and finds out which brokers are in it. This needs no
 //! privilege, and sends nothing to a broker.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
@@ -16,6 +16,9 @@ pub(super) struct OpenPort {
     /// The id of its user.
     pub(super) owner: u32,
 }
+
+/// The number by which a process's descriptor refers to a socket.
+pub(super) type Inode = u64;
 
 /// A broker, as `--upstream` names it.
 #[derive(Debug, Default)]
@@ -62,7 +65,7 @@ impl OpenPort {
 }
 
 /// All listening sockets. Those that share an address and an owner count once.
-pub(super) fn listening() -> io::Result<BTreeSet<OpenPort>> {
+pub(super) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
     // gVisor mixes listeners with connections. It calls itself Linux 4, or by its name.
     let system = rustix::system::uname();
     let release = system.release().to_string_lossy();
@@ -80,12 +83,13 @@ pub(super) fn listening() -> io::Result<BTreeSet<OpenPort>> {
     Ok(ports)
 }
 
-fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeSet<OpenPort>> {
-    let mut ports = BTreeSet::new();
+fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeMap<OpenPort, Inode>> {
+    let mut ports = BTreeMap::new();
     for line in table.lines().skip(1) {
         let line = line?;
         let unreadable = || io::Error::other(format!("unexpected line {line:?}"));
-        let [_, local, _, state, _, _, _, owner, ..] = Vec::from_iter(line.split_whitespace())[..]
+        let [_, local, _, state, _, _, _, owner, _, inode, ..] =
+            Vec::from_iter(line.split_whitespace())[..]
         else {
             return Err(unreadable());
         };
@@ -93,7 +97,10 @@ fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeSet<OpenPo
             let (address, owner) = address(local)
                 .zip(owner.parse().ok())
                 .ok_or_else(unreadable)?;
-            ports.insert(OpenPort { address, owner });
+            ports.insert(
+                OpenPort { address, owner },
+                inode.parse().map_err(|_| unreadable())?,
+            );
         } else if order == Order::ListenersFirst {
             break;
         }
@@ -236,7 +243,7 @@ mod tests {
             let ports = listeners_in(table.as_bytes(), order).unwrap();
             Vec::from_iter(
                 ports
-                    .iter()
+                    .keys()
                     .map(|it| format!("{} {}", it.address, it.owner)),
             )
         };
