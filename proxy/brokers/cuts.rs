@@ -47,14 +47,7 @@ impl Cuts {
         fields: &ConnectionFields<'_>,
         connected: Instant,
     ) {
-        let mut cut = RepeatedCut {
-            broker: Arc::clone(broker),
-            message: message.clone(),
-            count: 1,
-            at: Instant::now(),
-        };
-        // The message may be older than the login.
-        cut.message.message.client = ClientKey::new(fields);
+        let mut cut = RepeatedCut::first(broker, message, fields);
         let mut cuts = self.current();
         match cuts
             .iter()
@@ -80,10 +73,15 @@ impl Cuts {
 
     /// Asks for a check whether a broker that has just cut a message is stopping.
     #[cold]
-    pub(crate) fn doubt(&self, broker: &Arc<str>) {
-        // A sender that resends for ever must not cause checks for ever.
-        let is_known = |it: &RepeatedCut| it.broker == *broker && it.count >= MIN_REPEATED;
-        if !self.current().iter().any(is_known) {
+    pub(crate) fn doubt(&self, broker: &Arc<str>, message: &Note, fields: &ConnectionFields<'_>) {
+        let cut = RepeatedCut::first(broker, message, fields);
+        let cuts = self.current();
+        // Senders that resend for ever must not cause checks for ever.
+        let needs_check = match cuts.iter().find(|it| it.sender() == cut.sender()) {
+            Some(earlier) => earlier.count < MIN_REPEATED,
+            None => cuts.len() < MAX_SENDERS,
+        };
+        if needs_check {
             lock(&self.doubtful).insert(Arc::clone(broker));
             self.doubts.notify_one();
         }
@@ -127,6 +125,18 @@ impl Cuts {
 impl RepeatedCut {
     pub(crate) const HINT: &str = "the likely cause is the broker's own size limit, so raise that or lower the rule; \
         a duplicate client id or a keep-alive can do the same; it is listed until an hour after the last cut";
+
+    fn first(broker: &Arc<str>, message: &Note, fields: &ConnectionFields<'_>) -> Self {
+        let mut message = message.clone();
+        // The message may be older than the login.
+        message.message.client = ClientKey::new(fields);
+        Self {
+            broker: Arc::clone(broker),
+            message,
+            count: 1,
+            at: Instant::now(),
+        }
+    }
 
     pub(crate) fn text(&self) -> String {
         let Self {

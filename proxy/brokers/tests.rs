@@ -3,11 +3,15 @@ use std::time::Duration;
 
 use gate::internal::BrokerLimit;
 use gate::internal::LimitSign::{self, Advertised, Refused};
-use gate::policy::{AddressSyntax, Identity, Policy};
+use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
+use gate::{Direction, VerdictKind};
+use tokio::time::{Instant, timeout};
 
+use super::cuts::Cuts;
 use super::limits::BrokerLimits;
 use crate::config::limits_file::settings_of;
 use crate::names::ConnectionFields;
+use crate::traffic::{Note, NotedMessage};
 
 const RULES: &str = "--max-message-size=100\n--limit=user:backup=900\n--limit=user:free=0";
 
@@ -15,24 +19,28 @@ fn policy(file: &str) -> Arc<Policy> {
     settings_of(&[], Some(file.into())).unwrap().policy
 }
 
-fn show(
-    table: &BrokerLimits,
-    policy: &Arc<Policy>,
-    (user, sign, size): (&str, LimitSign, Option<u64>),
-) {
+fn fields(user: &str) -> ConnectionFields<'_> {
     let identity = Identity {
         user: Some(user),
         ..Identity::default()
     };
-    let fields = ConnectionFields {
+    ConnectionFields {
         connection: 1,
         peer: ([192, 0, 2, 1], 1).into(),
         protocol: Some("mqtt"),
         identity,
         is_accepted: true,
         group: None,
-    };
-    let limits = policy.identify(&identity, AddressSyntax::Topic);
+    }
+}
+
+fn show(
+    table: &BrokerLimits,
+    policy: &Arc<Policy>,
+    (user, sign, size): (&str, LimitSign, Option<u64>),
+) {
+    let fields = fields(user);
+    let limits = policy.identify(&fields.identity, AddressSyntax::Topic);
     table.record(
         &"b:1".into(),
         &BrokerLimit {
@@ -101,5 +109,33 @@ fn a_fleet_hides_no_conflict_and_many_rules_do_not_fill_the_memory() {
             )
         });
         assert_eq!(limits.conflicts().len(), conflicts);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_first_cuts_of_each_listed_sender_cause_a_port_check() {
+    let (cuts, broker) = (Cuts::default(), "b:1".into());
+    let causes_check = async |user: &str| {
+        let (fields, limit) = (fields(user), Limit::new(ByteSize(0), ""));
+        let note = Note {
+            message: NotedMessage::new(&fields, Direction::ToBroker, "t", 2_000, limit),
+            verdict: VerdictKind::Allowed,
+            syntax: AddressSyntax::Topic,
+            has_rule: false,
+            is_verified: true,
+            has_own_id: true,
+            reloads: 0,
+            broker_limit: None,
+            is_job_copy: false,
+        };
+        cuts.doubt(&broker, &note, &fields);
+        cuts.record(&broker, &note, &fields, Instant::now());
+        timeout(Duration::ZERO, cuts.next_doubtful()).await.is_ok()
+    };
+    for expected in [true, true, true, false] {
+        assert_eq!(causes_check("looping").await, expected);
+    }
+    for sender in 2..200 {
+        assert_eq!(causes_check(&sender.to_string()).await, sender <= 128);
     }
 }

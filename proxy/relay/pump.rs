@@ -225,8 +225,10 @@ impl<S: Socket> Pump<S> {
             && first.or(self.closing.ending().side) == Some(Side::Broker)
         {
             self.shared.metrics.brokers().report_sign_of_outage();
+            // A restart can be over before the client has left.
             if first.is_none() {
-                self.record.broker_left_silently();
+                self.record
+                    .doubt_cut(self.closing.ending().reason, Some(&*self.gate), 0);
             }
         }
     }

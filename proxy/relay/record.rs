@@ -52,8 +52,8 @@ pub(super) struct ConnectionRecord {
     seems_local: bool,
     /// Whether the outcome of the login has been handled.
     has_login_outcome: bool,
-    /// Whether the end of the broker's stream has been handled.
-    has_broker_left: bool,
+    /// Whether a cut has led to a check of the broker's port.
+    has_asked_for_check: bool,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
     answer: BrokerAnswer,
@@ -133,7 +133,7 @@ impl ConnectionRecord {
             is_behind_mesh: false,
             seems_local: false,
             has_login_outcome: false,
-            has_broker_left: false,
+            has_asked_for_check: false,
             is_closed: false,
             answer: BrokerAnswer::Unknown,
         })
@@ -278,21 +278,20 @@ impl ConnectionRecord {
         }
     }
 
-    /// Has the broker's port checked if this end may be a cut. A restart can be over before the client has left.
-    pub(super) fn broker_left_silently(&mut self) {
-        if !std::mem::replace(&mut self.has_broker_left, true)
+    /// Has the broker's port checked if its end is a cut.
+    pub(super) fn doubt_cut(&mut self, reason: Reason, gate: Option<&dyn Facts>, lost: u64) {
+        if !self.has_asked_for_check
             && let BrokerAnswer::Accepted(broker) = &self.answer
-            && self
-                .largest_sent
-                .cut(Reason::Reset, self.carried, 0)
-                .is_some()
+            && let Some(message) = self.largest_sent.cut(reason, self.carried, lost)
         {
-            self.metrics.brokers().cuts().doubt(broker);
+            self.has_asked_for_check = true;
+            let cuts = self.metrics.brokers().cuts();
+            cuts.doubt(broker, message, &self.details.fields(gate));
         }
     }
 
     /// Records it if the broker has ended the connection within a message, and has given no reason.
-    fn record_cut(&self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
+    fn record_cut(&mut self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
         if ending.side == Some(Side::Broker)
             && matches!(ending.reason, Reason::Closed | Reason::Reset)
             && gate
@@ -307,6 +306,8 @@ impl ConnectionRecord {
                 &self.details.fields(gate),
                 self.since,
             );
+            // Some cuts show only by their lost bytes.
+            self.doubt_cut(ending.reason, gate, lost);
         }
     }
 

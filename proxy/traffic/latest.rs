@@ -37,7 +37,7 @@ pub struct NotedMessage {
 }
 
 impl NotedMessage {
-    pub(super) fn new(
+    pub(crate) fn new(
         fields: &ConnectionFields<'_>,
         direction: Direction,
         address: &str,

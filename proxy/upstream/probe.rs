@@ -19,8 +19,9 @@ use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tracing::{debug, info, warn};
 
-use super::socket::DialPurpose;
-use super::{ConnectError, Route, connect_to_any, negotiate};
+use super::resolve::BrokerName;
+use super::socket::{DialPurpose, open};
+use super::{ConnectError, Route, connect_to_any, negotiate, stagger};
 use crate::brokers::{BrokerState, BrokerStates};
 use crate::config::Upstream;
 use crate::lock::lock;
@@ -115,11 +116,22 @@ impl BrokerProbes {
         if !IS_LINUX || is_gvisor() {
             return false;
         }
-        let Some((_, upstream)) = self.route_to(broker) else {
+        let Some(addresses) = self.known_addresses(broker) else {
             return false;
         };
-        let check = timeout(MAX_WAIT, connect_to_any(&upstream, DialPurpose::PortCheck));
-        matches!(check.await, Ok(Err(error)) if !error.is_local())
+        let check =
+            stagger::first_connected(addresses, |address| open(address, DialPurpose::PortCheck));
+        matches!(timeout(MAX_WAIT, check).await, Ok(Err(error)) if !error.is_local())
+    }
+
+    /// A look-up can take longer than a restart. And if the name service fails, a refused dial by name would discard the
+    /// address with which clients reconnect.
+    fn known_addresses(&self, broker: &str) -> Option<Vec<SocketAddr>> {
+        let (_, upstream) = self.route_to(broker)?;
+        match upstream.host.parse() {
+            Ok(ip) => Some(vec![SocketAddr::new(ip, upstream.port)]),
+            Err(_) => BrokerName::of(&upstream).last_known(),
+        }
     }
 
     /// Returns the histories of these brokers.

@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use tempfile::NamedTempFile;
 
-use crate::support::mqtt::{Connect, Version};
-use crate::support::{Conversation, FakeBroker, Sidecar, field, program};
+use crate::support::mqtt::{Connect, PINGREQ, Version, sized_publish};
+use crate::support::{
+    Conversation, FakeBroker, Mosquitto, Peer, Sidecar, field, free_port, program,
+};
 
 #[derive(Clone, Copy, Debug)]
 enum Server {
@@ -64,12 +66,47 @@ fn a_port_stays_closed_until_the_brokers_name_has_resolved() {
     assert!(TcpStream::connect(sidecar.listen()).is_ok());
 }
 
-/// A sizegate whose only name server is at this address.
+#[test]
+fn a_restart_during_an_upload_does_not_cost_the_known_address() {
+    let port = free_port();
+    let flags = ["--max-message-size=4Mi", "--log-level=debug"];
+    let (server, sidecar, _config) = start_sidecar("127.153.0.4", Server::Answers, port, &flags);
+    let connect = Connect::new(Version::V311, "c").encode();
+    let message = sized_publish(Version::V311, 1, "video", 2_000_000);
+    for stops in 1..=2 {
+        let mut broker = Mosquitto::start_exactly(
+            port,
+            &format!("listener {port} 127.0.0.1\nallow_anonymous true\n"),
+        );
+        let mut client = Peer::connect(sidecar.listen());
+        client.send(&connect);
+        client.expect(Version::V311.connack(), "CONNACK");
+        // The answer to the ping shows that sizegate has read the head.
+        client.send([&PINGREQ[..], &message[..100]].concat());
+        client.read_packet();
+        *server.lock().unwrap() = Server::Fails;
+        broker.kill();
+        sidecar.nth_line("broker stopped", stops);
+    }
+}
+
 fn start(
     address: &str,
     state: Server,
     flags: &[&str],
 ) -> (Arc<Mutex<Server>>, Conversation, NamedTempFile) {
+    let broker = FakeBroker::start();
+    let (server, sidecar, config) = start_sidecar(address, state, broker.address.port(), flags);
+    (server, Conversation { sidecar, broker }, config)
+}
+
+/// A sizegate whose only name server is at this address.
+fn start_sidecar(
+    address: &str,
+    state: Server,
+    broker_port: u16,
+    flags: &[&str],
+) -> (Arc<Mutex<Server>>, Sidecar, NamedTempFile) {
     let server = start_name_server(address, state);
     let config = NamedTempFile::new().unwrap();
     std::fs::write(
@@ -85,10 +122,9 @@ fn start(
         r#"mount --bind "$0" /etc/resolv.conf; exec "$@""#,
     ]);
     command.arg(config.path()).arg(program().get_program());
-    let broker = FakeBroker::start();
-    let upstream = format!("--upstream=broker.test:{}", broker.address.port());
+    let upstream = format!("--upstream=broker.test:{broker_port}");
     let sidecar = Sidecar::start_by(command, &[&[upstream.as_str()], flags].concat());
-    (server, Conversation { sidecar, broker }, config)
+    (server, sidecar, config)
 }
 
 /// Resolves each name to 127.0.0.1 (RFC 1035 §4.1).

@@ -133,6 +133,15 @@ impl BrokerName {
         result
     }
 
+    /// The addresses that the latest client has got, without a look-up.
+    pub(super) fn last_known(&self) -> Option<Vec<SocketAddr>> {
+        let state = lock(&self.state);
+        state
+            .last_known
+            .as_ref()
+            .map(|(addresses, _)| addresses.clone())
+    }
+
     /// Whether clients lack a fresh answer, so that their timeout says nothing about the broker.
     pub(super) fn is_unanswered(&self) -> bool {
         let state = lock(&self.state);
