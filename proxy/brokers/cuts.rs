@@ -124,7 +124,7 @@ impl Cuts {
 
 impl RepeatedCut {
     pub(crate) const HINT: &str = "the likely cause is the broker's own size limit, so raise that or lower the rule; \
-        a duplicate client id or a keep-alive can do the same; it is listed until an hour after the last cut";
+        a duplicate client id, a keep-alive or restarts behind another proxy can do the same; it is listed until an hour after the last cut";
 
     fn first(broker: &Arc<str>, message: &Note, fields: &ConnectionFields<'_>) -> Self {
         let mut message = message.clone();

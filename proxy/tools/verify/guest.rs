@@ -23,14 +23,22 @@ pub(super) fn accept_at_mosquitto(
     brokers: &[LocatedBroker<'_>],
     socket_at: impl Fn(SocketAddr) -> Option<Inode>,
 ) {
-    let is_mosquitto = |broker: &LocatedBroker<'_>| {
-        let socket = broker.local.iter().find_map(|address| socket_at(*address));
-        socket.is_some_and(is_held_by_mosquitto)
-    };
-    if checks.iter().any(is_remote_guest) && !brokers.is_empty() && brokers.iter().all(is_mosquitto)
-    {
+    let is_mosquitto = |address| socket_at(address).map(is_held_by_mosquitto);
+    if checks.iter().any(is_remote_guest) && holds_for_all(brokers, is_mosquitto) {
         accept(checks, "that name has no special rights in mosquitto");
     }
+}
+
+/// Whether each broker has a socket here, and something holds for all of these. One name can lead to several programs.
+fn holds_for_all(
+    brokers: &[LocatedBroker<'_>],
+    holds_at: impl Fn(SocketAddr) -> Option<bool>,
+) -> bool {
+    let holds_for = |broker: &LocatedBroker<'_>| {
+        let answers = Vec::from_iter(broker.local.iter().filter_map(|address| holds_at(*address)));
+        !answers.is_empty() && !answers.contains(&false)
+    };
+    !brokers.is_empty() && brokers.iter().all(holds_for)
 }
 
 /// It is the only failure of its topic.
@@ -52,4 +60,24 @@ fn is_held_by_mosquitto(socket: Inode) -> bool {
         .filter(|process| fs::read(process.join("comm")).is_ok_and(|name| name == b"mosquitto\n"))
         .flat_map(|process| entries(&process.join("fd")))
         .any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
+}
+
+#[cfg(test)]
+#[test]
+fn each_open_address_of_each_broker_has_to_be_mosquitto() {
+    let [closed, mosquitto, other] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+    for (site, expected) in [
+        (vec![vec![closed, mosquitto], vec![mosquitto]], true),
+        (vec![vec![mosquitto, other]], false),
+        (vec![vec![mosquitto], vec![closed]], false),
+        (vec![], false),
+    ] {
+        let locate = |local| LocatedBroker {
+            local,
+            ..LocatedBroker::default()
+        };
+        let brokers = Vec::from_iter(site.into_iter().map(locate));
+        let found = holds_for_all(&brokers, |it| (it != closed).then_some(it == mosquitto));
+        assert_eq!(found, expected, "{brokers:?}");
+    }
 }
