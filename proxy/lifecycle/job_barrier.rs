@@ -10,7 +10,6 @@
 //! as one that has crossed its cancel. That would cost only one more return, so no worker waits for that connection's
 //! upload: it would keep its exclusive queues meanwhile.
 
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Mutex;
@@ -120,13 +119,11 @@ impl BarrierMember {
         self.unreported = None;
         let mut is_over = |wait: &mut Wait| wait.as_mut().poll(cx).is_ready();
         if self.reports.take_if(&mut is_over).is_some() {
-            let spares = Cell::new(false);
-            gate.stop_sparing(&|queue| {
+            gate.stop_sparing(&mut |queue| {
                 let is_shared = lock(&barrier.queues).get(&queue) > Some(&1);
-                spares.set(spares.get() || !is_shared);
+                self.spares |= !is_shared;
                 is_shared
             });
-            self.spares = spares.get();
             return true;
         }
         if self.spares && self.is_waiting() {

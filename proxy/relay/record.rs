@@ -278,7 +278,7 @@ impl ConnectionRecord {
         }
     }
 
-    /// Has the broker's port checked if its end is a cut.
+    /// Requests a check of the broker's port if the broker has cut a message.
     pub(super) fn doubt_cut(&mut self, reason: Reason, gate: Option<&dyn Facts>, lost: u64) {
         if !self.has_asked_for_check
             && let BrokerAnswer::Accepted(broker) = &self.answer

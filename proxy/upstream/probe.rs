@@ -83,7 +83,7 @@ impl BrokerProbes {
         }
     }
 
-    /// Tells a restart from a broker that cuts a message. No client may dial while a quick restart keeps the port closed.
+    /// Tells a restart from a broker that cuts a message. A quick restart can be over before any client dials.
     ///
     /// A broker may close its port only after its clients, so it is checked several times, with growing pauses. The
     /// results do not change the broker's health, because it would count as unreachable until the next probe.

@@ -157,7 +157,7 @@ pub trait Termination: Facts {
     }
 
     /// Stops the spared consumers of the queues to which another consumer may return jobs.
-    fn stop_sparing(&mut self, _is_shared: &dyn Fn(QueueId) -> bool) {}
+    fn stop_sparing(&mut self, _is_shared: &mut dyn FnMut(QueueId) -> bool) {}
 
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
     fn is_worker(&self) -> bool {

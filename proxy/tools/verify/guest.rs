@@ -7,7 +7,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use super::sockets::{Inode, LocatedBroker};
+use super::sockets::{Inode, LocatedBroker, entries};
 use super::{Check, Status, Topic};
 
 /// Turns the failure into a note with this reason.
@@ -17,7 +17,7 @@ pub(super) fn accept(checks: &mut [Check], reason: &str) {
     }
 }
 
-/// Accepts it if each broker is mosquitto.
+/// Accepts a remote `guest` if each broker is mosquitto.
 pub(super) fn accept_at_mosquitto(
     checks: &mut [Check],
     brokers: &[LocatedBroker<'_>],
@@ -41,21 +41,14 @@ fn holds_for_all(
     !brokers.is_empty() && brokers.iter().all(holds_for)
 }
 
-/// It is the only failure of its topic.
+/// A remote `guest` is the only failure of its topic.
 fn is_remote_guest(check: &Check) -> bool {
     check.check == Topic::Logins && check.status == Status::Fail
 }
 
-/// Only root and the broker's user can see that.
+/// Only root and the broker's user can read the broker's descriptors.
 fn is_held_by_mosquitto(socket: Inode) -> bool {
     let link = PathBuf::from(format!("socket:[{socket}]"));
-    let entries = |folder: &Path| {
-        fs::read_dir(folder)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|it| it.path())
-    };
     entries(Path::new("/proc"))
         .filter(|process| fs::read(process.join("comm")).is_ok_and(|name| name == b"mosquitto\n"))
         .flat_map(|process| entries(&process.join("fd")))

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -189,9 +190,15 @@ fn is_own(ip: IpAddr) -> bool {
     ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
+/// The paths in a folder, as far as it can be read.
+pub(super) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let readable = fs::read_dir(folder).into_iter().flatten().flatten();
+    readable.map(|it| it.path())
+}
+
 fn published_by_docker() -> Vec<PublishedPort> {
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let commands = processes.filter_map(|it| fs::read_to_string(it.path().join("cmdline")).ok());
+    let processes = entries(Path::new("/proc"));
+    let commands = processes.filter_map(|it| fs::read_to_string(it.join("cmdline")).ok());
     commands
         .filter_map(|command| published_port(&command))
         .collect()

@@ -28,7 +28,7 @@ impl Termination for Connection {
         queues
     }
 
-    fn stop_sparing(&mut self, is_shared: &dyn Fn(QueueId) -> bool) {
+    fn stop_sparing(&mut self, is_shared: &mut dyn FnMut(QueueId) -> bool) {
         for channel in self.change_consumers(|consumers| consumers.stop_sparing(is_shared)) {
             self.resume_stop(channel);
         }

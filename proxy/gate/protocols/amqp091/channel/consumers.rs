@@ -163,7 +163,7 @@ impl Consumers {
         }
     }
 
-    pub(crate) fn stop_sparing(&mut self, is_shared: &dyn Fn(QueueId) -> bool) {
+    pub(crate) fn stop_sparing(&mut self, is_shared: &mut dyn FnMut(QueueId) -> bool) {
         for consumer in self.known.values_mut() {
             if let (Supply::LastingJobs(queue), Stage::Spared) = (consumer.supply, consumer.stage)
                 && is_shared(queue)

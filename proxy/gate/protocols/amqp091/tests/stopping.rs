@@ -164,7 +164,7 @@ fn a_consumer_that_has_had_jobs_is_cancelled_only_if_another_has_had_jobs_from_i
         end(&mut gate);
         gate.sends(Broker, cancel(2, "standby", false));
         gate.drops(Broker, cancel_ok(2, "standby"));
-        gate.gate.stop_sparing(&|_| is_shared);
+        gate.gate.stop_sparing(&mut |_| is_shared);
         gate.run_steps();
         assert_eq!(
             gate.sent_to(Broker),
