@@ -21,6 +21,8 @@ mod shared;
 mod snapshot;
 mod suggest;
 #[cfg(test)]
+pub(crate) mod test_site;
+#[cfg(test)]
 mod tests;
 pub mod top;
 mod verify;

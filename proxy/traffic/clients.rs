@@ -8,6 +8,8 @@
 //! Example: the smallest client has sent 1,000 bytes. Unlisted clients send 600 bytes (a), 300 (b) and 200
 //! (c). The message of c completes the first 1,000 bytes, so c is listed. It is compared with others as if it
 //! had sent these 1,000 and those of the client that it replaces; otherwise the next one would replace it.
+//!
+//! Messages earn a row in the same way, with a share of their own: see [`weight`](super::weight).
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -17,10 +19,13 @@ use std::time::Duration;
 
 use gate::{Direction, Meter};
 
+use super::activity::Activity;
 use super::histogram::{SizeHistogram, plausible};
 use super::history::{History, Period, Sums};
 use super::pace::{Busiest, Pace};
-use super::{Note, Peaks, Sighting, lock};
+use super::timeline::{Displaced, Party, Ranking};
+use super::weight::{Contribution, Shares, Weight, lightest};
+use super::{Loads, Note, Peaks, Sighting, lock};
 use crate::names::ClientKey;
 use crate::names::ConnectionFields;
 
@@ -72,11 +77,6 @@ impl ClientCounters {
             refused: counters.refused.load(Relaxed),
         })
     }
-
-    fn bytes(&self) -> u64 {
-        let sums = self.counters.iter().map(|counters| counters.sizes.sum());
-        sums.fold(0, u64::saturating_add)
-    }
 }
 
 /// What a connection knows about the counters of its client.
@@ -105,10 +105,10 @@ pub(super) struct ListedClients {
     /// One for each client that the list can hold.
     counters: Vec<ClientCounters>,
     list: Mutex<HashMap<ClientKey, ListedClient>>,
-    /// The weight of the smallest listed client when it was last needed; 0 while the list has room.
-    share: AtomicU64,
-    /// The bytes of all clients without counters.
-    unlisted: AtomicU64,
+    unlisted_bytes: Shares,
+    unlisted_messages: Shares,
+    /// It is locked after the list.
+    displaced: Mutex<Displaced>,
 }
 
 #[derive(Debug)]
@@ -117,11 +117,12 @@ struct ListedClient {
     index: usize,
     /// The address of its latest connection.
     peer: IpAddr,
-    /// Its weight minus its counted bytes. The weight adds an estimate of the bytes from before the client was
-    /// listed, and leaves out the bytes that it sent long ago.
-    handicap: i64,
+    /// Its weight minus its counts. The weight adds an estimate of the traffic from before the client was
+    /// listed, and leaves out that of long ago.
+    handicap: Weight,
     history: Box<[History; 2]>,
     pace: Box<Pace>,
+    activity: Box<Activity>,
 }
 
 /// All that is known about a listed client.
@@ -130,6 +131,8 @@ pub(crate) struct ClientRow {
     pub(crate) sums: ClientSums,
     pub(crate) peaks: Peaks,
     pub(crate) busiest: Busiest,
+    /// The messages of the last seconds.
+    pub(crate) recent: Loads,
 }
 
 /// The messages of a listed client.
@@ -161,8 +164,9 @@ impl Default for ListedClients {
                 .map(|_| ClientCounters::default())
                 .collect(),
             list: Mutex::default(),
-            share: AtomicU64::new(0),
-            unlisted: AtomicU64::new(0),
+            unlisted_bytes: Shares::default(),
+            unlisted_messages: Shares::default(),
+            displaced: Mutex::default(),
         }
     }
 }
@@ -218,14 +222,18 @@ impl ListedClients {
         let [sent, received] = meter.sizes.map(|sizes| plausible(sizes.sum));
         // A large message gives its client a chance at its head already, so that the row gets its sample.
         let bytes = (sent + received).max(plausible(sampled.unwrap_or(0)));
-        let before = self.unlisted.fetch_add(bytes, Relaxed);
-        let after = before.wrapping_add(bytes);
-        let is_due = |share: u64| share == 0 || before / share != after / share;
+        let messages = meter.messages.as_flattened().iter().sum();
+        let turn = [
+            self.unlisted_bytes.add(bytes),
+            self.unlisted_messages.add(messages),
+        ];
         // A new connection may belong to a listed client.
-        if !is_due(self.share.load(Relaxed)) && !matches!(known, KnownCounters::Unknown) {
+        if !turn.iter().any(Contribution::completes_share)
+            && !matches!(known, KnownCounters::Unknown)
+        {
             return Row::Unchanged;
         }
-        let found = self.find(fields, is_due);
+        let found = self.find(fields, &turn);
         // The names of a client are not final before the broker has accepted it.
         if fields.is_accepted {
             *known = found;
@@ -237,8 +245,8 @@ impl ListedClients {
         Row::Found
     }
 
-    /// The counters of a client. It gets new ones if the list has room, or if it `is_due` for this share.
-    fn find(&self, fields: &ConnectionFields<'_>, is_due: impl Fn(u64) -> bool) -> KnownCounters {
+    /// The counters of a client. It gets new ones if the list has room, or if the bytes or the messages of this turn earn them.
+    fn find(&self, fields: &ConnectionFields<'_>, turn: &[Contribution<'_>; 2]) -> KnownCounters {
         let client = ClientKey::new(fields);
         let peer = fields.peer.ip();
         let mut list = lock(&self.list);
@@ -246,21 +254,28 @@ impl ListedClients {
             listed.peer = peer;
             return self.known(listed.index);
         }
-        let (mut index, mut handicap) = (list.len(), 0);
+        let (mut index, mut handicap) = (list.len(), Weight::default());
         if index >= MOST_CLIENTS {
-            if !is_due(self.share.load(Relaxed)) {
+            if !turn.iter().any(Contribution::completes_share) {
                 return KnownCounters::None;
             }
-            let weight = |listed: &ListedClient| self.weight(listed);
-            let smallest = list.iter().min_by_key(|(_, listed)| weight(listed));
-            let (smallest, listed) = smallest.expect("a full list");
-            // The smallest client has grown since the last time.
-            let share = weight(listed).max(1);
-            self.share.store(share.unsigned_abs(), Relaxed);
-            if !is_due(share.unsigned_abs()) {
-                return KnownCounters::None;
-            }
-            (index, handicap) = (listed.index, share.saturating_mul(2));
+            let rows = list
+                .iter()
+                .map(|row @ (_, listed)| (row, self.weight(listed)));
+            let ((smallest, listed), needed) =
+                lightest(rows.collect(), MAX_CHATTY).expect("a full list");
+            // The listed clients have grown since the last time.
+            let [bytes, messages] = turn;
+            handicap = match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
+                (None, None) => return KnownCounters::None,
+                (bytes, messages) => Weight {
+                    bytes: bytes.unwrap_or(0),
+                    messages: messages.unwrap_or(0),
+                },
+            };
+            index = listed.index;
+            let party = Party::client(smallest, listed.peer);
+            lock(&self.displaced).add(&party, &listed.activity, self.loads(listed));
             let smallest = smallest.clone();
             list.remove(&smallest);
         }
@@ -273,6 +288,7 @@ impl ListedClients {
             handicap,
             history: Box::default(),
             pace: Box::default(),
+            activity: Box::default(),
         };
         list.insert(client, listed);
         self.known(index)
@@ -290,9 +306,36 @@ impl ListedClients {
     /// Records the messages of the second that has ended.
     pub(super) fn end_second(&self, lasted: Duration) {
         for listed in lock(&self.list).values_mut() {
-            let messages = self.sums(listed).map(|sums| sums.messages());
-            listed.pace.end_second(messages, lasted);
+            let now = self.loads(listed);
+            listed
+                .pace
+                .end_second([now.sent.messages, now.received.messages], lasted);
+            listed.activity.end_second(now);
         }
+    }
+
+    /// The busiest clients of the current slot.
+    pub(super) fn ranking(&self, period: Period) -> Ranking {
+        let list = lock(&self.list);
+        let rows = list.iter().map(|(client, listed)| {
+            (
+                Party::client(client, listed.peer),
+                listed.activity.in_slot(period, self.loads(listed)),
+            )
+        });
+        lock(&self.displaced).ranking(period, rows.collect())
+    }
+
+    /// Begins the next slot, and returns the busiest clients of the one that ends.
+    pub(super) fn end_slot(&self, period: Period) -> Ranking {
+        let mut list = lock(&self.list);
+        let rows = list.iter_mut().map(|(client, listed)| {
+            (
+                Party::client(client, listed.peer),
+                listed.activity.end_slot(period),
+            )
+        });
+        lock(&self.displaced).end_slot(period, rows.collect())
     }
 
     /// Keeps the sums at the beginning of a period.
@@ -304,7 +347,7 @@ impl ListedClients {
             }
             listed.pace.begin(period);
             if period == Period::Hour {
-                listed.handicap -= self.weight(listed) / FORGOTTEN;
+                listed.handicap.forget(self.weight(listed));
             }
         }
     }
@@ -328,6 +371,7 @@ impl ListedClients {
                 sums,
                 peaks: largest.unwrap_or_default(),
                 busiest: listed.pace.busiest([sent.messages(), received.messages()]),
+                recent: listed.activity.recent(Loads::of_sums([sent, received])),
             }
         });
         clients.collect()
@@ -338,16 +382,16 @@ impl ListedClients {
         counters.map(ClientCounters::sums).unwrap_or_default()
     }
 
-    /// The bytes of a client, of which it is assumed to have sent some before it was listed. Old ones count
-    /// less.
-    fn weight(&self, listed: &ListedClient) -> i64 {
-        let bytes = self.counters.get(listed.index).map(ClientCounters::bytes);
-        let bytes = i64::try_from(bytes.unwrap_or_default()).unwrap_or(i64::MAX);
-        bytes.saturating_add(listed.handicap)
+    fn loads(&self, listed: &ListedClient) -> Loads {
+        Loads::of_sums(self.sums(listed))
+    }
+
+    fn weight(&self, listed: &ListedClient) -> Weight {
+        listed.handicap.plus(self.loads(listed).total())
     }
 }
 
 /// The most clients with counters. Their histories take 2.4 MiB.
 pub(crate) const MOST_CLIENTS: usize = 512;
-/// The part of its weight that a client loses in each period: half of it in seven hours.
-pub(super) const FORGOTTEN: i64 = 32;
+/// The most of them that stay for their messages.
+const MAX_CHATTY: usize = 64;

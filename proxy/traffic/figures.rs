@@ -1,11 +1,14 @@
 //! A figure for each direction and each span of time. All tables nest them in this order.
 
 use gate::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::history::{Period, Sums};
 
 /// A value for each direction, for the last hour and for the last day.
 pub(crate) type Figures<T> = ByDirection<BySpan<T>>;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ByDirection<T> {
     pub(crate) sent: T,
     pub(crate) received: T,
@@ -24,6 +27,63 @@ pub(crate) struct Tally<T = u64> {
     pub(crate) bytes: T,
     /// Those of the messages that were over their limit.
     pub(crate) over_limit: T,
+}
+
+/// Messages and their bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Load {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+}
+
+pub(crate) type Loads = ByDirection<Load>;
+
+impl Load {
+    fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
+        Self {
+            messages: join(self.messages, other.messages),
+            bytes: join(self.bytes, other.bytes),
+        }
+    }
+}
+
+impl Loads {
+    pub(super) fn of_sums(sums: [Sums; 2]) -> Self {
+        let [sent, received] = sums.map(|it| Load {
+            messages: it.messages(),
+            bytes: it.bytes,
+        });
+        Self { sent, received }
+    }
+
+    pub(super) fn plus(self, more: Self) -> Self {
+        Self::new(|it| self.of(it).join(*more.of(it), u64::saturating_add))
+    }
+
+    pub(super) fn since(self, earlier: Self) -> Self {
+        Self::new(|it| self.of(it).join(*earlier.of(it), u64::saturating_sub))
+    }
+
+    /// Both directions together.
+    pub(super) fn total(self) -> Load {
+        self.sent.join(self.received, u64::saturating_add)
+    }
+}
+
+impl<T> BySpan<T> {
+    pub(super) fn of(&self, period: Period) -> &T {
+        match period {
+            Period::Hour => &self.hour,
+            Period::Day => &self.day,
+        }
+    }
+
+    pub(super) fn of_mut(&mut self, period: Period) -> &mut T {
+        match period {
+            Period::Hour => &mut self.hour,
+            Period::Day => &mut self.day,
+        }
+    }
 }
 
 impl<T> ByDirection<T> {

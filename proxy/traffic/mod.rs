@@ -9,12 +9,14 @@
 //! | table | keeps | for |
 //! | --- | --- | --- |
 //! | [`totals`] | the counts of all messages | the view of sizes, and what another default would refuse |
-//! | [`clients`] | the clients with the most bytes | the view of clients |
-//! | [`users`] | the users with the largest messages, and those with the most bytes | the view of users |
+//! | [`clients`] | the clients with the most bytes or messages | the view of clients |
+//! | [`users`] | the users with the largest messages, and those with the most bytes or messages | the view of users |
 //! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
+//! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
 //! | [`problems`] | events that are not messages | the view of problems |
 
+mod activity;
 mod class;
 mod classes;
 mod clients;
@@ -35,9 +37,11 @@ mod sampler;
 pub(crate) mod shape;
 #[cfg(test)]
 pub(crate) mod tests;
+mod timeline;
 mod totals;
 mod user_counters;
 mod users;
+mod weight;
 
 use std::cell::LazyCell;
 use std::hash::{BuildHasher, RandomState};
@@ -55,7 +59,7 @@ pub(crate) use classes::{
 };
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
-pub(crate) use figures::{ByDirection, BySpan, Figures, Tally};
+pub(crate) use figures::{ByDirection, BySpan, Figures, Load, Loads, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
@@ -65,9 +69,10 @@ pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
 pub(crate) use problem_kind::ProblemKind;
 pub(crate) use problems::ProblemReport;
-pub(crate) use rule_sizes::{DatedSize, RuleSizes};
+pub(crate) use rule_sizes::{DatedSize, MARKED, RuleSizes};
 pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
-pub(crate) use users::UserSums;
+pub(crate) use timeline::{Party, Slot, TimelineCopy};
+pub(crate) use users::{MAX_USERS, UserSums};
 
 use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
@@ -77,6 +82,7 @@ use note::SampledMessage;
 use problems::ProblemList;
 use replay::Reassignment;
 use sampler::{Sampler, SharedSampling};
+use timeline::{Rankings, Timeline};
 use totals::Totals;
 use user_counters::UserCounters;
 use users::ListedUsers;
@@ -88,6 +94,8 @@ use crate::names::ConnectionFields;
 #[derive(Debug)]
 pub struct Traffic {
     totals: Mutex<Totals>,
+    /// It is locked before the clients and the users, so that a report sees all three in the same slot.
+    timeline: Mutex<Timeline>,
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     classes: Mutex<SizeClasses>,
@@ -142,6 +150,7 @@ impl Traffic {
     pub fn new(now: Instant) -> Self {
         Self {
             totals: Mutex::default(),
+            timeline: Mutex::default(),
             clients: ListedClients::default(),
             users: Mutex::default(),
             classes: Mutex::default(),
@@ -234,16 +243,29 @@ impl Traffic {
         let lasted = now.saturating_duration_since(began);
         self.clients.end_second(lasted);
         lock(&self.users).end_second(lasted);
+        let all = sums();
+        lock(&self.timeline).end_second(uptime, all, |period| Rankings {
+            clients: self.clients.end_slot(period),
+            users: lock(&self.users).end_slot(period),
+        });
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
             }
             self.clients.begin(period);
             lock(&self.users).begin(period);
-            lock(&self.totals).begin(period, sums());
+            lock(&self.totals).begin(period, all);
             let smallest = lock(&self.noted).forget(now);
             self.sampling.least_of_largest.store(smallest, Relaxed);
         }
+    }
+
+    /// The timeline until now. `all` are the messages of all clients since the start, by direction.
+    pub(crate) fn timeline(&self, all: [Sums; 2]) -> TimelineCopy {
+        lock(&self.timeline).copy(self.uptime(), all, |period| Rankings {
+            clients: self.clients.ranking(period),
+            users: lock(&self.users).ranking(period),
+        })
     }
 
     /// Records that earlier verdicts were made under other limits.

@@ -59,4 +59,4 @@ impl RuleSizes {
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long a message marks its rule as `near` or `too low`. A monthly job keeps its mark.
-const MARKED: Duration = DAY.saturating_mul(35);
+pub(crate) const MARKED: Duration = DAY.saturating_mul(35);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use gate::{Direction, Meter};
 
 use super::histogram::plausible;
-use super::{ByDirection, Tally};
+use super::{ByDirection, Load, Loads, Tally};
 
 pub(super) type Counts<T = u64> = ByDirection<Tally<T>>;
 
@@ -18,13 +18,14 @@ pub(super) struct UserCounters(pub(super) Option<Arc<Counters>>);
 pub(super) struct Counters {
     counts: Counts<AtomicU64>,
     is_listed: AtomicBool,
-    /// Without a row: the bytes with which it has applied for one, and the period in which it first did, from 1.
-    offered: AtomicU64,
+    /// Without a row: the traffic with which it has applied for one, and the period in which it first did, from 1.
+    offered_bytes: AtomicU64,
+    offered_messages: AtomicU64,
     first_period: AtomicU64,
 }
 
 impl UserCounters {
-    /// Adds the messages of one turn. Returns whether the bytes of an unlisted user have doubled, which only a sample
+    /// Adds the messages of one turn. Returns whether the bytes or messages of an unlisted user have doubled, which only a sample
     /// can tell the list.
     #[inline]
     pub(super) fn add(&mut self, meter: &Meter) -> bool {
@@ -39,19 +40,26 @@ impl UserCounters {
             let over = denied.wrapping_add(would_deny);
             if allowed | over != 0 {
                 let bytes = plausible(sizes.sum);
-                tally
-                    .messages
-                    .fetch_add(allowed.wrapping_add(over), Relaxed);
-                let before = tally.bytes.fetch_add(bytes, Relaxed);
-                has_doubled |= before > 0
-                    && before.wrapping_add(bytes).leading_zeros() < before.leading_zeros();
+                let messages = allowed.wrapping_add(over);
+                let messages_before = tally.messages.fetch_add(messages, Relaxed);
+                let bytes_before = tally.bytes.fetch_add(bytes, Relaxed);
+                if !counters.is_listed.load(Relaxed) {
+                    has_doubled |=
+                        doubles(bytes_before, bytes) || doubles(messages_before, messages);
+                }
                 if over != 0 {
                     tally.over_limit.fetch_add(over, Relaxed);
                 }
             }
         }
-        has_doubled && !counters.is_listed.load(Relaxed)
+        has_doubled
     }
+}
+
+/// Whether a sum passes another power of two.
+#[inline]
+fn doubles(before: u64, more: u64) -> bool {
+    before > 0 && before.wrapping_add(more).leading_zeros() < before.leading_zeros()
 }
 
 impl Counters {
@@ -68,11 +76,14 @@ impl Counters {
         self.restart(period);
     }
 
-    /// Applies for a row, and returns the bytes since the last call. A new row would show old messages as those of
+    /// Applies for a row, and returns the traffic since the last call. A new row would show old messages as those of
     /// the last hour, so these are forgotten.
-    pub(super) fn offer(&self, period: u64) -> u64 {
-        let bytes = self.bytes();
-        let further = bytes.saturating_sub(self.offered.swap(bytes, Relaxed));
+    pub(super) fn offer(&self, period: u64) -> Load {
+        let Load { messages, bytes } = self.loads().total();
+        let further = Load {
+            messages: messages.saturating_sub(self.offered_messages.swap(messages, Relaxed)),
+            bytes: bytes.saturating_sub(self.offered_bytes.swap(bytes, Relaxed)),
+        };
         match self.first_period.load(Relaxed) {
             0 => self.first_period.store(period, Relaxed),
             first if period - first > PERIODS_OF_HOUR => _ = self.restart(period),
@@ -106,15 +117,20 @@ impl Counters {
         Direction::ALL.map(|direction| self.counts.of(direction).messages.load(Relaxed))
     }
 
-    /// The bytes of both directions.
-    pub(super) fn bytes(&self) -> u64 {
+    pub(super) fn loads(&self) -> Loads {
         let counts = self.read();
-        counts.sent.bytes.saturating_add(counts.received.bytes)
+        Loads::new(|direction| {
+            let Tally {
+                messages, bytes, ..
+            } = *counts.of(direction);
+            Load { messages, bytes }
+        })
     }
 
     /// Begins at zero, and returns the earlier counts.
     fn restart(&self, period: u64) -> Counts {
-        self.offered.store(0, Relaxed);
+        self.offered_bytes.store(0, Relaxed);
+        self.offered_messages.store(0, Relaxed);
         self.first_period.store(period, Relaxed);
         self.map(|counter| counter.swap(0, Relaxed))
     }

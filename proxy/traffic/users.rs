@@ -1,8 +1,8 @@
 //! The messages of each user, however many client ids it has.
 //!
 //! [`MAX_LARGEST`] rows belong to the users with the largest messages, and [`MAX_HEAVIEST`] to those with the most bytes
-//! among the others. An unlisted user gets one of the latter as a client does in [`clients`](super::clients): when its
-//! bytes complete the weight of the lightest row.
+//! or messages among the others. An unlisted user gets one of the latter as a client does in [`clients`](super::clients): when its
+//! bytes or messages complete the [`weight`](super::weight) that a row needs.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,12 +10,14 @@ use std::time::Duration;
 
 use gate::Direction;
 
-use super::clients::FORGOTTEN;
+use super::activity::Activity;
 use super::histogram::plausible;
 use super::history::{History, Period};
 use super::pace::{Busiest, Pace};
+use super::timeline::{Displaced, Party, Ranking};
 use super::user_counters::{Counters, Counts, UserCounters};
-use super::{Figures, Note, Peaks, Sighting, Tally};
+use super::weight::{Weight, lightest};
+use super::{Figures, Load, Loads, Note, Peaks, Sighting, Tally};
 
 /// The listed users. Clients without a user name share the empty name.
 #[derive(Debug, Default)]
@@ -24,10 +26,11 @@ pub(super) struct ListedUsers {
     heaviest: Rows,
     /// No user in a full `largest` has smaller messages.
     smallest: [u64; 2],
-    /// No user in a full `heaviest` weighed less at the last search.
-    lightest: i64,
-    /// The bytes of unlisted users since one of them got a row.
-    unlisted: i64,
+    /// The weight that a row in a full `heaviest` needed at the last search.
+    lightest: Weight,
+    /// The traffic of unlisted users since one of them got a row.
+    unlisted: Weight,
+    displaced: Displaced,
     /// The parts of an hour that have begun.
     periods: u64,
 }
@@ -37,11 +40,12 @@ type Rows = HashMap<Box<str>, Box<ListedUser>>;
 #[derive(Debug)]
 struct ListedUser {
     counters: Arc<Counters>,
-    /// Its weight minus its counted bytes: an estimate of its bytes before it was listed, without those of long ago.
-    handicap: i64,
+    /// Its weight minus its counts: an estimate of its traffic before it was listed, without that of long ago.
+    handicap: Weight,
     peaks: Peaks,
     history: History<Counts>,
     pace: Pace,
+    activity: Activity,
 }
 
 /// The messages of a listed user.
@@ -51,21 +55,24 @@ pub(crate) struct UserSums {
     pub(crate) peaks: Peaks,
     pub(crate) counts: Figures<Tally>,
     pub(crate) busiest: Busiest,
+    /// The messages of the last seconds.
+    pub(crate) recent: Loads,
 }
 
 impl ListedUser {
-    fn new(handicap: i64) -> Box<Self> {
+    fn new(handicap: Weight) -> Box<Self> {
         Box::new(Self {
             counters: Counters::of_row(),
             handicap,
             peaks: Peaks::default(),
             history: History::default(),
             pace: Pace::default(),
+            activity: Activity::default(),
         })
     }
 
-    fn weight(&self) -> i64 {
-        self.handicap.saturating_add_unsigned(self.counters.bytes())
+    fn weight(&self) -> Weight {
+        self.handicap.plus(self.counters.loads().total())
     }
 
     fn latest(&self) -> Figures<Tally> {
@@ -95,11 +102,16 @@ impl ListedUsers {
         let is_shared = self
             .row(name)
             .is_some_and(|user| Arc::ptr_eq(&user.counters, own));
-        let further = if is_shared { 0 } else { own.offer(period) };
+        let further = if is_shared {
+            Load::default()
+        } else {
+            own.offer(period)
+        };
         if !self.largest.contains_key(name) {
             let sizes = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
             // A message is counted with its last byte, which may come after its sample.
-            self.find_row(name, sizes, further.max(plausible(note.size)));
+            let bytes = further.bytes.max(plausible(note.size));
+            self.find_row(name, sizes, Load { bytes, ..further });
         }
         let Some(user) = self.row(name) else {
             return;
@@ -108,6 +120,7 @@ impl ListedUsers {
         if !is_shared {
             if has_waited {
                 user.pace.skip(own.messages());
+                user.activity.skip(own.loads());
             }
             own.move_into(&user.counters, period);
             *own = Arc::clone(&user.counters);
@@ -120,21 +133,19 @@ impl ListedUsers {
             .or_else(|| self.heaviest.get_mut(name))
     }
 
-    /// Lists a user that is not among the largest, if these sizes or further bytes earn it a row.
-    fn find_row(&mut self, name: &str, sizes: [u64; 2], bytes: u64) {
+    /// Lists a user that is not among the largest, if these sizes or further messages earn it a row.
+    fn find_row(&mut self, name: &str, sizes: [u64; 2], further: Load) {
         let displaced = self.remove_smaller(sizes);
         if self.largest.len() < MAX_LARGEST {
             let user = self
                 .heaviest
                 .remove(name)
-                .unwrap_or_else(|| ListedUser::new(0));
+                .unwrap_or_else(|| ListedUser::new(Weight::default()));
             self.largest.insert(name.into(), user);
         } else if !self.heaviest.contains_key(name) {
-            self.unlisted = self.unlisted.saturating_add_unsigned(bytes);
+            self.unlisted = self.unlisted.plus(further);
             if self.make_room_for(self.unlisted) {
-                let handicap = std::mem::take(&mut self.unlisted)
-                    .min(self.lightest)
-                    .saturating_add(self.lightest);
+                let handicap = self.unlisted.redeem(self.lightest);
                 self.heaviest.insert(name.into(), ListedUser::new(handicap));
             }
         }
@@ -142,7 +153,7 @@ impl ListedUsers {
             Some((name, user)) if self.make_room_for(user.weight()) => {
                 _ = self.heaviest.insert(name, user)
             }
-            Some((_, user)) => user.counters.unlist(self.periods + 1),
+            Some((name, user)) => self.unlist(name, &user),
             None => {}
         }
     }
@@ -162,41 +173,79 @@ impl ListedUsers {
     }
 
     /// Removes a lighter user from the heaviest, if these are full. Returns whether there is room.
-    fn make_room_for(&mut self, weight: i64) -> bool {
-        if self.heaviest.len() >= MAX_HEAVIEST
-            && weight > self.lightest
-            && let Some((name, user)) = self
-                .heaviest
-                .iter()
-                .min_by_key(|(name, it)| (it.weight(), *name))
-        {
-            self.lightest = user.weight();
-            if weight > self.lightest {
-                user.counters.unlist(self.periods + 1);
-                self.heaviest.remove(&name.clone());
+    fn make_room_for(&mut self, weight: Weight) -> bool {
+        if self.heaviest.len() >= MAX_HEAVIEST && weight.exceeds(self.lightest) {
+            let mut rows =
+                Vec::from_iter(self.heaviest.iter().map(|(name, it)| (name, it.weight())));
+            // Among equal rows, the choice must not depend on the order of a hash map.
+            rows.sort_unstable_by_key(|(name, _)| *name);
+            let (name, needed) = lightest(rows, MAX_CHATTY).expect("a full list");
+            self.lightest = needed;
+            if weight.exceeds(needed)
+                && let Some((name, user)) = self.heaviest.remove_entry(&name.clone())
+            {
+                self.unlist(name, &user);
             }
         }
         self.heaviest.len() < MAX_HEAVIEST
+    }
+
+    fn unlist(&mut self, name: Box<str>, user: &ListedUser) {
+        self.displaced.add(
+            &Party::User(name.into()),
+            &user.activity,
+            user.counters.loads(),
+        );
+        user.counters.unlist(self.periods + 1);
+    }
+
+    /// The busiest users of the current slot.
+    pub(super) fn ranking(&self, period: Period) -> Ranking {
+        let rows = self
+            .largest
+            .iter()
+            .chain(&self.heaviest)
+            .map(|(name, user)| {
+                (
+                    Party::User(name.to_string()),
+                    user.activity.in_slot(period, user.counters.loads()),
+                )
+            });
+        self.displaced.ranking(period, rows.collect())
+    }
+
+    /// Begins the next slot, and returns the busiest users of the one that ends.
+    pub(super) fn end_slot(&mut self, period: Period) -> Ranking {
+        let rows = self.largest.iter_mut().chain(&mut self.heaviest);
+        let rows = rows.map(|(name, user)| {
+            (
+                Party::User(name.to_string()),
+                user.activity.end_slot(period),
+            )
+        });
+        self.displaced.end_slot(period, rows.collect())
     }
 
     /// Records the messages of the second that has ended.
     pub(super) fn end_second(&mut self, lasted: Duration) {
         for user in self.largest.values_mut().chain(self.heaviest.values_mut()) {
             user.pace.end_second(user.counters.messages(), lasted);
+            user.activity.end_second(user.counters.loads());
         }
     }
 
     /// Keeps the sums at the beginning of a period, and forgets users that left a day ago.
     pub(super) fn begin(&mut self, period: Period) {
         self.smallest = [0; 2];
-        self.lightest = 0;
+        self.lightest = Weight::default();
         self.periods += u64::from(period == Period::Hour);
         for rows in [&mut self.largest, &mut self.heaviest] {
             rows.retain(|_, user| {
                 user.history.begin(period, user.counters.read());
                 user.pace.begin(period);
                 if period == Period::Hour {
-                    user.handicap -= user.weight() / FORGOTTEN;
+                    let weight = user.weight();
+                    user.handicap.forget(weight);
                 }
                 Arc::strong_count(&user.counters) > 1 || user.latest() != Figures::default()
             });
@@ -213,6 +262,7 @@ impl ListedUsers {
                 peaks: user.peaks.clone(),
                 counts: user.latest(),
                 busiest: user.pace.busiest(user.counters.messages()),
+                recent: user.activity.recent(user.counters.loads()),
             });
         users.collect()
     }
@@ -220,3 +270,6 @@ impl ListedUsers {
 
 pub(super) const MAX_LARGEST: usize = 256;
 pub(super) const MAX_HEAVIEST: usize = 64;
+/// The most of the heaviest that stay for their messages.
+const MAX_CHATTY: usize = 16;
+pub(crate) const MAX_USERS: usize = MAX_LARGEST + MAX_HEAVIEST;

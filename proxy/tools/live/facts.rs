@@ -85,6 +85,8 @@ impl LiveFacts {
             warnings: Vec::new(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             listen: self.listen.clone(),
+            // No slot may begin after the uptime, so that is read later.
+            timeline: Some(traffic.timeline(self.metrics.sums())),
             uptime: traffic.uptime(),
             covered: traffic.covered(),
             is_broker_reachable: self.metrics.is_upstream_up(),

@@ -6,11 +6,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gate::policy::{Direction, Limit, Mode, Policy};
+use gate::policy::{AddressSyntax, Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
 
-use super::marks::{NO_USER, with_marks};
+use super::marks::{Enforcement, MANY_USERS, NO_USER, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
     AddressReport, ClientDirection, ClientName, ClientReport, Count, DirectionReport, FullReport,
@@ -18,13 +18,14 @@ use super::report::{
     OtherRefusals, OversizedReport, RemoteGuestReport,
 };
 use super::text::window_text;
+use super::timeline::{Rate, slots};
 use crate::cli::counted;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    Busiest, ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
-    ProblemKind, ProblemReport, SizeClass, Tally, smallest_similar,
+    Busiest, ByDirection, BySpan, ClientRow, Loads, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
+    ProblemKind, ProblemReport, SizeClass, smallest_similar,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -54,7 +55,14 @@ pub(crate) fn full_report(
         let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
         rule.largest_age_seconds = age.map(|it| it.as_secs());
     }
+    let mut limits = policy
+        .usage()
+        .filter(|it| it.direction == Direction::ToBroker);
+    let advertises_limits = settings.advertise == Advertise::Largest
+        && policy.mode() == Mode::Enforce
+        && limits.any(|it| it.limit.size.0 > 0);
     let now = Reporter {
+        advertises_limits,
         policy,
         judge: Judge::new(policy),
         observed: &observed,
@@ -70,12 +78,13 @@ pub(crate) fn full_report(
         Suggestion::Included => now.suggest(),
         Suggestion::Omitted => Suggested::default(),
     };
-    let mut limits = policy
-        .usage()
-        .filter(|it| it.direction == Direction::ToBroker);
     with_marks(FullReport {
         has_users: false,
         has_vhosts: false,
+        enforcement: Enforcement::default(),
+        attention: Vec::new(),
+        full_tables: Vec::new(),
+        no_match_notes: Vec::new(),
         report: LiveReport {
             version: observed.version.clone(),
             listen: observed.listen.clone(),
@@ -95,12 +104,11 @@ pub(crate) fn full_report(
             clients,
         },
         remote_guest: remote_guest(&observed.problems),
-        advertises_limits: settings.advertise == Advertise::Largest
-            && policy.mode() == Mode::Enforce
-            && limits.any(|it| it.limit.size.0 > 0),
+        advertises_limits,
         by_user: sorted(now.users()),
         by_address: now.addresses(&observed.classes),
         by_client: sorted(by_client),
+        counted_clients: observed.clients.len(),
         exact_from: [sent.1, received.1],
         reload_age_seconds: observed.since_reload.map(|age| age.as_secs()),
         suggestion: suggested.file,
@@ -108,6 +116,13 @@ pub(crate) fn full_report(
         suggestion_warnings: suggested.warnings,
         unlisted_oversized: unlisted_oversized(&observed),
         oversized,
+        now: observed
+            .timeline
+            .as_ref()
+            .map(|timeline| ByDirection::new(|it| Rate::of(*timeline.recent.of(it), timeline))),
+        timeline: observed
+            .timeline
+            .map(|it| slots(it, observed.uptime.as_secs())),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,
@@ -118,6 +133,7 @@ pub(crate) fn full_report(
 struct Reporter<'a> {
     policy: &'a Arc<Policy>,
     judge: Judge,
+    advertises_limits: bool,
     /// Its clients are sorted, the one with the most bytes first.
     observed: &'a Observed,
 }
@@ -212,6 +228,7 @@ impl Reporter<'_> {
         peaks: &Peaks,
         counts: ByDirection<Latest<Count>>,
         busiest: Busiest,
+        recent: Loads,
     ) -> Option<GroupReport> {
         let way = |direction| {
             let peak = peaks.of(direction);
@@ -223,12 +240,27 @@ impl Reporter<'_> {
                 largest: peak.map_or(0, |it| it.largest.note.size),
                 largest_age_seconds: peak.map(|it| it.largest.last_seen.elapsed().as_secs()),
                 largest_is_earlier: None,
+                largest_address: peak
+                    .map(|it| it.largest.note.address.clone())
+                    .filter(|it| !it.is_empty()),
+                limit_percent: None,
+                standing: None,
+                now: self
+                    .observed
+                    .timeline
+                    .as_ref()
+                    .map(|it| Rate::of(*recent.of(direction), it)),
                 largest_was_over: peak
                     .is_some_and(|it| it.largest.note.verdict != VerdictKind::Allowed),
                 peak_messages_per_second: Some(Latest::of(*busiest.of(direction), |most| most)),
                 traffic: with_limit(&limit, *counts.of(direction)),
             })
         };
+        let sent = way(Direction::ToBroker)?;
+        // AMQP 0-9-1 cannot advertise a limit.
+        let is_told = peaks
+            .sightings()
+            .any(|it| it.note.syntax != AddressSyntax::Name);
         Some(GroupReport {
             name: name.to_owned(),
             from,
@@ -237,7 +269,12 @@ impl Reporter<'_> {
                 .sightings()
                 .filter_map(|it| it.note.client.vhost.clone())
                 .collect(),
-            sent: way(Direction::ToBroker)?,
+            user: None,
+            client: None,
+            may_withhold: self.advertises_limits && is_told && sent.traffic.limit > 0,
+            refusals: Vec::new(),
+            problems: Vec::new(),
+            sent,
             received: way(Direction::ToClient)?,
         })
     }
@@ -249,13 +286,23 @@ impl Reporter<'_> {
             sums,
             peaks,
             busiest,
+            recent,
         }: &ClientRow,
     ) -> Option<(ClientReport, GroupReport)> {
         let client = name(sums.client.clone(), sums.peer);
         let counts = ByDirection::new(|it| Latest::of(sums.latest(it), count));
-        let group = self.group(&client.name, sums.peer.to_string(), peaks, counts, *busiest)?;
+        let group = self.group(
+            &client.name,
+            sums.peer.to_string(),
+            peaks,
+            counts,
+            *busiest,
+            *recent,
+        )?;
         let group = GroupReport {
             is_anonymous: client.user.is_none(),
+            user: client.user.clone(),
+            client: client.client.clone(),
             ..group
         };
         let way = |it| Some(with_limit(&self.general(peaks, it)?.0, *counts.of(it)));
@@ -283,18 +330,14 @@ impl Reporter<'_> {
                 [one] => one.peer.to_string(),
                 all => counted(all.len(), "client"),
             };
-            let count = |it: Tally| Count {
-                messages: it.messages,
-                bytes: it.bytes,
-                refused: it.over_limit,
-            };
-            let counts = ByDirection::new(|it| Latest::of(*sums.counts.of(it), count));
+            let counts = ByDirection::new(|it| Latest::of(*sums.counts.of(it), Count::of));
             let mut group = self.group(
                 user.unwrap_or(NO_USER),
                 from,
                 &sums.peaks,
                 counts,
                 sums.busiest,
+                sums.recent,
             )?;
             group
                 .vhosts
@@ -311,19 +354,23 @@ impl Reporter<'_> {
                 None if !largest.address.is_empty() => largest.address.clone(),
                 prefix => format!("{}…", prefix.unwrap_or_default()),
             };
-            let row = rows
-                .entry(address.clone())
-                .or_insert_with(|| AddressReport {
+            let row = rows.entry(address.clone()).or_insert_with(|| {
+                let limit = self.limit(largest);
+                AddressReport {
                     address,
                     users: Vec::new(),
                     vhosts: BTreeSet::new(),
                     largest_age_seconds: None,
                     largest: largest.size,
-                    limit: self.limit(largest).size.0,
+                    limit: limit.size.0,
+                    rule: limit.rule.to_string(),
+                    limit_percent: None,
                     over_limit: 0,
-                });
+                    refusals: Vec::new(),
+                }
+            });
             let user = String::from(match largest.client.user {
-                _ if class.has_several_users => "(many users)",
+                _ if class.has_several_users => MANY_USERS,
                 Some(_) => largest.user().unwrap_or("(unverified user)"),
                 None => NO_USER,
             });
@@ -430,7 +477,7 @@ fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
     })
 }
 
-fn name(key: ClientKey, peer: IpAddr) -> ClientName {
+pub(super) fn name(key: ClientKey, peer: IpAddr) -> ClientName {
     let name = match (&key.user, &key.client) {
         (Some(user), Some(client)) if user != client => format!("{user} {client}"),
         (Some(name), _) | (None, Some(name)) => name.clone(),

@@ -3,9 +3,34 @@
 use std::collections::HashSet;
 
 use gate::internal::RuleName;
+use serde::{Deserialize, Serialize};
 
+use super::attention::attention;
+use super::links::link_rows;
 use super::report::{FullReport, GroupDirection, Latest, Mark, RuleReport};
 use super::text::is_near;
+use crate::names::MARK;
+use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES};
+
+/// Whether sizegate refuses anything.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) enum Enforcement {
+    #[serde(rename = "enforced")]
+    Enforced,
+    #[serde(rename = "dry run")]
+    DryRun,
+    #[default]
+    #[serde(rename = "no limits")]
+    NoLimits,
+}
+
+/// How the largest message of a user or a client compares with its limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Standing {
+    Near,
+    Over,
+}
 
 /// The report with all fields that follow from its figures.
 pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
@@ -20,12 +45,87 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
     for group in full.by_user.iter_mut().chain(&mut full.by_client) {
         for way in [&mut group.sent, &mut group.received] {
             way.largest_is_earlier = Some(refused_earlier(way));
+            way.limit_percent = percent(way.largest, way.traffic.limit);
+            way.standing = standing(way);
         }
+    }
+    for address in &mut full.by_address {
+        address.limit_percent = percent(address.largest, address.limit);
     }
     let clients = || full.report.clients.iter().map(|it| &it.client);
     full.has_users = clients().any(|it| it.user.is_some());
     full.has_vhosts = are_several(clients().map(|it| it.vhost.as_deref()));
+    link_rows(&mut full);
+    full.enforcement = enforcement(&full);
+    full.attention = attention(&full);
+    full.full_tables = full_tables(&full);
+    full.no_match_notes = no_match_notes(&full);
     full
+}
+
+/// A size as a share of its limit. It is over 100 exactly if the size is over the limit.
+pub(crate) fn percent(size: u64, limit: u64) -> Option<u64> {
+    let percent = (u128::from(size) * 100).checked_div(limit.into())?;
+    let least = if size > limit { 101 } else { 0 };
+    (size > 0).then(|| u64::try_from(percent).unwrap_or(u64::MAX).max(least))
+}
+
+fn standing(way: &GroupDirection) -> Option<Standing> {
+    let is_old = way
+        .largest_age_seconds
+        .is_some_and(|it| it > MARKED.as_secs());
+    match way.traffic.limit {
+        _ if is_old || refused_earlier(way).day => None,
+        limit if (1..way.largest).contains(&limit) => Some(Standing::Over),
+        limit => is_near(way.largest, limit).then_some(Standing::Near),
+    }
+}
+
+fn enforcement(full: &FullReport) -> Enforcement {
+    if full.report.dry_run {
+        Enforcement::DryRun
+    } else if full.report.sent.limit > 0 || full.rules.iter().any(|it| it.limit > 0) {
+        Enforcement::Enforced
+    } else {
+        Enforcement::NoLimits
+    }
+}
+
+fn full_tables(full: &FullReport) -> Vec<&'static str> {
+    let shares_rows = full.by_address.iter().any(|row| {
+        let has_prefix = row
+            .address
+            .strip_suffix(MARK)
+            .is_some_and(|it| !it.is_empty());
+        has_prefix || row.users.iter().any(|it| it == MANY_USERS)
+    });
+    let tables = [
+        ("users", full.by_user.len() >= MAX_USERS),
+        (
+            "clients",
+            full.counted_clients.max(full.by_client.len()) >= MOST_CLIENTS,
+        ),
+        ("addresses", shares_rows),
+        ("refusals", full.oversized.len() >= MOST_MESSAGES),
+        ("rules", full.unlisted_rules > 0),
+    ];
+    tables
+        .into_iter()
+        .filter_map(|(name, is_full)| is_full.then_some(name))
+        .collect()
+}
+
+fn no_match_notes(full: &FullReport) -> Vec<String> {
+    let tables = match &full.full_tables[..] {
+        [] => None,
+        [one] => Some(format!("table of {one} is")),
+        [others @ .., last] => Some(format!("tables of {} and {last} are", others.join(", "))),
+    };
+    let crowded = tables.map(|it| format!("The {it} full, so a row may be missing. To follow one client in the log, use --debug-for."));
+    crowded
+        .into_iter()
+        .chain(full.advertises_limits.then(|| WITHHELD.to_owned()))
+        .collect()
 }
 
 /// Whether these are not all the same vhost. A client without one is in `/`.
@@ -58,5 +158,9 @@ fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
     }
 }
 
+pub(crate) const WITHHELD: &str =
+    "A client may hold back a message over its limit unseen; see --no-advertise.";
+/// Stands for the users of a row that several share.
+pub(super) const MANY_USERS: &str = "(many users)";
 /// Stands for the user of a client that has none.
 pub(crate) const NO_USER: &str = "(no user)";

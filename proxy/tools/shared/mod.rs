@@ -5,14 +5,19 @@
 //! | `observed` | holds a copy of the traffic tables, from a running sizegate or from snapshots |
 //! | `collect`, `report` | make the facts of `top --json` from these, with the suggestion |
 //! | `marks` | adds the conclusions that both the terminal and the page show |
+//! | `links`, `attention` | find the refusals and problems of each row, and what needs attention |
+//! | `timeline` | makes the rates and the slots of the report |
 //! | `broker_side` | finds what `suggest` and `plan` say about the broker's own limit and its stored messages |
 //! | `draft` | holds a limits file while `suggest` or `merge` edits it |
 //! | `text` | writes numbers and tables for a terminal |
 
+pub(super) mod attention;
 pub(super) mod broker_side;
 pub(super) mod collect;
 pub(super) mod draft;
+pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;
 pub mod report;
 pub(super) mod text;
+pub(super) mod timeline;

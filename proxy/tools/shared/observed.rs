@@ -7,7 +7,9 @@ use gate::{Direction, VerdictKind};
 
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
-use crate::traffic::{ClientRow, Figures, Note, ProblemReport, SizeClass, UserSums, replay};
+use crate::traffic::{
+    ClientRow, Figures, Note, ProblemReport, SizeClass, TimelineCopy, UserSums, replay,
+};
 
 /// The observations. A pair is for the last hour and the last day.
 #[derive(Debug, Default)]
@@ -30,6 +32,8 @@ pub(crate) struct Observed {
     pub(crate) all: Figures<Sums>,
     /// The messages over the default since the last reload.
     pub(crate) over_default: Figures<Sums>,
+    /// None for snapshots.
+    pub(crate) timeline: Option<TimelineCopy>,
     pub(crate) clients: Vec<ClientRow>,
     pub(crate) users: Vec<UserSums>,
     /// The largest first.

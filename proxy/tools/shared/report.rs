@@ -4,12 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
+use gate::Direction;
 use serde::{Deserialize, Serialize};
 
+use super::attention::Attention;
+use super::marks::{Enforcement, Standing};
+use super::timeline::{Rate, SlotReport};
 pub use crate::tools::live::facts::LiveFacts;
 use crate::tools::shared::text::json_text;
 use crate::traffic::RuleSizes;
-use crate::traffic::{BySpan, ProblemReport};
+use crate::traffic::{ByDirection, BySpan, ProblemReport, Tally};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -98,6 +102,15 @@ pub struct MessageReport {
     pub age_seconds: u64,
 }
 
+impl MessageReport {
+    pub(crate) fn way(&self) -> Direction {
+        match self.direction == Direction::ToClient.as_str() {
+            true => Direction::ToClient,
+            false => Direction::ToBroker,
+        }
+    }
+}
+
 /// The messages of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientReport {
@@ -131,6 +144,16 @@ pub struct Count {
     pub bytes: u64,
     /// Those over their limit.
     pub refused: u64,
+}
+
+impl Count {
+    pub(crate) fn of(tally: Tally) -> Self {
+        Self {
+            messages: tally.messages,
+            bytes: tally.bytes,
+            refused: tally.over_limit,
+        }
+    }
 }
 
 /// All messages in one direction.
@@ -200,9 +223,28 @@ pub(crate) struct FullReport {
     /// Whether the clients are in several vhosts, so that the rows name these.
     #[serde(default)]
     pub(crate) has_vhosts: bool,
+    /// The rates of all clients together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) now: Option<ByDirection<Rate>>,
+    /// The oldest slot comes first, and the current one last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,
+    #[serde(skip_deserializing)]
+    pub(crate) enforcement: Enforcement,
+    #[serde(skip_deserializing)]
+    pub(crate) attention: Vec<Attention>,
+    /// The tables that may lack a row.
+    #[serde(skip_deserializing)]
+    pub(crate) full_tables: Vec<&'static str>,
+    /// Why a filter may find nothing although its client exists.
+    #[serde(skip_deserializing)]
+    pub(crate) no_match_notes: Vec<String>,
     pub(crate) by_user: Vec<GroupReport>,
     pub(crate) by_address: Vec<AddressReport>,
     pub(crate) by_client: Vec<GroupReport>,
+    /// The clients with counters. `by_client` lacks those of them without a noted message.
+    #[serde(default)]
+    pub(crate) counted_clients: usize,
     pub(crate) rules: Vec<RuleReport>,
     pub(crate) unlisted_rules: usize,
     /// For sent and received messages, the other limit below which the refusals are an upper bound.
@@ -266,8 +308,31 @@ pub(crate) struct GroupReport {
     /// Its vhosts, as far as they are known.
     #[serde(default)]
     pub(crate) vhosts: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    /// The client id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client: Option<String>,
+    /// Whether it is told its limit, so that its library may hold back a larger message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_withhold: bool,
+    /// Indexes into `oversized`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
+    /// Indexes into `problems`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) problems: Vec<usize>,
     pub(crate) sent: GroupDirection,
     pub(crate) received: GroupDirection,
+}
+
+impl GroupReport {
+    pub(crate) fn way(&self, direction: Direction) -> &GroupDirection {
+        match direction {
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
 }
 
 /// Its messages in one direction, with the limit of the largest one.
@@ -283,6 +348,15 @@ pub(crate) struct GroupDirection {
     /// Whether that message was over the limit that was in force then.
     #[serde(default)]
     pub(crate) largest_was_over: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) largest_address: Option<String>,
+    /// That message as a share of its limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) limit_percent: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) standing: Option<Standing>,
+    #[serde(flatten)]
+    pub(crate) now: Option<Rate>,
     /// The messages in its busiest second; none from a sizegate that does not count them.
     #[serde(default)]
     pub(crate) peak_messages_per_second: Option<Latest<u64>>,
@@ -305,7 +379,15 @@ pub(crate) struct AddressReport {
     pub(crate) largest_age_seconds: Option<u64>,
     /// The limit of that message; 0 is no limit.
     pub(crate) limit: u64,
+    #[serde(default)]
+    pub(crate) rule: String,
+    /// That message as a share of its limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) limit_percent: Option<u64>,
     pub(crate) over_limit: u64,
+    /// Indexes into `oversized`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
 }
 
 /// What a rule or a default limit has done.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
+use super::draft::size_text;
 use crate::names::is_deceptive;
 
 /// A table with a title.
@@ -379,6 +380,18 @@ pub(crate) fn window_text(window: Duration) -> String {
 /// A size, rounded up: as a limit, the text allows the size.
 pub(crate) fn bytes(size: u64) -> String {
     scaled(size, 1024, &["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"])
+}
+
+/// A limit in its shortest exact form, such as `4Mi` or `20MB`.
+pub(crate) fn exact_limit(limit: u64) -> String {
+    let units = [(1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")].into_iter();
+    let decimal = units.filter(|(unit, _)| limit > 0 && limit.is_multiple_of(*unit));
+    let decimal = decimal.map(|(unit, name)| format!("{}{name}", limit / unit));
+    [size_text(limit)]
+        .into_iter()
+        .chain(decimal)
+        .min_by_key(String::len)
+        .unwrap_or_default()
 }
 
 pub(crate) fn count(number: u64) -> String {

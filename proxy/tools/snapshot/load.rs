@@ -51,6 +51,7 @@ impl Loader<'_> {
         }
         Observed {
             window: None,
+            timeline: None,
             has_only_peaks: snapshot.deliveries.is_none(),
             deliveries: snapshot
                 .deliveries
@@ -98,6 +99,7 @@ impl Loader<'_> {
             },
             peaks: self.peaks(client.peaks),
             busiest: busiest(client.busiest),
+            recent: Default::default(),
         }
     }
 
@@ -122,6 +124,7 @@ impl Loader<'_> {
                 },
             },
             busiest: busiest(user.busiest),
+            recent: Default::default(),
         }
     }
 

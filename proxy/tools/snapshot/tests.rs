@@ -123,6 +123,8 @@ proptest! {
         prop_assert_eq!(&united.suggestion_summary, &single.suggestion_summary);
         let ageless = |mut row: Value| {
             row["largest_age_seconds"].take();
+            // These are positions in a list that is sorted by age.
+            row["refusals"].take();
             row.to_string()
         };
         let rows = |report: &FullReport| {

@@ -1,0 +1,328 @@
+//! What needs attention: the short list with which the terminal and the page begin.
+//!
+//! One row stands for all refusals of a sender, or for all problems of a kind. A sender is a user, or a client without one.
+
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use gate::Direction;
+use serde::Serialize;
+
+use super::links::{indexes, linked};
+use super::marks::{Standing, percent};
+use super::report::{FullReport, GroupReport, Mark};
+use super::text::{bytes, count, exact_limit};
+use crate::cli::counted;
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Attention {
+    pub(crate) kind: Concern,
+    pub(crate) severity: Severity,
+    /// A sender or a rule; empty for a problem of the whole site.
+    pub(crate) name: String,
+    pub(crate) summary: String,
+    pub(crate) detail: String,
+    pub(crate) count: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) age_seconds: Option<u64>,
+    #[serde(flatten)]
+    pub(crate) largest: Option<Measured>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) row: Option<RowIndex>,
+    /// Indexes into `oversized`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
+    /// Indexes into `problems`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) problems: Vec<usize>,
+}
+
+/// The most urgent first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Concern {
+    #[default]
+    Problem,
+    Refused,
+    #[serde(rename = "dry run")]
+    DryRun,
+    #[serde(rename = "too low")]
+    TooLow,
+    Near,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    Alarm,
+    #[default]
+    Warning,
+}
+
+/// The size of a message beside its limit.
+#[derive(Debug, Serialize)]
+pub(crate) struct Measured {
+    size: u64,
+    limit: u64,
+    rule: String,
+}
+
+/// A row of one of the report's tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "table", content = "index", rename_all = "snake_case")]
+pub(crate) enum RowIndex {
+    ByUser(usize),
+    ByClient(usize),
+    Rules(usize),
+}
+
+/// The list for a report whose rows have their marks and links, the most urgent first.
+pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
+    let mut list = problems(full);
+    for direction in Direction::ALL {
+        let of_senders = senders(full).flat_map(|(index, row)| {
+            let rows = of_sender(full, row, direction).into_iter();
+            rows.map(move |it| Attention {
+                row: Some(index),
+                ..it
+            })
+        });
+        list.extend(of_senders);
+        list.extend(of_unlisted_senders(full, direction));
+    }
+    list.extend(other_marked_rules(full, &list));
+    list.sort_by_key(|it| {
+        let percent = it
+            .largest
+            .as_ref()
+            .and_then(|it| percent(it.size, it.limit));
+        (it.severity, it.kind, Reverse(it.count), Reverse(percent))
+    });
+    list
+}
+
+fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> {
+    let users = full
+        .by_user
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.user.is_some());
+    let clients = full
+        .by_client
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.user.is_none());
+    users
+        .map(|(at, it)| (RowIndex::ByUser(at), it))
+        .chain(clients.map(|(at, it)| (RowIndex::ByClient(at), it)))
+}
+
+fn problems(full: &FullReport) -> Vec<Attention> {
+    let kinds = BTreeSet::from_iter(full.problems.iter().map(|it| &it.kind));
+    let rows = kinds.into_iter().filter_map(|kind| {
+        let problems = indexes(&full.problems, |it| it.kind == *kind);
+        let all = linked(&full.problems, &problems);
+        let latest = all.clone().min_by_key(|it| it.age_seconds)?;
+        let mut names = BTreeSet::from_iter(
+            all.clone()
+                .filter_map(|it| it.client.clone().or(it.peer.map(|it| it.to_string()))),
+        );
+        Some(Attention {
+            // A problem without a client concerns all clients.
+            severity: if names.is_empty() {
+                Severity::Alarm
+            } else {
+                Severity::Warning
+            },
+            name: match names.len() {
+                0 | 1 => names.pop_first().unwrap_or_default(),
+                several => counted(several, "client"),
+            },
+            summary: kind.clone(),
+            detail: latest.text.clone(),
+            count: all.map(|it| it.count).fold(0, u64::saturating_add),
+            age_seconds: Some(latest.age_seconds),
+            problems,
+            ..Attention::default()
+        })
+    });
+    rows.collect()
+}
+
+/// The refusals of a sender with a row, or else whether it is near its limit.
+fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<Attention> {
+    let way = row.way(direction);
+    let counted = way.traffic.latest.hour.refused;
+    let listed = over_limit(full, &row.name, direction, &row.refusals, counted);
+    let (kind, count) = match way.standing {
+        _ if !listed.is_empty() => return listed,
+        // Other senders have pushed its refusals out of the list.
+        Some(Standing::Over) if counted > 0 && full.unlisted_oversized > 0 => {
+            match full.report.dry_run {
+                true => (Concern::DryRun, counted),
+                false => (Concern::Refused, counted),
+            }
+        }
+        Some(Standing::Over) if !way.largest_was_over => (Concern::TooLow, 0),
+        Some(Standing::Near) => (Concern::Near, 0),
+        _ => return Vec::new(),
+    };
+    let largest = Measured {
+        size: way.largest,
+        limit: way.traffic.limit,
+        rule: way.traffic.rule.clone(),
+    };
+    vec![Attention {
+        age_seconds: way.largest_age_seconds,
+        ..about_size(kind, &row.name, direction, count, largest)
+    }]
+}
+
+fn of_unlisted_senders(full: &FullReport, direction: Direction) -> Vec<Attention> {
+    let taken = BTreeSet::from_iter(senders(full).flat_map(|(_, row)| &row.refusals));
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (at, entry) in full
+        .oversized
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| !taken.contains(at))
+    {
+        let client = &entry.message.client;
+        by_name
+            .entry(client.user.as_ref().unwrap_or(&client.name))
+            .or_default()
+            .push(at);
+    }
+    by_name
+        .iter()
+        .flat_map(|(name, entries)| over_limit(full, name, direction, entries, 0))
+        .collect()
+}
+
+/// A row for the refusals among these entries of `oversized`, and one for those of a dry run.
+/// `counted` is the figure of the last hour in the sender's row, or 0.
+fn over_limit(
+    full: &FullReport,
+    name: &str,
+    direction: Direction,
+    entries: &[usize],
+    counted: u64,
+) -> Vec<Attention> {
+    let mut by_kind = BTreeMap::<_, Vec<_>>::new();
+    for (&at, entry) in entries.iter().zip(linked(&full.oversized, entries)) {
+        if entry.message.way() == direction {
+            let kind = if entry.dry_run {
+                Concern::DryRun
+            } else {
+                Concern::Refused
+            };
+            by_kind.entry(kind).or_default().push(at);
+        }
+    }
+    // The list drops entries, and others count on for months. The row is exact, but does not tell the two kinds apart.
+    let exact = (by_kind.len() == 1 && counted > 0).then_some(counted);
+    let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
+        let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
+        let largest = messages.clone().max_by_key(|it| it.size)?;
+        let largest = Measured {
+            size: largest.size,
+            limit: largest.limit,
+            rule: largest.rule.clone(),
+        };
+        let listed = messages
+            .clone()
+            .map(|it| it.messages)
+            .fold(0, u64::saturating_add);
+        Some(Attention {
+            age_seconds: messages.map(|it| it.age_seconds).min(),
+            refusals,
+            ..about_size(kind, name, direction, exact.unwrap_or(listed), largest)
+        })
+    });
+    rows.collect()
+}
+
+/// The marked rules that no row of the list names. A sender's row only knows the rule of its largest message.
+fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
+    let named = BTreeSet::from_iter(list.iter().flat_map(|it| &it.largest).map(|it| &it.rule));
+    let others = full
+        .rules
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| !named.contains(&it.rule));
+    let rows = others.filter_map(|(at, rule)| {
+        let kind = match rule.mark? {
+            Mark::Near => Concern::Near,
+            Mark::TooLow => Concern::TooLow,
+        };
+        let size = rule.recent_largest.unwrap_or(rule.largest);
+        let largest = Measured {
+            size,
+            limit: rule.limit,
+            rule: rule.rule.clone(),
+        };
+        Some(Attention {
+            row: Some(RowIndex::Rules(at)),
+            detail: format!("{} of {}", bytes(size), exact_limit(rule.limit)),
+            ..about_size(
+                kind,
+                without_flag(&rule.rule),
+                Direction::ToBroker,
+                0,
+                largest,
+            )
+        })
+    });
+    rows.collect()
+}
+
+fn about_size(
+    kind: Concern,
+    name: &str,
+    direction: Direction,
+    messages: u64,
+    largest: Measured,
+) -> Attention {
+    let (noun, limit) = match (direction, messages) {
+        (Direction::ToBroker, _) => ("", "limit"),
+        (Direction::ToClient, 1) => (" delivery", "receive limit"),
+        (Direction::ToClient, _) => (" deliveries", "receive limit"),
+    };
+    let (severity, summary) = match kind {
+        Concern::Refused => (
+            Severity::Alarm,
+            format!("{}{noun} refused", count(messages)),
+        ),
+        Concern::DryRun => (
+            Severity::Warning,
+            format!("{}{noun} over in dry run", count(messages)),
+        ),
+        Concern::TooLow => (Severity::Warning, format!("{limit} too low")),
+        Concern::Near => (Severity::Warning, format!("near its {limit}")),
+        Concern::Problem => unreachable!("a problem has no size"),
+    };
+    let source = match &*largest.rule {
+        "--max-message-size" | "--max-receive-size" => {
+            format!("the default is {}", exact_limit(largest.limit))
+        }
+        rule => format!("the rule is {}", without_flag(rule)),
+    };
+    let bound = if messages > 1 { "up to " } else { "" };
+    Attention {
+        kind,
+        severity,
+        name: name.to_owned(),
+        summary,
+        detail: format!("{bound}{}; {source}", bytes(largest.size)),
+        count: messages,
+        largest: Some(largest),
+        ..Attention::default()
+    }
+}
+
+fn without_flag(rule: &str) -> &str {
+    rule.strip_prefix("--limit ").unwrap_or(rule)
+}

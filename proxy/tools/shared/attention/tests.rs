@@ -1,0 +1,135 @@
+use gate::Direction::ToClient;
+use gate::policy::AddressSyntax;
+use serde_json::json;
+
+use crate::tools::test_site::TestSite;
+use crate::traffic::ProblemKind;
+
+fn rows(site: &TestSite) -> Vec<String> {
+    let list = site.report().attention.into_iter();
+    list.map(|it| format!("{}: {}: {}", it.name, it.summary, it.detail))
+        .collect()
+}
+
+#[test]
+fn each_sender_and_each_kind_of_problem_is_one_row() {
+    let mut site = TestSite::new(
+        "--max-message-size 1Mi\n--max-receive-size 20MB\n--limit user:uploader=8Mi\n--limit address:log=20Ki",
+    );
+    site.send("quiet", "q", "t", 500_000);
+    assert_eq!(rows(&site), [""; 0]);
+    site.send("quiet", "q", "log", 19 << 10);
+    site.send("uploader", "u", "t", 7 << 20);
+    site.send("", "pump", "t", 3 << 20);
+    site.pass(["", "reader", "r"], ToClient, "t", &[30 << 20]);
+    for at in 0..45 {
+        site.send(
+            "orders",
+            &format!("o{}", at % 2),
+            &format!("t{at}"),
+            2 << 20,
+        );
+    }
+    for user in ["a", "b"] {
+        site.add_problem(ProblemKind::Tls, user, "bad record");
+    }
+    assert_eq!(
+        rows(&site),
+        [
+            "orders: 45 refused: up to 2Mi; the default is 1Mi",
+            "pump: 1 refused: 3Mi; the default is 1Mi",
+            "reader: 1 delivery refused: 30Mi; the default is 20MB",
+            "2 clients: TLS failed: bad record",
+            "address:log=20Ki: near its limit: 19Ki of 20Ki",
+            "uploader: near its limit: 7Mi; the rule is user:uploader=8Mi",
+        ]
+    );
+}
+
+#[test]
+fn a_sender_stays_if_either_its_row_or_its_refusal_is_missing() {
+    let mut site = TestSite::new("--max-message-size 1Ki");
+    for at in 0..520 {
+        site.send(&format!("u{at}"), "c", "t", 900_000 - at);
+    }
+    site.send("unlisted", "c", "t", 2_000);
+    let rows = rows(&site);
+    for start in ["u0: 1 refused", "unlisted: 1 refused"] {
+        assert_eq!(
+            rows.iter().filter(|it| it.starts_with(start)).count(),
+            1,
+            "{start}"
+        );
+    }
+    let report = site.report();
+    assert_eq!(
+        report.full_tables,
+        ["users", "clients", "addresses", "refusals"]
+    );
+    assert!(report.no_match_notes[0].contains("--debug-for"));
+}
+
+#[test]
+fn a_dry_run_is_not_counted_as_refused_after_it_has_ended() {
+    let mut site = TestSite::new("--max-message-size 1Ki\n--dry-run");
+    site.send("u", "c", "t", 2_048);
+    assert_eq!(json!(site.report().enforcement), "dry run");
+    site.node.reload("--max-message-size 1Ki");
+    site.send("u", "c", "t", 2_048);
+    assert_eq!(json!(site.report().enforcement), "enforced");
+    assert_eq!(
+        rows(&site),
+        [
+            "u: 1 refused: 2Ki; the default is 1Ki",
+            "u: 1 over in dry run: 2Ki; the default is 1Ki"
+        ]
+    );
+    assert_eq!(json!(TestSite::new("").report().enforcement), "no limits");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_share_is_over_100_only_over_the_limit_and_an_old_size_needs_no_attention() {
+    for (size, expected) in [
+        (7_999, json!([79, null])),
+        (8_000, json!([80, "near"])),
+        (10_000, json!([100, "near"])),
+        (10_001, json!([101, "over"])),
+    ] {
+        let mut site = TestSite::new("--max-message-size 10000");
+        site.send("u", "c", "t", size);
+        let sent = &json!(site.report())["by_user"][0]["sent"];
+        assert_eq!(json!([sent["limit_percent"], sent["standing"]]), expected);
+        site.skip(37 * 86_400).await;
+        assert_eq!(rows(&site), [""; 0]);
+    }
+}
+
+#[test]
+fn a_client_has_its_own_refusals_and_those_that_it_shares_with_its_user() {
+    let mut site = TestSite::new("--max-message-size 1Ki");
+    for (id, address, size) in [
+        ("a", "shared", 5_000),
+        ("b", "shared", 4_000),
+        ("a", "own", 3_000),
+    ] {
+        site.send("u", id, address, size);
+    }
+    site.syntax = AddressSyntax::Name;
+    site.send("u", "c", "shared", 100);
+    site.send("v", "d", "shared", 50);
+    site.add_problem(ProblemKind::Tls, "v", "why");
+    let report = site.report();
+    let links = report
+        .by_client
+        .iter()
+        .map(|it| json!([it.client, it.refusals, it.problems, it.may_withhold]));
+    let expected = json!([
+        ["a", [0, 1], [], true],
+        ["b", [1], [], true],
+        ["c", [], [], false],
+        ["d", [], [0], false]
+    ]);
+    assert_eq!(json!(Vec::from_iter(links)), expected);
+    assert_eq!(report.by_address[0].refusals, [1]);
+    assert_eq!(report.full_tables, [""; 0]);
+}

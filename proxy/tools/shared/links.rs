@@ -1,0 +1,82 @@
+//! Finds the refusals and the problems that belong to each user, client and address.
+
+use std::collections::HashMap;
+
+use gate::Direction;
+
+use super::marks::NO_USER;
+use super::report::{ClientName, FullReport, GroupReport, MessageReport};
+use crate::names::MARK;
+
+/// Gives each row its single names, and the indexes of its refusals and problems.
+pub(super) fn link_rows(full: &mut FullReport) {
+    let (oversized, problems) = (&full.oversized, &full.problems);
+    for row in &mut full.by_user {
+        row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
+        row.refusals = indexes(oversized, |it| it.message.client.user == row.user);
+        row.problems = indexes(problems, |it| it.client.is_some() && it.client == row.user);
+    }
+    let clients = full.report.clients.iter().map(|it| &it.client);
+    let clients: HashMap<_, _> = clients
+        .map(|it| ((&it.name, it.user.is_none()), it))
+        .collect();
+    for row in &mut full.by_client {
+        // Before 0.1.9, only `clients` had the single names.
+        if row.user.is_none()
+            && row.client.is_none()
+            && let Some(names) = clients.get(&(&row.name, row.is_anonymous))
+        {
+            (row.user, row.client) = (names.user.clone(), names.client.clone());
+        }
+        row.refusals = indexes(oversized, |it| has_part_in(row, &it.message));
+        row.problems = indexes(problems, |it| match &it.client {
+            Some(name) => Some(name) == row.user.as_ref().or(row.client.as_ref()),
+            // Many clients may share an IP address, so it only counts for a client without another name.
+            None => it.peer.is_some_and(|peer| row.name.parse() == Ok(peer)),
+        });
+    }
+    for row in full.by_address.iter_mut().filter(|it| it.over_limit > 0) {
+        row.refusals = indexes(oversized, |it| {
+            let address = &it.message.address;
+            let is_below = row
+                .address
+                .strip_suffix(MARK)
+                .is_some_and(|start| address.starts_with(start));
+            it.message.way() == Direction::ToBroker && (is_below || *address == row.address)
+        });
+    }
+}
+
+/// Whether a row of `by_client` is that of this client.
+pub(crate) fn is_row_of(row: &GroupReport, client: &ClientName) -> bool {
+    row.name == client.name && has_user_of(row, client)
+}
+
+fn has_user_of(row: &GroupReport, client: &ClientName) -> bool {
+    // Early versions have no vhosts in their rows.
+    row.user == client.user
+        && (row.vhosts.is_empty() || row.vhosts.first() == client.vhost.as_ref())
+}
+
+/// An entry for several clients of a user has no client id. It belongs to each of them that has had a refusal.
+fn has_part_in(row: &GroupReport, message: &MessageReport) -> bool {
+    let client = &message.client;
+    let is_shared = client.user.is_some() && client.client.is_none();
+    let has_refusals = row.way(message.way()).traffic.latest.hour.refused > 0;
+    is_row_of(row, client) || is_shared && has_refusals && has_user_of(row, client)
+}
+
+pub(super) fn indexes<T>(list: &[T], is_meant: impl Fn(&T) -> bool) -> Vec<usize> {
+    let all = list.iter().enumerate();
+    all.filter(|(_, it)| is_meant(it))
+        .map(|(at, _)| at)
+        .collect()
+}
+
+/// The entries of a list at some indexes.
+pub(crate) fn linked<'a, T>(
+    list: &'a [T],
+    indexes: &'a [usize],
+) -> impl Iterator<Item = &'a T> + Clone {
+    indexes.iter().filter_map(|&at| list.get(at))
+}

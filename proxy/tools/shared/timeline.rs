@@ -1,0 +1,114 @@
+//! The rates and the timeline, as they are sent in JSON. Snapshots and sizegates before 0.1.9 have neither.
+
+use std::net::IpAddr;
+
+use gate::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::collect::name;
+use super::marks::NO_USER;
+use super::report::{Count, Latest};
+use crate::traffic::{Load, Party, Slot, TimelineCopy};
+
+/// The average of about the last ten seconds.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub(crate) bytes_per_second: f64,
+    pub(crate) messages_per_second: f64,
+}
+
+impl Rate {
+    pub(super) fn of(recent: Load, timeline: &TimelineCopy) -> Self {
+        // Right after the start, one message would look like a flood.
+        let seconds = timeline.recent_time.as_secs_f64().max(1.0);
+        let rounded = |amount: u64| (amount as f64 / seconds * 100.0).round() / 100.0;
+        Self {
+            bytes_per_second: rounded(recent.bytes),
+            messages_per_second: rounded(recent.messages),
+        }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SlotReport {
+    /// The time since it began.
+    pub(crate) age_seconds: u64,
+    /// Its length so far, at least 1.
+    pub(crate) seconds: u64,
+    pub(crate) sent: Count,
+    pub(crate) received: Count,
+    pub(crate) senders: BusyLists,
+    pub(crate) receivers: BusyLists,
+}
+
+/// Each list has the five with the most bytes and the five with the most messages, the most bytes first.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct BusyLists {
+    pub(crate) users: Vec<BusyReport>,
+    pub(crate) clients: Vec<BusyReport>,
+}
+
+/// The part of a user or a client in a slot. Only a client has the optional fields.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct BusyReport {
+    pub(crate) name: String,
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) vhost: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) peer: Option<IpAddr>,
+}
+
+pub(super) fn slots(timeline: TimelineCopy, uptime_seconds: u64) -> Latest<Vec<SlotReport>> {
+    Latest::of(timeline.slots, |slots: Vec<Slot>| {
+        slots
+            .into_iter()
+            .map(|it| slot(&it, uptime_seconds))
+            .collect()
+    })
+}
+
+fn slot(slot: &Slot, uptime_seconds: u64) -> SlotReport {
+    let age_seconds = uptime_seconds.saturating_sub(slot.began);
+    let [senders, receivers] = Direction::ALL.map(|direction| BusyLists {
+        users: slot.busy.users.of(direction).iter().map(busy).collect(),
+        clients: slot.busy.clients.of(direction).iter().map(busy).collect(),
+    });
+    SlotReport {
+        age_seconds,
+        seconds: age_seconds.clamp(1, slot.seconds),
+        sent: Count::of(slot.totals.sent),
+        received: Count::of(slot.totals.received),
+        senders,
+        receivers,
+    }
+}
+
+fn busy((party, load): &(Party, Load)) -> BusyReport {
+    let figures = BusyReport {
+        messages: load.messages,
+        bytes: load.bytes,
+        ..BusyReport::default()
+    };
+    match party.clone() {
+        Party::User(name) if name.is_empty() => BusyReport {
+            name: NO_USER.to_owned(),
+            ..figures
+        },
+        Party::User(name) => BusyReport { name, ..figures },
+        Party::Client(client) => {
+            let (key, peer) = *client;
+            let client = name(key, peer);
+            BusyReport {
+                name: client.name,
+                user: client.user,
+                vhost: client.vhost,
+                peer: Some(peer),
+                ..figures
+            }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! For tests: a sizegate whose clients stay connected, on tokio's clock.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use gate::internal::{JudgedMessage, set_by};
+use gate::policy::{AddressSyntax, Verdict};
+use gate::{Direction, VerdictKind};
+use tokio::time::{Instant, advance};
+
+use super::shared::collect::Suggestion;
+use super::shared::report::FullReport;
+use super::snapshot::tests::Node;
+use crate::traffic::tests::fields_of;
+use crate::traffic::{ConnectionTraffic, ProblemKind};
+
+pub(crate) struct TestSite {
+    pub(crate) node: Node,
+    pub(crate) syntax: AddressSyntax,
+    connections: HashMap<[String; 3], ConnectionTraffic>,
+}
+
+impl TestSite {
+    pub(crate) fn new(limits: &str) -> Self {
+        Self {
+            node: Node::new(limits),
+            syntax: AddressSyntax::Topic,
+            connections: HashMap::new(),
+        }
+    }
+
+    pub(crate) fn send(&mut self, user: &str, id: &str, address: &str, size: u64) {
+        self.pass(["", user, id], Direction::ToBroker, address, &[size]);
+    }
+
+    /// One turn of the client with this vhost, user and id, each of which may be empty.
+    pub(crate) fn pass(
+        &mut self,
+        names: [&str; 3],
+        direction: Direction,
+        address: &str,
+        sizes: &[u64],
+    ) {
+        let connection = self.connections.entry(names.map(String::from)).or_default();
+        let mut fields = fields_of("");
+        let who = &mut fields.identity;
+        [who.vhost, who.user, who.client] = names.map(|it| Some(it).filter(|it| !it.is_empty()));
+        let Node(facts) = &self.node;
+        let limits = &facts.settings_in_force().policy.identify(who, self.syntax);
+        let limit = limits.limit(direction, address.as_bytes());
+        let traffic = facts.metrics.traffic();
+        let mut meter = traffic.meter(connection);
+        for &size in sizes {
+            let verdict = match limits.weigh(limit, size) {
+                Verdict::Allowed => VerdictKind::Allowed,
+                Verdict::Denied(_) => VerdictKind::Denied,
+                Verdict::WouldDeny(_) => VerdictKind::WouldDeny,
+            };
+            meter.message(direction, verdict, size);
+            if verdict != VerdictKind::Allowed || !meter.is_small(direction, size.max(1)) {
+                let message = JudgedMessage {
+                    direction,
+                    size,
+                    address: address.as_bytes(),
+                    set_by: set_by(limits.policy(), direction, &limit.rule),
+                    verdict,
+                    limit,
+                    limits,
+                };
+                meter.noted_from[direction as usize] = traffic.observe(connection, &message);
+            }
+        }
+        facts.metrics.protocol("mqtt").add_turn(&meter);
+        traffic.add(connection, &meter, || fields);
+        traffic.add_samples(connection, || fields);
+    }
+
+    pub(crate) fn add_problem(&self, kind: ProblemKind, user: &str, text: &str) {
+        self.node
+            .0
+            .metrics
+            .traffic()
+            .problems()
+            .add(kind, &fields_of(user), text);
+    }
+
+    /// Moves the paused clock, and then begins a second.
+    pub(crate) async fn skip(&self, seconds: u64) {
+        advance(Duration::from_secs(seconds)).await;
+        let metrics = &self.node.0.metrics;
+        metrics
+            .traffic()
+            .begin_second(Instant::now(), || metrics.sums());
+    }
+
+    pub(crate) fn report(&self) -> FullReport {
+        self.node.0.full_report(Suggestion::Omitted)
+    }
+}
+
+pub(crate) fn on_paused_clock<T>(test: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build();
+    runtime.unwrap().block_on(test)
+}

@@ -1,0 +1,58 @@
+//! What has passed in the last seconds, and in the current slots of the [`timeline`](super::timeline).
+//!
+//! Both are differences to earlier readings of counters that exist anyway, so a message costs nothing.
+
+use super::history::Period;
+use super::{BySpan, Loads};
+
+/// Earlier readings of the counters of a client or a user. `now` is the current reading.
+#[derive(Debug, Default)]
+pub(super) struct Activity {
+    seconds: LastSeconds<Loads>,
+    before_slot: BySpan<Loads>,
+}
+
+impl Activity {
+    pub(super) fn end_second(&mut self, now: Loads) {
+        self.seconds.push(now);
+    }
+
+    /// Ends a slot with the second that has just ended, and returns its messages.
+    pub(super) fn end_slot(&mut self, period: Period) -> Loads {
+        let [now, ..] = self.seconds.0;
+        now.since(std::mem::replace(self.before_slot.of_mut(period), now))
+    }
+
+    /// Leaves out messages that were added to the counters now, but have passed earlier.
+    pub(super) fn skip(&mut self, earlier: Loads) {
+        let BySpan { hour, day } = &mut self.before_slot;
+        for reading in self.seconds.0.iter_mut().chain([hour, day]) {
+            *reading = reading.plus(earlier);
+        }
+    }
+
+    pub(super) fn recent(&self, now: Loads) -> Loads {
+        now.since(self.seconds.oldest())
+    }
+
+    pub(super) fn in_slot(&self, period: Period, now: Loads) -> Loads {
+        now.since(*self.before_slot.of(period))
+    }
+}
+
+/// A value from the beginning of each of the last ten seconds, the newest first.
+#[derive(Debug, Default)]
+pub(super) struct LastSeconds<T>([T; 10]);
+
+impl<T: Copy> LastSeconds<T> {
+    pub(super) fn push(&mut self, value: T) {
+        self.0.rotate_right(1);
+        let [newest, ..] = &mut self.0;
+        *newest = value;
+    }
+
+    pub(super) fn oldest(&self) -> T {
+        let [.., oldest] = self.0;
+        oldest
+    }
+}
