@@ -1,11 +1,12 @@
 //! A demonstration: clients, sizegate, and a small broker each for MQTT 5.0, AMQP 1.0 and AMQP 0-9-1.
 //!
 //! `cargo run --example demo` shows what happens to small and to large messages, and fails if
-//! anything else happens.
+//! anything else happens. With `-- --live`, it keeps a small site running instead.
 
 #![allow(clippy::print_stdout, reason = "the output is the purpose")]
 
 mod amqp091;
+mod live;
 mod operator;
 
 use std::error::Error;
@@ -52,6 +53,18 @@ async fn main() -> Done<()> {
             tokio::spawn(async { serve_mqtt(stream).await.map_err(|error| error.to_string()) });
         }
     });
+    match &Vec::from_iter(std::env::args_os().skip(1))[..] {
+        [] => show_refusals(mqtt_broker).await,
+        [flag] if flag == "--live" => {
+            let site = move || live::run(mqtt_broker).map_err(|error| error.to_string());
+            Ok(tokio::task::spawn_blocking(site).await??)
+        }
+        _ => Err("usage: cargo run --example demo [-- --live]".into()),
+    }
+}
+
+/// Sends the payloads in each protocol, and shows the operator's view of the refusals.
+async fn show_refusals(mqtt_broker: SocketAddr) -> Done<()> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
     let amqp_broker = listener.local_addr()?;
     tokio::spawn(async {
@@ -69,10 +82,7 @@ async fn main() -> Done<()> {
          --listen=127.0.0.1:0 --upstream={mqtt_broker} --listen=127.0.0.1:0 --upstream={amqp_broker} \
          --listen=ws://127.0.0.1:0 --upstream={mqtt_broker} --listen=127.0.0.1:0 --upstream={amqp091_broker}"
     );
-    println!("{flags}\n");
-    let line = cli::parse(flags.split_whitespace().map(OsString::from));
-    let line = line.map_err(|_| "invalid flags")?;
-    let sidecar = Sidecar::start(config::Config::new(&line)?)?;
+    let sidecar = start_sidecar(&flags)?;
     let [for_mqtt, for_amqp, for_browsers, for_amqp091] = sidecar.listen[..] else {
         return Err("sizegate has four listeners".into());
     };
@@ -97,6 +107,14 @@ async fn main() -> Done<()> {
     println!("\nAMQP 0-9-1:");
     amqp091::publish(for_amqp091)?;
     operator::show(log.path(), admin, for_mqtt)
+}
+
+/// Prints a command line, and opens its ports.
+fn start_sidecar(flags: &str) -> Done<Sidecar> {
+    println!("{flags}\n");
+    let line = cli::parse(flags.split_whitespace().map(OsString::from));
+    let line = line.map_err(|_| "invalid flags")?;
+    Ok(Sidecar::start(config::Config::new(&line)?)?)
 }
 
 /// Prints the answer to a message. Only the second message may be refused.
