@@ -49,7 +49,7 @@ jobs:
       # A new lint in a newer Rust must not stop a release.
       - run: rustup default 1.95.0 && rustup component add clippy rustfmt
       - run: cargo install --locked --debug cargo-deny@0.19.0
-      - run: tests/run format lints licences advisories
+      - run: tests/run format lints page-lints licences advisories
 
   semver:
     runs-on: ubuntu-24.04

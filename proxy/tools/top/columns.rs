@@ -31,12 +31,6 @@ pub(super) const PROBLEM: Heading = Heading::text("Problem");
 pub(super) const DETAIL: Heading = Heading::text("Detail");
 pub(super) const DIRECTION: Heading = Heading::text("Direction");
 
-/// The columns that the page can name.
-pub(super) const ON_PAGE: [Heading; 22] = [
-    LARGEST, SIZE, LIMIT, OVER, MESSAGES, SENT, RECEIVED, COUNT, AGO, APPLIED, USER, USERS, CLIENT,
-    FROM, VHOST, ADDRESS, RULE, RESULT, PROBLEM, DETAIL, DIRECTION, PER_SECOND,
-];
-
 /// Each row fits a line of 80 characters, and with the marks they fit a terminal of 24 lines.
 #[rustfmt::skip]
 pub(super) const MEANINGS: [(&[Heading], &str); 12] = [

@@ -1,13 +1,13 @@
-//! The live page: one HTML file, and the facts as JSON.
+//! The live page: one HTML document, and the facts as JSON.
 //!
 //! The page has no login, so it is off by default. Pages of other sites cannot read it through the operator's
 //! browser: the Host header must contain an IP address or `localhost`, which prevents DNS rebinding, and no
 //! other origin is allowed.
 
+mod document;
+
 use std::net::{IpAddr, Ipv6Addr};
 
-use aws_lc_rs::digest::{SHA256, digest};
-use data_encoding::BASE64;
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::header::{
@@ -15,18 +15,15 @@ use hyper::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{Method, Request, Response, StatusCode};
-use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::columns::{MARKS, MEANINGS, ON_PAGE};
 use crate::admin::http::{self, found, method_not_allowed, text};
 use crate::tools::live::facts::{LiveFacts, Question};
 use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::marks::NO_USER;
 
 /// Serves the page until the task ends.
 pub async fn serve(listener: TcpListener, facts: LiveFacts) {
-    let policy = content_security_policy();
+    let policy = document::content_security_policy();
     http::serve(listener, move |request| {
         let (facts, policy) = (facts.clone(), policy.clone());
         async move {
@@ -54,7 +51,7 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         return method_not_allowed("GET");
     }
     match request.uri().path() {
-        "/" => found("text/html; charset=utf-8", page()),
+        "/" => found("text/html; charset=utf-8", document::html()),
         "/live.json" => {
             let suggestion = match request.uri().query() {
                 Some("suggestion=no") => Suggestion::Omitted,
@@ -67,13 +64,6 @@ async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Byt
         }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
-}
-
-/// The page with the definitions of its columns and marks.
-fn page() -> String {
-    let terms =
-        json!({"columns": ON_PAGE, "meanings": MEANINGS, "marks": MARKS, "noUser": NO_USER});
-    PAGE.replace("{TERMS}", &terms.to_string())
 }
 
 /// Whether a Host header contains an IP address or `localhost`, with or without a port.
@@ -89,24 +79,6 @@ fn is_address(host: &str) -> bool {
     }
 }
 
-/// Allows the page's own script and style by their hashes, its own requests, and nothing else.
-fn content_security_policy() -> HeaderValue {
-    let hash = |element: &str| {
-        let start = PAGE.split_once(&format!("<{element}>"));
-        let whole = start.and_then(|(_, rest)| rest.split_once(&format!("</{element}>")));
-        let (text, _) = whole.expect("the page has a script and a style");
-        BASE64.encode(digest(&SHA256, text.as_bytes()).as_ref())
-    };
-    let policy = format!(
-        "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; connect-src 'self'; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-        hash("script"),
-        hash("style")
-    );
-    HeaderValue::try_from(policy).expect("the policy is plain text")
-}
-
-const PAGE: &str = include_str!("page.html");
 const HEADERS: [(HeaderName, &str); 4] = [
     (CACHE_CONTROL, "no-store"),
     (REFERRER_POLICY, "no-referrer"),

@@ -1,0 +1,181 @@
+// The columns and cells that several tables share.
+
+/** @import { Content } from "./dom.js" */
+/** @import { Attention, Group, Message, Peak, Report } from "./report.js" */
+/** @import { Column } from "./table.js" */
+import { quiet, tag } from "./dom.js";
+import { nameLink, view } from "./view.js";
+import { ago, byteRate, bytes, capitalized, count, limitText, listed, messageRate, sizeBeside } from "./words.js";
+
+/** @type {Column<{age_seconds?: number}>} */
+export const WHEN = {
+  heading: "When",
+  meaning: "The time since it last happened.",
+  value: row => row.age_seconds ?? Number.MAX_VALUE,
+  cell: row => row.age_seconds === undefined ? "–" : ago(row.age_seconds),
+  startsAscending: true,
+};
+
+/** @type {Column<{size?: number, limit?: number}>} */
+export const SIZE = {
+  heading: "Size",
+  meaning: "The size of the message, or of the largest of several. Sizes are rounded up, and 1 KiB is 1,024 bytes.",
+  value: row => row.size ?? 0,
+  cell: row => row.size ? tag("span", { title: `${count(row.size)} bytes` }, sizeBeside(row.size, row.limit)) : "–",
+};
+
+/** @type {Column<{limit?: number}>} */
+export const LIMIT = {
+  heading: "Limit",
+  meaning: "The limit of that message. 1 MiB is 1,048,576 bytes, and 1 MB is 1,000,000.",
+  value: row => row.limit || Number.MAX_VALUE,
+  cell: row => row.limit === undefined ? "–" : limitText(row.limit),
+};
+
+/** @type {Column<{rule?: string}>} */
+export const RULE = {
+  heading: "Rule",
+  meaning: "The flag that sets the limit. --max-message-size and --max-receive-size are the defaults.",
+  value: row => row.rule ?? "",
+  cell: row => row.rule && nameLink("rule", row.rule),
+  layout: "prose",
+};
+
+/** @type {Column<{address: string}>} */
+export const ADDRESS = {
+  heading: "Address",
+  meaning: "The topic, queue or exchange. A final … stands for several addresses, or for the rest of a long one.",
+  value: row => row.address,
+  cell: row => nameLink("address", row.address),
+  layout: "prose",
+};
+
+/** @type {Column<{vhosts?: string[], vhost?: string | null}>} */
+export const VHOST = {
+  heading: "Vhost",
+  meaning: "The virtual host at the broker.",
+  value: row => row.vhost ?? listed(row.vhosts ?? []),
+};
+
+/** @type {Column<{peer: string | null}>} */
+export const PEER = { heading: "From", meaning: "The IP address of the latest client.", value: row => row.peer ?? "" };
+
+/** @type {Column<Peak>} */
+export const LARGEST = {
+  heading: "Largest",
+  meaning: "The largest message, rounded up, with its age if that is over an hour. – means no such message.",
+  value: row => row.largest,
+  cell: ({ largest, limit, largest_age_seconds: age }) =>
+    largest ? [sizeBeside(largest, limit), age !== null && age >= 3600 && quiet(` (${ago(age)})`)] : "–",
+};
+
+/** @type {Column<Peak>} */
+export const SHARE = {
+  heading: "Of its limit",
+  meaning: "The largest message as a share of its limit. Sort by it to see who will reach a limit next.",
+  value: row => row.limit_percent ?? -1,
+  cell: ({ limit, limit_percent: percent, standing }) => {
+    if (percent === undefined) return quiet(limit ? `limit ${limitText(limit)}` : "no limit");
+    const fill = tag("i", { class: standing ?? (percent > 100 ? "over" : "series-0"), style: `width: ${Math.min(100, percent)}%` });
+    return [tag("span", { class: "meter" }, fill), `${count(percent)} % of ${limitText(limit)}`];
+  },
+  layout: "short",
+};
+
+/** @param {number} messages */
+export const overCell = messages => messages ? tag("strong", { class: "alarm" }, count(messages)) : quiet("0");
+
+/** @param {Report} report */
+export const overHeading = report => report.dry_run ? "Over the limit" : "Refused";
+
+/** @param {Group} row */
+export const groupKey = row => [row.name, row.client && row.vhosts];
+
+/** @type {(report: Report) => Column<Group | Message>} */
+export const clientColumn = report => ({
+  heading: "Client",
+  meaning: "The user name and the client id. A client without either is named by its IP address.",
+  value: row => row.name,
+  cell: row => {
+    const mark = report.has_users && !row.user && quiet("(no user) ");
+    if ("vhosts" in row) return [mark, nameLink("client", row.name, row.vhosts[0])];
+    // The entry for several clients of a user has no client id.
+    return row.user && !row.client ? nameLink("user", row.user) : [mark, nameLink("client", row.name, row.vhost)];
+  },
+  layout: "prose",
+});
+
+/**
+ * The columns for users and clients, in the chosen direction and period.
+ * @param {Report} report
+ */
+export function groupColumns(report, way = view.way) {
+  const { span } = view;
+  /** @type {(row: Group) => Peak} */
+  const peak = row => row[way].largest_is_earlier[span] ? { ...row[way], largest: 0, limit_percent: undefined } : row[way];
+  /** @type {(column: Column<Peak>) => Column<Group>} */
+  const ofPeak = column => ({ ...column, value: row => column.value(peak(row)), cell: row => column.cell?.(peak(row)) });
+  return /** @satisfies {Record<string, Column<Group>>} */ ({
+    user: {
+      heading: "User",
+      meaning: "The user name. (no user) stands for all clients without one.",
+      value: row => row.name,
+      cell: row => nameLink("user", row.name),
+    },
+    client: clientColumn(report),
+    from: { heading: "From", meaning: "The IP address, or the number of a user's clients.", value: row => row.from },
+    now: {
+      heading: "Now",
+      meaning: `The bytes ${way} a second, over about the last ten seconds.`,
+      value: row => row[way].bytes_per_second,
+      cell: row => byteRate(row[way].bytes_per_second),
+    },
+    pace: {
+      heading: "Msg/s now",
+      meaning: `The messages ${way} a second, over about the last ten seconds.`,
+      value: row => row[way].messages_per_second,
+      cell: row => messageRate(row[way].messages_per_second),
+    },
+    peakPace: {
+      heading: "Peak msg/s",
+      meaning: `The most messages in one second of the last ${span}. Choose a --rate above it.`,
+      value: row => row[way].peak_messages_per_second[span],
+    },
+    messages: {
+      heading: "Messages",
+      meaning: `The messages ${way} in the last ${span}, including those over their limit.`,
+      value: row => row[way][span].messages,
+    },
+    volume: {
+      heading: capitalized(way),
+      meaning: `The bytes ${way} in the last ${span}, including messages over their limit.`,
+      value: row => row[way][span].bytes,
+      cell: row => bytes(row[way][span].bytes),
+    },
+    largest: ofPeak(LARGEST),
+    share: ofPeak(SHARE),
+    over: {
+      heading: overHeading(report),
+      meaning: `The messages over their limit in the last ${span}, including those that a dry run has forwarded.`,
+      value: row => row[way][span].refused,
+      cell: row => overCell(row[way][span].refused),
+    },
+  });
+}
+
+/**
+ * The name in something that needs attention.
+ * @type {(report: Report, item: Attention) => Content}
+ */
+export function subjectOf(report, { row, name }) {
+  if (!row) return name;
+  if (row.table === "rules") return nameLink("rule", report.rules[row.index].rule);
+  const group = report[row.table][row.index];
+  return row.table === "by_user" ? nameLink("user", group.name) : nameLink("client", group.name, group.vhosts[0]);
+}
+
+/** @param {Attention} item */
+export const attentionKey = item => [item.kind, item.kind === "problem" ? item.summary : item.name];
+
+/** @param {Attention} item */
+export const isRefusal = item => item.kind === "refused" || item.kind === "dry run";

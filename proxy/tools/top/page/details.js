@@ -1,0 +1,160 @@
+// All about one user, client, address or rule, in a dialog.
+
+/** @import { Content } from "./dom.js" */
+/** @import { Group, Oversized, Peak, Report, Span, Way } from "./report.js" */
+import { SHARE, groupColumns, groupKey } from "./columns.js";
+import { byId, joined, note, quiet, render, tag } from "./dom.js";
+import { rowsAt } from "./filter.js";
+import { RULE_FACTS } from "./limits.js";
+import { problemTable, refusalTable } from "./refusals.js";
+import { cellOf, table } from "./table.js";
+import { nameLink, view } from "./view.js";
+import { ago, byteRate, bytes, capitalized, count, counted, limitText, messageRate, sizeBeside } from "./words.js";
+
+const MAX_DETAIL_ROWS = 5;
+
+/** @param {Report} report */
+export function drawDetails(report) {
+  const dialog = /** @type {HTMLDialogElement} */ (byId("details"));
+  if (!view.details) {
+    dialog.close();
+    render("facts");
+    return;
+  }
+  const describe = { user: userDetails, client: clientDetails, address: addressDetails, rule: ruleDetails }[view.details];
+  render("subject", quiet(capitalized(view.details)), " ", view.name);
+  render("facts", describe(report));
+  if (!dialog.open) dialog.showModal();
+}
+
+/** @param {Report} report */
+function userDetails(report) {
+  const user = report.by_user.find(row => row.name === view.name);
+  if (!user) return withoutRow(report, row => row.user === view.name);
+  return [
+    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from }),
+    groupDetails(report, user),
+    memberPart(report, "client", report.by_client.filter(row => row.user === user.user), view.way),
+  ];
+}
+
+/** @param {Report} report */
+function clientDetails(report) {
+  /** @param {{name: string, vhost?: string | null}} row */
+  const isThis = row => row.name === view.name && (row.vhost ?? "") === view.vhost;
+  const client = report.by_client.find(row => isThis({ name: row.name, vhost: row.vhosts[0] }));
+  const slots = [...report.timeline.hour, ...report.timeline.day];
+  const trace = [...report.oversized, ...slots.flatMap(slot => [...slot.senders.clients, ...slot.receivers.clients])].find(isThis);
+  const user = (client ?? trace)?.user;
+  return [
+    factList({ "User": user && nameLink("user", user), "Client id": client?.client, "Vhost": view.vhost, "From": client?.from ?? trace?.peer }),
+    client ? groupDetails(report, client) : withoutRow(report, isThis),
+  ];
+}
+
+/** @param {Report} report */
+function addressDetails(report) {
+  const address = report.by_address.find(row => row.address === view.name);
+  if (!address) return withoutRow(report, row => row.address === view.name);
+  const users = address.users.map(name => report.by_user.some(row => row.name === name) ? nameLink("user", name) : name);
+  return [
+    factList({
+      "Users": joined(users),
+      "Vhosts": address.vhosts.join(", "),
+      ...peakFacts(address),
+      "Over the limit": `${counted(address.over_limit, "message")} since the start`,
+    }),
+    refusalPart(report, rowsAt(report.oversized, address.refusals)),
+  ];
+}
+
+/** @param {Report} report */
+function ruleDetails(report) {
+  /** @param {{rule: string}} row */
+  const isThis = row => row.rule === view.name;
+  const rules = report.rules.filter(row => isThis(row) && !row.is_duplicate);
+  if (!rules.length) return withoutRow(report, isThis);
+  const way = rules[0].direction === "receive" ? "received" : "sent";
+  const kind = report.has_users ? "user" : "client";
+  return [
+    rules.map(rule => factList(Object.fromEntries(RULE_FACTS.map(column => [column.heading, cellOf(column, rule)])))),
+    refusalPart(report, report.oversized.filter(isThis)),
+    memberPart(report, kind, report[`by_${kind}`].filter(row => isThis(row[way])), way),
+  ];
+}
+
+/** @type {(report: Report, isItsRefusal: (row: Oversized) => boolean) => Content} */
+const withoutRow = (report, isItsRefusal) => [
+  tag("p", {}, `This ${view.details} has no row of its own now. sizegate keeps a limited number of rows, and only until it restarts.`),
+  refusalPart(report, report.oversized.filter(isItsRefusal)),
+];
+
+/** @type {(report: Report, group: Group) => Content} */
+const groupDetails = (report, group) => [
+  tag("div", { class: "pair even" }, wayPart(group, "sent"), wayPart(group, "received")),
+  refusalPart(report, rowsAt(report.oversized, group.refusals)),
+  !group.refusals && group.sent.day.refused + group.received.day.refused > 0
+    && tag("p", { class: "alarm" }, "But some of its messages were over their limit, as the counts above show. The log has them."),
+  group.may_withhold && note("It is told its limit, so its library may hold back a larger message, which sizegate cannot see. ",
+    tag("code", {}, "--no-advertise"), " turns that off."),
+  detailPart("Problems", problemTable(report, "Its problems", rowsAt(report.problems, group.problems), MAX_DETAIL_ROWS) ?? note("None.")),
+];
+
+/**
+ * @param {Group} group
+ * @param {Way} way
+ */
+function wayPart(group, way) {
+  const traffic = group[way];
+  /** @param {Span} span */
+  const sums = span => {
+    const { messages, bytes: volume, refused } = traffic[span];
+    if (!messages) return "no messages";
+    return `${counted(messages, "message")}, ${bytes(volume)}, ${count(refused)} over the limit, `
+      + `peak ${count(traffic.peak_messages_per_second[span])} msg/s`;
+  };
+  return detailPart(capitalized(way), factList({
+    ...peakFacts(traffic),
+    "Its address": traffic.largest_address,
+    "Now": `${byteRate(traffic.bytes_per_second)}, ${messageRate(traffic.messages_per_second)} msg/s`,
+    "Last hour": sums("hour"),
+    "Last day": sums("day"),
+  }));
+}
+
+/** @param {Peak} peak */
+const peakFacts = peak => ({
+  "Limit": [`${limitText(peak.limit)}, by `, nameLink("rule", peak.rule)],
+  "Largest": peak.largest > 0 && [
+    sizeBeside(peak.largest, peak.limit),
+    peak.largest >= 1000 && ` (${count(peak.largest)} bytes)`,
+    peak.largest_age_seconds !== null && `, ${ago(peak.largest_age_seconds)}`,
+  ],
+  "Of its limit": peak.limit_percent !== undefined && cellOf(SHARE, peak),
+});
+
+/** @type {(report: Report, rows: Oversized[]) => Content} */
+const refusalPart = (report, rows) => detailPart("Over the limit in the last hour",
+  refusalTable(report, "Its refusals", rows, MAX_DETAIL_ROWS) ?? note("None is listed."),
+  report.unlisted_oversized > 0 && note("The list of these messages is full, so some may be missing. Search the log for them."));
+
+/** @type {(report: Report, kind: "user" | "client", rows: Group[], way: Way) => Content} */
+function memberPart(report, kind, rows, way) {
+  const columns = groupColumns(report, way);
+  const { from, now, pace, volume, share, over } = columns;
+  return rows.length > 0 && detailPart(`${capitalized(kind)}s`, table({
+    label: `Its ${kind}s`,
+    rows,
+    key: groupKey,
+    columns: [columns[kind], now, pace, volume, share, over, from],
+    sortBy: now.heading,
+    most: MAX_DETAIL_ROWS,
+  }));
+}
+
+/** @type {(heading: string, ...content: Content[]) => Content} */
+const detailPart = (heading, ...content) => tag("section", { "data-key": heading }, tag("h3", {}, heading), content);
+
+/** @param {Record<string, Content>} facts An empty one is left out. */
+const factList = facts => tag("dl", { class: "facts" }, Object.entries(facts).map(([term, value]) =>
+  value && [tag("dt", { "data-key": term }, term), tag("dd", { "data-key": term }, value)]));

@@ -1,0 +1,100 @@
+// Asks sizegate for its report again and again, and knows how old the latest one is.
+
+/** @import { Report } from "./report.js" */
+
+const POLL_SECONDS = 2;
+const STALE_SECONDS = 10;
+/** A stalled request is given up after this time, so that the next one can get through. */
+const REQUEST_SECONDS = 15;
+/** A slow answer shifts the calculated start of sizegate by less than this. */
+const JITTER_SECONDS = 5;
+const NO_ANSWER = "sizegate does not answer.";
+
+export const currentTime = () => Date.now() / 1000;
+
+export class Feed {
+  /** @type {Report | undefined} */
+  report;
+  answeredAt = 0;
+  /** The start of sizegate on the browser's clock. */
+  startedAt = 0;
+  isPaused = false;
+  #failure = "";
+  #waitingSince = 0;
+  #timer = 0;
+  #request = new AbortController();
+  #onAnswer;
+
+  /** @param {() => void} onAnswer is called after each request, also after a failed one */
+  constructor(onAnswer) {
+    this.#onAnswer = onAnswer;
+  }
+
+  get age() {
+    return Math.max(0, currentTime() - this.answeredAt);
+  }
+
+  get isStale() {
+    return this.age >= STALE_SECONDS;
+  }
+
+  /** Why no new report arrives; empty if all is well. */
+  get failure() {
+    if (this.isPaused || document.hidden) return "";
+    return this.#failure || (currentTime() - this.#waitingSince >= STALE_SECONDS ? NO_ANSWER : "");
+  }
+
+  togglePause() {
+    this.isPaused = !this.isPaused;
+    this.restart();
+  }
+
+  /** Asks at once, or stops asking if the page is paused or hidden. */
+  restart() {
+    clearTimeout(this.#timer);
+    this.#request.abort();
+    this.#request = new AbortController();
+    this.#waitingSince = currentTime();
+    if (!this.isPaused && !document.hidden) void this.#poll();
+  }
+
+  async #poll() {
+    const request = new AbortController();
+    this.#request = request;
+    const { report, failure } = await fetchReport("live.json?suggestion=no", request);
+    if (request !== this.#request) return;
+    this.#failure = failure ?? "";
+    if (report) {
+      this.report = report;
+      this.answeredAt = currentTime();
+      this.#waitingSince = this.answeredAt;
+      const start = this.answeredAt - report.uptime_seconds;
+      if (Math.abs(start - this.startedAt) > JITTER_SECONDS) this.startedAt = start;
+    }
+    this.#timer = setTimeout(() => this.#poll(), POLL_SECONDS * 1000);
+    this.#onAnswer();
+  }
+}
+
+/**
+ * @param {string} path is relative, so that the page works below any path of a proxy
+ * @returns {Promise<{report?: Report, failure?: string}>}
+ */
+export async function fetchReport(path, request = new AbortController()) {
+  const timer = setTimeout(() => request.abort(), REQUEST_SECONDS * 1000);
+  const foreign = { failure: "The answer is no report of this sizegate. If a proxy needs a login, reload the page." };
+  try {
+    // fetch refuses a URL with a password, which the page's own URL may have.
+    const answer = await fetch(new URL(path, location.origin + location.pathname), { signal: request.signal });
+    if (answer.status === 403) {
+      return { failure: "The request was refused with HTTP 403. A proxy must send the header Host: localhost." };
+    }
+    if (!answer.ok) return { failure: `A proxy in front of sizegate answers with HTTP ${answer.status}.` };
+    const report = await answer.json();
+    return report?.timeline ? { report } : foreign;
+  } catch (error) {
+    return error instanceof SyntaxError ? foreign : { failure: NO_ANSWER };
+  } finally {
+    clearTimeout(timer);
+  }
+}

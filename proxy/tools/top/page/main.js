@@ -1,0 +1,128 @@
+// Starts the page: connects the controls, and draws the chosen tab after each choice and each report.
+
+/** @import { Matches } from "./filter.js" */
+/** @import { Report } from "./report.js" */
+import { isRefusal } from "./columns.js";
+import { drawDetails } from "./details.js";
+import { byId, control, keepingSelection, render, selectedRange, tag } from "./dom.js";
+import { Feed } from "./feed.js";
+import { findMatches } from "./filter.js";
+import { slide } from "./histogram.js";
+import { copySuggestion, drawLimits, updateSuggestion } from "./limits.js";
+import { drawOverview } from "./overview.js";
+import { drawProblems, drawRefusals } from "./refusals.js";
+import { drawTraffic } from "./traffic.js";
+import { NO_DETAILS, TABS, choose, followFragment, link, view } from "./view.js";
+import { capitalized, duration, shortCount, timeOfDay } from "./words.js";
+
+/** The controls whose id is a field of the view. */
+const CONTROLS = /** @type {const} */ (["filter", "way", "span", "measure"]);
+const DRAW_TAB = { overview: drawOverview, traffic: drawTraffic, refusals: drawRefusals, limits: drawLimits, problems: drawProblems };
+
+const feed = new Feed(() => {
+  keepingSelection(draw);
+  drawFreshness();
+});
+
+function draw() {
+  const { report } = feed;
+  const matches = report && findMatches(report);
+  document.title = `${capitalized(view.tab)} – sizegate`;
+  for (const id of CONTROLS) {
+    if (control(id).value !== view[id]) control(id).value = view[id];
+  }
+  // These two tabs always cover both directions and the last hour.
+  for (const id of ["way", "span"]) control(id).disabled = view.tab === "refusals" || view.tab === "problems";
+  drawTabs(matches);
+  if (!report || !matches) return;
+  for (const tab of TABS) byId(`${tab}-tab`).hidden = tab !== view.tab;
+  DRAW_TAB[view.tab](report, matches, feed.startedAt);
+  drawAbout(report);
+  drawDetails(report);
+}
+
+/** @param {Matches} [matches] */
+function drawTabs(matches) {
+  /** @type {Record<string, number | undefined>} */
+  const badges = {
+    refusals: matches?.attention.filter(isRefusal).reduce((sum, item) => sum + item.count, 0),
+    problems: matches?.problems.length,
+  };
+  render("tabs", TABS.map(tab => {
+    const badge = badges[tab] ? [" ", tag("span", { class: "badge" }, shortCount(badges[tab]))] : [];
+    return link({ tab, ...NO_DETAILS }, [capitalized(tab), badge], { "aria-current": tab === view.tab && "page" });
+  }));
+}
+
+/** @param {Report} report */
+function drawAbout(report) {
+  render("about",
+    report.advertises_limits && tag("p", {},
+      "Limits are advertised, so a client may hold back a larger message itself, which sizegate cannot see. ",
+      tag("code", {}, "--no-advertise"), " turns that off."),
+    tag("p", {}, `Version ${report.version} on ${report.listen.join(", ")}, up ${duration(report.uptime_seconds)}`,
+      report.dry_run && ", in a dry run", "."));
+}
+
+function drawFreshness() {
+  const { report, failure } = feed;
+  const { text, tone } = freshness();
+  for (const id of ["freshness", "details-freshness"]) render(id, tag("span", { class: `freshness ${tone}` }, text));
+  byId("outage").hidden = !failure;
+  render("failure", failure);
+  render("staleness", failure && [
+    report && `These figures are ${duration(feed.age)} old, from ${timeOfDay(feed.answeredAt)}. `,
+    "The page keeps trying. Check that sizegate runs, and that any forwarded port is still open.",
+  ]);
+}
+
+function freshness() {
+  const old = feed.report ? `${duration(feed.age)} old` : "no figures";
+  if (feed.isPaused) return { text: `paused, ${old}`, tone: "warning" };
+  if (feed.failure) return { text: old, tone: "alarm" };
+  if (!feed.report) return { text: "loading", tone: "quiet" };
+  if (feed.isStale) return { text: old, tone: "warning" };
+  if (selectedRange()) return { text: "selection paused", tone: "warning" };
+  return { text: `live, ${timeOfDay(feed.answeredAt)}`, tone: "good" };
+}
+
+function togglePause() {
+  feed.togglePause();
+  byId("pause").textContent = feed.isPaused ? "Resume" : "Pause";
+  drawFreshness();
+}
+
+/** @param {KeyboardEvent} event */
+function pressKey(event) {
+  if (event.ctrlKey || event.metaKey || event.altKey || view.details) return;
+  if (event.target === byId("filter")) {
+    if (event.key === "Escape") choose({ filter: "" });
+  } else if (event.key === "/") {
+    event.preventDefault();
+    control("filter").focus();
+    control("filter").select();
+  }
+}
+
+for (const id of CONTROLS) control(id).oninput = () => choose({ [id]: control(id).value });
+byId("pause").onclick = togglePause;
+byId("limit").oninput = slide;
+byId("update").onclick = updateSuggestion;
+byId("copy").onclick = copySuggestion;
+byId("close").onclick = () => choose(NO_DETAILS);
+byId("details").oncancel = () => choose(NO_DETAILS);
+byId("details").onmousedown = event => {
+  // The sheet fills the dialog, so only the backdrop has the dialog itself as its target.
+  if (event.target === event.currentTarget) choose(NO_DETAILS);
+};
+addEventListener("keydown", pressKey);
+addEventListener("hashchange", followFragment);
+addEventListener("redraw", draw);
+document.addEventListener("visibilitychange", () => {
+  feed.restart();
+  drawFreshness();
+});
+setInterval(drawFreshness, 1000);
+feed.restart();
+draw();
+drawFreshness();

@@ -1,0 +1,124 @@
+// The first screen: the state, the timeline, what needs attention, and the busiest users.
+
+/** @import { Content } from "./dom.js" */
+/** @import { Matches } from "./filter.js" */
+/** @import { Attention, Group, Report } from "./report.js" */
+import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, overHeading, subjectOf } from "./columns.js";
+import { byId, card, joined, note, quiet, render, tag, titled } from "./dom.js";
+import { isFiltered, nothing, rowsAt } from "./filter.js";
+import { shortened, table } from "./table.js";
+import { drawTimeline } from "./timeline.js";
+import { link, view } from "./view.js";
+import { ago, byteRate, capitalized, count, counted, limitText, messageRate, sizeBeside } from "./words.js";
+
+/** So many rows fit the first screen of a laptop. */
+const MAX_ATTENTION = 5;
+const MAX_BUSIEST = 8;
+
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ * @param {number} startedAt
+ */
+export function drawOverview(report, matches, startedAt) {
+  const isSilent = report.sent.day.messages + report.received.day.messages === 0;
+  render("state", stateCards(report));
+  render("attention", attentionList(report, matches.attention));
+  byId("first-steps").hidden = !isSilent;
+  byId("timeline").hidden = isSilent;
+  byId("busiest").hidden = isSilent;
+  if (isSilent) {
+    render("silence", report.by_user.length ? "No messages in the last day" : "No messages yet");
+    render("listeners", joined(report.listen.map(address => tag("code", {}, address)), " or "));
+    return;
+  }
+  drawTimeline(report, matches, startedAt);
+  render("busiest",
+    report.has_users && busiestCard(report, "user", matches.users),
+    (!report.has_users || (isFiltered() && matches.clients.length > 0)) && busiestCard(report, "client", matches.clients));
+}
+
+/** @param {Report} report */
+function stateCards(report) {
+  /** @type {(label: string, value: string, remark: Content, tone?: string) => Content} */
+  const figure = (label, value, remark, tone = "") => tag("div", { class: "card" },
+    tag("dt", {}, label), tag("dd", { class: `figure ${tone}` }, value), tag("dd", {}, remark));
+  const { way, span } = view;
+  const rules = new Set(report.rules.map(row => row.rule).filter(rule => !isDefault(report, rule))).size + report.unlisted_rules;
+  const limits = report[way].limit ? `${limitText(report[way].limit)} by default` : "no default";
+  const over = report.sent[span].refused + report.received[span].refused;
+  const messages = report.sent[span].messages + report.received[span].messages;
+  // Without a client, nothing shows that the broker still answers.
+  const broker = report.connections ? "the broker answers" : "none is connected";
+  return [
+    figure("Limits", capitalized(report.enforcement), `${limits}, and ${counted(rules, "rule")}`,
+      report.enforcement === "enforced" ? "good" : "warning"),
+    figure("Clients", count(report.connections),
+      report.broker_reachable ? broker : tag("strong", { class: "alarm" }, "the broker is unreachable")),
+    figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
+      `${messageRate(report.now[way].messages_per_second)} msg/s`),
+    figure(`${overHeading(report)} in the last ${span}`, count(over), `of ${counted(messages, "message")}`, over ? "alarm" : ""),
+  ];
+}
+
+/** @type {(report: Report, rule: string) => boolean} */
+const isDefault = (report, rule) => rule === report.sent.rule || rule === report.received.rule;
+
+/**
+ * @param {Report} report
+ * @param {Attention[]} items
+ */
+function attentionList(report, items) {
+  if (!report.attention.length) {
+    return [
+      tag("p", { class: "good" }, tag("strong", {}, "Nothing needs attention.")),
+      note("sizegate knows of no problem, and has seen no oversized message in the last hour."),
+    ];
+  }
+  const { shown, toggle } = shortened("Attention", items, attentionKey, MAX_ATTENTION);
+  const lines = shown.map(({ row: item, id }) => {
+    const tab = isRefusal(item) ? "refusals" : item.kind === "problem" ? "problems" : "limits";
+    return tag("li", { "data-key": id },
+      link({ tab }, capitalized(item.summary), { class: `summary ${item.severity}` }),
+      item.name && [" ", subjectOf(report, item)],
+      item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
+      note(attentionDetail(report, item)));
+  });
+  const hidden = report.attention.length - items.length;
+  return [tag("ul", {}, lines), toggle, hidden > 0 && note(`The filter hides ${counted(hidden, "entry", "entries")}.`)];
+}
+
+/**
+ * The report's own detail has the terminal's units, and no address.
+ * @param {Report} report
+ * @param {Attention} item
+ */
+function attentionDetail(report, { size, limit, rule, count: messages, refusals, detail }) {
+  if (!size || !limit || !rule) return detail;
+  const [only, ...others] = rowsAt(report.oversized, refusals);
+  const target = only?.address && !others.length && only.messages === messages ? ` to ${only.address}` : "";
+  const reason = isDefault(report, rule) ? `the default is ${limitText(limit)}` : `the rule is ${rule.replace(/^--limit /, "")}`;
+  return `${messages > 1 ? "up to " : ""}${sizeBeside(size, limit)}${target}; ${reason}`;
+}
+
+/**
+ * @param {Report} report
+ * @param {"user" | "client"} kind
+ * @param {Group[]} groups
+ */
+function busiestCard(report, kind, groups) {
+  const { way, span, measure } = view;
+  const columns = groupColumns(report);
+  const { from, now, pace, volume, largest, share, over } = columns;
+  const label = `Busiest ${kind}s`;
+  return card(titled(label, quiet("Choose a name for its details.")), table({
+    label,
+    // This order decides among those that are idle now.
+    rows: [...groups].sort((one, other) => other[way][span][measure] - one[way][span][measure]),
+    key: groupKey,
+    columns: [columns[kind], now, pace, volume, largest, share, over, report.has_vhosts && VHOST, from],
+    sortBy: measure === "bytes" ? now.heading : pace.heading,
+    most: MAX_BUSIEST,
+    empty: nothing("No messages yet.", report.no_match_notes),
+  }));
+}

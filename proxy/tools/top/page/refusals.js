@@ -1,0 +1,107 @@
+// What has gone wrong: the tabs Refusals and Problems. The details of a row show the same tables.
+
+/** @import { Content } from "./dom.js" */
+/** @import { Matches } from "./filter.js" */
+/** @import { Oversized, Problem, Report } from "./report.js" */
+import { ADDRESS, LIMIT, PEER, RULE, SIZE, VHOST, WHEN, attentionKey, clientColumn, isRefusal, subjectOf } from "./columns.js";
+import { card, note, quiet, render, tag, titled } from "./dom.js";
+import { nothing } from "./filter.js";
+import { table } from "./table.js";
+import { nameLink } from "./view.js";
+import { counted } from "./words.js";
+
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ */
+export function drawRefusals(report, matches) {
+  const senders = matches.attention.filter(isRefusal);
+  const unlisted = report.unlisted_oversized > 0 && quiet(`${counted(report.unlisted_oversized, "more message")} not listed.`);
+  render("refusals-tab",
+    senders.length > 0 && tag("section", { class: "card", "data-key": "senders" }, titled("By sender"), table({
+      label: "Refusals by sender",
+      rows: senders,
+      key: attentionKey,
+      columns: [
+        {
+          heading: "Sender",
+          meaning: "The user, or a client without one. For deliveries, it is the receiver.",
+          value: item => item.name,
+          cell: item => subjectOf(report, item),
+        },
+        {
+          heading: "Messages",
+          meaning: "Its messages over their limit in the last hour, including those that the list below lacks.",
+          value: item => item.count,
+          cell: item => tag("strong", { class: item.severity }, item.summary),
+        },
+        WHEN, SIZE, LIMIT, RULE,
+      ],
+      sortBy: "Messages",
+      most: 8,
+    })),
+    card(titled("Over the limit in the last hour", unlisted),
+      refusalTable(report, "Refusals", matches.oversized) ?? nothing("sizegate has seen no such message.", report.no_match_notes)));
+}
+
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ */
+export function drawProblems(report, matches) {
+  render("problems-tab", card(titled("Problems with brokers, files and connections"),
+    problemTable(report, "Problems", matches.problems) ?? nothing("No problems."),
+    note("A client's error stays listed for an hour. A fault of a broker or a file stays until it is repaired.")));
+}
+
+/** @type {(report: Report, label: string, rows: Oversized[], most?: number) => Content} */
+export const refusalTable = (report, label, rows, most) => table({
+  label,
+  rows,
+  key: row => [row.user ?? row.name, row.vhost, row.address, row.direction],
+  columns: [
+    clientColumn(report), WHEN,
+    { heading: "Count", meaning: "The messages of this user to this address.", value: row => row.messages },
+    SIZE, LIMIT, ADDRESS, RULE,
+    {
+      heading: "Result",
+      meaning: "What sizegate did. After ten refusals of one size, the client may be repeating one message.",
+      value: resultOf,
+    },
+    report.has_vhosts && VHOST, PEER,
+  ],
+  sortBy: WHEN.heading,
+  most,
+});
+
+/** @param {Oversized} row */
+function resultOf(row) {
+  const subject = row.direction === "receive" ? "delivery " : "";
+  if (row.dry_run) return `${subject}forwarded in dry run`;
+  return `${subject}refused${row.is_repeated ? "; same message again?" : ""}`;
+}
+
+/** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
+export const problemTable = (report, label, rows, most) => table({
+  label,
+  rows,
+  key: row => [row.kind, row.client, row.text],
+  columns: [
+    { heading: "Problem", meaning: "The message of its log line. Search the log for it.", value: row => row.kind, layout: "prose" },
+    WHEN,
+    { heading: "Count", meaning: "How often it happened.", value: row => row.count },
+    { heading: "Detail", meaning: "The error, the rule or the address.", value: row => row.text, layout: "prose" },
+    {
+      heading: "Client",
+      meaning: "The user or else the client id, if the broker has accepted the client.",
+      value: row => row.client ?? "",
+      cell: ({ client: name }) => {
+        if (name && report.by_user.some(user => user.user === name)) return nameLink("user", name);
+        const client = report.by_client.find(row => row.name === name);
+        return client ? nameLink("client", client.name, client.vhosts[0]) : name;
+      },
+    },
+    PEER,
+  ],
+  most,
+});

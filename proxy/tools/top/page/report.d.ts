@@ -1,0 +1,154 @@
+// The parts of /live.json that the page reads. The Rust types in tools/shared define and explain them.
+
+export type Span = "hour" | "day";
+export type Way = "sent" | "received";
+export type Count = { messages: number; bytes: number; refused: number };
+export type Volume = { messages: number; bytes: number };
+export type Rate = { bytes_per_second: number; messages_per_second: number };
+
+export interface Report extends Record<Way, Totals> {
+  version: string;
+  listen: string[];
+  uptime_seconds: number;
+  covered_seconds: Record<Span, number>;
+  reload_age_seconds: number | null;
+  connections: number;
+  broker_reachable: boolean;
+  dry_run: boolean;
+  enforcement: "enforced" | "dry run" | "no limits";
+  advertises_limits: boolean;
+  has_users: boolean;
+  has_vhosts: boolean;
+  now: Record<Way, Rate>;
+  timeline: Record<Span, Slot[]>;
+  attention: Attention[];
+  by_user: Group[];
+  by_client: Group[];
+  by_address: Address[];
+  largest: Message[];
+  oversized: Oversized[];
+  unlisted_oversized: number;
+  rules: Rule[];
+  unlisted_rules: number;
+  problems: Problem[];
+  full_tables: string[];
+  no_match_notes: string[];
+  exact_from: [sent: number, received: number];
+  suggestion: string;
+}
+
+export interface Totals extends Record<Span, Count> {
+  limit: number;
+  rule: string;
+  other_limits: OtherLimit[];
+}
+
+export interface OtherLimit extends Record<Span, { messages: number; clients: { name: string; messages: number }[] }> {
+  limit: number;
+  sizes: Record<Span, number>;
+}
+
+/** A largest message with its limit. */
+export interface Peak {
+  largest: number;
+  largest_age_seconds: number | null;
+  limit: number;
+  rule: string;
+  limit_percent?: number;
+  standing?: "near" | "over";
+}
+
+/** A user or a client. */
+export interface Group extends Record<Way, GroupWay> {
+  name: string;
+  user?: string;
+  client?: string;
+  from: string;
+  vhosts: string[];
+  may_withhold?: boolean;
+  refusals?: number[];
+  problems?: number[];
+}
+
+export interface GroupWay extends Peak, Rate, Record<Span, Count> {
+  largest_address?: string;
+  largest_is_earlier: Record<Span, boolean>;
+  peak_messages_per_second: Record<Span, number>;
+}
+
+export interface Address extends Peak {
+  address: string;
+  users: string[];
+  vhosts: string[];
+  over_limit: number;
+  refusals?: number[];
+}
+
+export interface Message {
+  name: string;
+  user: string | null;
+  client: string | null;
+  vhost: string | null;
+  peer: string;
+  direction: "send" | "receive";
+  address: string;
+  size: number;
+  limit: number;
+  rule: string;
+  messages: number;
+  is_repeated: boolean;
+  age_seconds: number;
+}
+
+export interface Oversized extends Message {
+  dry_run: boolean;
+}
+
+export interface Rule extends Peak {
+  kind: string;
+  direction: string;
+  amount: string | null;
+  applied: string;
+  mark: "near" | "too low" | null;
+  is_duplicate: boolean;
+  refused: Volume;
+  would_refuse: Volume;
+  throttled: Record<string, number>;
+}
+
+export interface Problem {
+  kind: string;
+  client: string | null;
+  peer: string | null;
+  text: string;
+  count: number;
+  age_seconds: number;
+}
+
+export interface Slot extends Record<Way, Count>, Record<"senders" | "receivers", { users: Busy[]; clients: Busy[] }> {
+  age_seconds: number;
+  seconds: number;
+}
+
+export interface Busy extends Volume {
+  name: string;
+  user?: string;
+  vhost?: string;
+  peer?: string;
+}
+
+export interface Attention {
+  kind: "problem" | "refused" | "dry run" | "near" | "too low";
+  severity: "alarm" | "warning";
+  name: string;
+  summary: string;
+  detail: string;
+  count: number;
+  age_seconds?: number;
+  size?: number;
+  limit?: number;
+  rule?: string;
+  row?: { table: "by_user" | "by_client" | "rules"; index: number };
+  refusals?: number[];
+  problems?: number[];
+}

@@ -1,0 +1,168 @@
+// The timeline of the overview: a bar for each slot, and the busiest names of the chosen one.
+
+/** @import { Matches } from "./filter.js" */
+/** @import { Busy, Report } from "./report.js" */
+import { overHeading } from "./columns.js";
+import { quiet, render, tag } from "./dom.js";
+import { isFiltered } from "./filter.js";
+import { choose, nameLink, view } from "./view.js";
+import { ago, byteRate, count, messageRate, minuteOfDay, shortBytes, shortCount } from "./words.js";
+
+/** @typedef {ReturnType<typeof barsOf>[number]} Bar */
+
+const SLOT_SECONDS = { hour: 60, day: 1200 };
+/** A young sizegate has few slots. The chart has room for at least so many. */
+const MIN_SLOTS = 15;
+/** In a younger slot, one message would look like a flood. */
+const MIN_SCALED_SECONDS = 10;
+/** A slot is exact only for so many names. */
+const MAX_NAMES = 5;
+/** @type {(Busy | undefined)[]} The owner of each colour. It keeps that colour while it is among the busiest. */
+let series = [undefined, undefined, undefined, undefined];
+
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ * @param {number} startedAt
+ */
+export function drawTimeline(report, matches, startedAt) {
+  const bars = barsOf(report, matches, startedAt);
+  if (!bars.length) return;
+  const length = SLOT_SECONDS[view.span];
+  const peak = bars.reduce((most, bar) => bar.weight >= most.weight ? bar : most);
+  const chosen = bars.find(bar => Number(view.at) >= bar.start && Number(view.at) < bar.start + length) ?? peak;
+  const index = bars.indexOf(chosen);
+  /** @param {number} at */
+  const pick = at => {
+    const bar = bars[Math.max(0, Math.min(bars.length - 1, at))];
+    choose({ at: String(Math.round(bar.start + length / 2)) });
+  };
+
+  assignSeries(bars);
+  render("series",
+    series.map((busy, at) => busy && tag("li", { "data-key": busy.name },
+      tag("i", { class: `series-${at}` }), nameLink(report.has_users ? "user" : "client", busy.name, busy.vhost))),
+    tag("li", {}, tag("i", { class: "others" }), "others"),
+    tag("li", {}, tag("i", { class: "marker" }), overHeading(report).toLowerCase()));
+  render("slots", slotChart(bars, index, pick));
+  render("slot",
+    tag("div", { class: "title" },
+      tag("p", {}, tag("strong", {}, minuteOfDay(chosen.start)), `, ${ago(chosen.age)}: ${slotRate(chosen.rate)} ${view.way}`,
+        isFiltered() && " by all clients",
+        chosen.refused > 0 && [", ", tag("span", { class: "alarm" }, `${count(chosen.refused)} ${overHeading(report).toLowerCase()}`)],
+        chosen === peak && peak.weight > 0 && quiet(isFiltered() ? " (the peak of the matching names)" : " (the peak; choose any bar)")),
+      tag("button", { type: "button", "aria-label": "Earlier slot", onclick: () => pick(index - 1) }, "‹"),
+      tag("button", { type: "button", "aria-label": "Later slot", onclick: () => pick(index + 1) }, "›")),
+    tag("dl", { class: "facts" },
+      report.has_users && [tag("dt", {}, "Users"), busyList("user", chosen.users, chosen.seconds)],
+      tag("dt", {}, "Clients"), busyList("client", chosen.clients, chosen.seconds)));
+}
+
+/**
+ * The slots in the chosen period, direction and measure.
+ * @param {Report} report
+ * @param {Matches} matches
+ * @param {number} startedAt
+ */
+function barsOf(report, matches, startedAt) {
+  const { way, measure } = view;
+  /** @param {Busy[]} names */
+  const busiest = names => [...names].sort((one, other) => other[measure] - one[measure]).slice(0, MAX_NAMES);
+  return report.timeline[view.span].map(slot => {
+    const { users, clients } = matches.inSlot(way === "sent" ? slot.senders : slot.receivers);
+    const parts = report.has_users ? users : clients;
+    return {
+      start: startedAt + report.uptime_seconds - slot.age_seconds,
+      age: slot.age_seconds,
+      seconds: slot.seconds,
+      total: slot[way][measure],
+      rate: slot[way][measure] / slot.seconds,
+      refused: slot[way].refused,
+      users: busiest(users),
+      clients: busiest(clients),
+      parts,
+      // With a filter, the peak is that of the matching names.
+      weight: isFiltered() ? sumOf(clients.length ? clients : parts) : slot[way][measure],
+    };
+  });
+}
+
+/** @param {Busy[]} names */
+const sumOf = names => names.reduce((sum, busy) => sum + busy[view.measure], 0);
+
+/** @param {number} rate */
+const slotRate = rate => view.measure === "bytes" ? byteRate(rate) : `${messageRate(rate)} msg/s`;
+
+/**
+ * Gives the colours to the names with the highest peaks, so that a short burst gets one.
+ * @param {Bar[]} bars
+ */
+function assignSeries(bars) {
+  const parts = bars.flatMap(bar => bar.parts).sort((one, other) => other[view.measure] - one[view.measure]);
+  const leaders = [...new Map(parts.map(busy => [busy.name, busy])).values()].slice(0, series.length);
+  const newcomers = leaders.filter(busy => !series.some(owner => owner?.name === busy.name));
+  series = series.map(owner => leaders.find(busy => busy.name === owner?.name) ?? newcomers.shift());
+}
+
+/**
+ * @param {Bar[]} bars
+ * @param {number} index of the chosen bar
+ * @param {(index: number) => void} pick
+ */
+function slotChart(bars, index, pick) {
+  const highest = Math.max(2, ...bars.map(bar => bar.total / Math.max(bar.seconds, MIN_SCALED_SECONDS)));
+  const step = gridStep(highest);
+  const lines = Math.ceil(highest / step);
+  const places = Math.max(MIN_SLOTS, bars.length);
+  const labelEvery = places > 30 ? 15 : places > MIN_SLOTS ? 10 : 5;
+  /** @param {KeyboardEvent} event */
+  const onkeydown = event => {
+    const moves = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1, PageDown: -10, PageUp: 10, Home: -places, End: places };
+    if (!(event.key in moves) || event.altKey || event.metaKey) return;
+    event.preventDefault();
+    pick(index + Reflect.get(moves, event.key));
+  };
+  /** @param {Bar} bar */
+  const summary = bar =>
+    [`${minuteOfDay(bar.start)}, ${ago(bar.age)}: ${slotRate(bar.rate)}`, ...bar.clients.map(busy => busy.name)].join("\n");
+  const grid = Array.from({ length: lines + 1 }, (_, at) => tag("div", { class: "grid", style: `bottom: ${100 * at / lines}%` },
+    tag("span", {}, view.measure === "bytes" ? shortBytes(at * step) : shortCount(at * step))));
+  const stacks = bars.map((bar, at) => tag("div",
+    { class: at === index ? "bar chosen" : "bar", style: `width: ${100 / places}%`, title: summary(bar), onclick: () => pick(at) },
+    bar.total > 0 && tag("div", { class: "stack others", style: `height: ${Math.min(100, 100 * bar.rate / (lines * step))}%` },
+      series.map((owner, colour) => {
+        const part = sumOf(bar.parts.filter(busy => busy.name === owner?.name));
+        return tag("i", { class: `series-${colour}`, style: `height: ${100 * part / bar.total}%` });
+      })),
+    bar.refused > 0 && tag("i", { class: "marker" }),
+    (bars.length - 1 - at) % labelEvery === 0 && tag("span", { class: "tick" }, at === bars.length - 1 ? "now" : minuteOfDay(bar.start))));
+  const slider = {
+    class: "bars", role: "slider", tabindex: 0, onkeydown, "aria-label": "Slot of the timeline",
+    "aria-valuemin": 0, "aria-valuemax": bars.length - 1, "aria-valuenow": index, "aria-valuetext": summary(bars[index]),
+  };
+  const start = bars.length <= labelEvery && tag("p", { class: "origin" }, `sizegate started at ${minuteOfDay(bars[0].start)}`);
+  return [tag("div", { "aria-hidden": "true" }, grid), start, tag("div", slider, stacks)];
+}
+
+/**
+ * A round distance for at most four grid lines.
+ * @param {number} highest
+ */
+function gridStep(highest) {
+  const least = Math.max(1, highest / 4);
+  if (view.measure === "bytes") return 2 ** Math.ceil(Math.log2(least));
+  const decade = 10 ** Math.floor(Math.log10(least));
+  return decade * ([1, 2, 5].find(factor => decade * factor >= least) ?? 10);
+}
+
+/**
+ * @param {"user" | "client"} kind
+ * @param {Busy[]} names
+ * @param {number} seconds
+ */
+function busyList(kind, names, seconds) {
+  const items = names.map(busy => tag("li", { "data-key": busy.name },
+    nameLink(kind, busy.name, busy.vhost), " ", tag("span", { class: "short" }, slotRate(busy[view.measure] / seconds))));
+  const none = quiet(isFiltered() ? "None of the busiest matches the filter." : "none");
+  return tag("dd", {}, items.length ? tag("ul", { class: "inline" }, items) : none);
+}

@@ -1,0 +1,113 @@
+// The tab Traffic: all users, clients and addresses, and the largest messages.
+
+/** @import { Matches } from "./filter.js" */
+/** @import { Address, Group, Message, Report } from "./report.js" */
+import { ADDRESS, LARGEST, LIMIT, PEER, RULE, SHARE, SIZE, VHOST, WHEN } from "./columns.js";
+import { clientColumn, groupColumns, groupKey, overCell, overHeading } from "./columns.js";
+import { card, note, quiet, render, tag, titled } from "./dom.js";
+import { isFiltered, nothing } from "./filter.js";
+import { table } from "./table.js";
+import { link, view } from "./view.js";
+import { byteRate, bytes, capitalized, count, counted, listed } from "./words.js";
+
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ */
+export function drawTraffic(report, matches) {
+  const by = view.by || (report.has_users ? "users" : "clients");
+  const choices = /** @type {const} */ (["users", "clients", "addresses", "largest"]).map(choice =>
+    link({ by: choice }, [choice === "largest" ? "Largest messages" : capitalized(choice), " ", quiet(count(matches[choice].length))],
+      { "aria-current": choice === by && "true" }));
+  const tables = {
+    users: () => groupTable(report, "user", matches.users),
+    clients: () => groupTable(report, "client", matches.clients),
+    addresses: () => addressTable(report, matches.addresses),
+    largest: () => largestTable(report, matches.largest),
+  };
+  render("traffic-tab", card(
+    titled("Traffic", tag("nav", { class: "choices", "aria-label": "Tables" }, choices),
+      report.full_tables.includes(by) && quiet(`This table is full, so some ${by} have no row of their own.`)),
+    tables[by]()));
+}
+
+/** @param {Report} report */
+const noTraffic = report =>
+  nothing(`No messages yet. Point a client at ${report.listen.join(" or ")} instead of the broker.`, report.no_match_notes);
+
+/**
+ * @param {Report} report
+ * @param {"user" | "client"} kind
+ * @param {Group[]} rows
+ */
+function groupTable(report, kind, rows) {
+  const { way, span } = view;
+  const columns = groupColumns(report);
+  const { from, now, pace, peakPace, messages, volume, largest, share, over } = columns;
+  /** @param {{value: (row: Group) => number}} column */
+  const sum = column => rows.reduce((total, row) => total + column.value(row), 0);
+  return [
+    isFiltered() && rows.length > 1 && note(`Together, these ${kind}s have ${way} ${bytes(sum(volume))} in `
+      + `${counted(sum(messages), "message")} in the last ${span}. Their rate is now ${byteRate(sum(now))}.`),
+    table({
+      label: `${capitalized(kind)}s`,
+      rows,
+      key: groupKey,
+      columns: [columns[kind], volume, messages, now, pace, peakPace, largest, share, over, report.has_vhosts && VHOST, from],
+      sortBy: volume.heading,
+      empty: noTraffic(report),
+    }),
+  ];
+}
+
+/**
+ * @param {Report} report
+ * @param {Address[]} rows
+ */
+function addressTable(report, rows) {
+  if (view.way === "received") {
+    return tag("p", {}, "Addresses are listed only for messages that clients send. ", link({ way: "sent" }, "Show these"));
+  }
+  return [note("These figures count since the start. Messages of up to 8 KiB are only sampled."), table({
+    label: "Addresses",
+    rows,
+    key: row => row.address,
+    columns: [
+      ADDRESS, LARGEST, SHARE,
+      {
+        heading: overHeading(report),
+        meaning: "The messages over their limit since the start, including those that a dry run has forwarded.",
+        value: row => row.over_limit,
+        cell: row => overCell(row.over_limit),
+      },
+      RULE,
+      {
+        heading: "Users",
+        meaning: "The sender of the largest message comes first. No broker has checked an (unverified user).",
+        value: row => listed(row.users),
+      },
+      report.has_vhosts && VHOST,
+    ],
+    sortBy: LARGEST.heading,
+    empty: noTraffic(report),
+  })];
+}
+
+/**
+ * @param {Report} report
+ * @param {Message[]} rows
+ */
+function largestTable(report, rows) {
+  return [note("These are the largest messages of the last day, in both directions."), table({
+    label: "Largest messages",
+    rows,
+    key: row => [row.name, row.vhost, row.address, row.direction, row.size],
+    columns: [
+      clientColumn(report), SIZE, LIMIT, WHEN, ADDRESS,
+      { heading: "Direction", meaning: "Whether the client was to send or to receive the message.", value: row => row.direction },
+      report.has_vhosts && VHOST, PEER,
+    ],
+    sortBy: SIZE.heading,
+    empty: noTraffic(report),
+  })];
+}

@@ -1,0 +1,86 @@
+// What the reader has chosen. The URL's fragment holds it, so that a link shows the same view:
+// #/traffic?filter=shop&span=day
+
+/** @import { Attributes, Content, Tag } from "./dom.js" */
+import { selectedRange, tag } from "./dom.js";
+
+/** @typedef {ReturnType<typeof parseView>} View */
+
+export const TABS = /** @type {const} */ (["overview", "traffic", "refusals", "limits", "problems"]);
+export const NO_DETAILS = /** @type {const} */ ({ details: "", name: "", vhost: "" });
+const DEFAULT_VIEW = parseView("");
+
+export const view = parseView(location.hash);
+
+/** @param {string} fragment */
+function parseView(fragment) {
+  const [path] = fragment.split("?");
+  const fields = new URLSearchParams(fragment.slice(path.length));
+  /** @type {<const T extends string>(field: string, choices: readonly T[]) => T} */
+  const oneOf = (field, choices) => choices.find(choice => choice === fields.get(field)) ?? choices[0];
+  return {
+    tab: TABS.find(tab => path === `#/${tab}`) ?? TABS[0],
+    filter: fields.get("filter") ?? "",
+    way: oneOf("way", ["sent", "received"]),
+    span: oneOf("span", ["hour", "day"]),
+    measure: oneOf("measure", ["bytes", "messages"]),
+    /** A time within the chosen slot, in seconds since 1970. */
+    at: fields.get("at") ?? "",
+    /** The table of the tab Traffic. Its default depends on the site. */
+    by: oneOf("by", ["", "users", "clients", "addresses", "largest"]),
+    /** The kind of the row whose details are open. `name` and `vhost` identify that row. */
+    details: oneOf("details", ["", "user", "client", "address", "rule"]),
+    name: fields.get("name") ?? "",
+    vhost: fields.get("vhost") ?? "",
+  };
+}
+
+/** @param {Partial<View>} changes */
+function fragmentWith(changes) {
+  const { tab, ...others } = { ...view, ...changes };
+  const fields = Object.entries(others).filter(([field, value]) => value !== Reflect.get(DEFAULT_VIEW, field));
+  return fields.length ? `#/${tab}?${new URLSearchParams(fields)}` : `#/${tab}`;
+}
+
+export const redraw = () => dispatchEvent(new Event("redraw"));
+
+/**
+ * Changes the view without an entry in the browser's history.
+ * @param {Partial<View>} changes
+ */
+export function choose(changes) {
+  Object.assign(view, changes);
+  redraw();
+  history.replaceState(null, "", fragmentWith({}));
+}
+
+export function followFragment() {
+  const tab = view.tab;
+  Object.assign(view, parseView(location.hash));
+  redraw();
+  if (view.tab !== tab) scrollTo(0, 0);
+}
+
+/** @type {(changes: Partial<View>, content: Content, attributes?: Attributes) => Tag} */
+export const link = (changes, content, attributes) =>
+  tag("a", { href: fragmentWith(changes), draggable: "false", onclick: followLink, ...attributes }, content);
+
+/**
+ * A name that opens its details.
+ * @type {(details: View["details"], name: string, vhost?: string | null) => Tag}
+ */
+export const nameLink = (details, name, vhost) =>
+  link({ details, name, vhost: vhost ?? "" }, name.trim() ? name : "(empty)", { class: "name", "data-key": name });
+
+/**
+ * A browser that follows the link by itself may drop the focus.
+ * @param {MouseEvent & {currentTarget: HTMLAnchorElement}} event
+ */
+function followLink(event) {
+  if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  event.preventDefault();
+  // Selecting a name with the mouse ends in a click too.
+  if (event.detail > 0 && event.currentTarget.contains(selectedRange()?.commonAncestorContainer ?? null)) return;
+  if (event.currentTarget.href !== location.href) history.pushState(null, "", event.currentTarget.href);
+  followFragment();
+}

@@ -1,0 +1,84 @@
+// Numbers, sizes and times as text.
+
+const NUMBER = new Intl.NumberFormat("en");
+const BINARY_UNITS = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
+const DECIMAL_UNITS = [" bytes", " kB", " MB", " GB", " TB", " PB", " EB"];
+const LIMIT_UNITS = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, GB: 1e9, MB: 1e6, kB: 1e3 };
+
+/** @param {number} number */
+export const count = number => NUMBER.format(number);
+
+/** @type {(number: number, noun: string, plural?: string) => string} */
+export const counted = (number, noun, plural = `${noun}s`) => `${count(number)} ${number === 1 ? noun : plural}`;
+
+/**
+ * Rounds up, so that a message over its limit never looks equal to it.
+ * @param {number} number
+ * @param {number} step
+ * @param {string[]} units
+ */
+function scaled(number, step, units) {
+  let unit = 0;
+  while (number >= step && unit < units.length - 1) {
+    number /= step;
+    unit++;
+  }
+  return Math.ceil(number * 10) / 10 + units[unit];
+}
+
+/** @param {number} number */
+export const shortCount = number => scaled(number, 1000, ["", "k", "M", "G", "T"]);
+
+/** @param {number} number */
+export const bytes = number => scaled(number, 1024, BINARY_UNITS);
+
+/** @param {number} number */
+export const shortBytes = number => bytes(Math.ceil(number)).replace("bytes", "B");
+
+/** @param {number} rate */
+export const byteRate = rate => `${shortBytes(rate)}/s`;
+
+/** @param {number} rate */
+export const messageRate = rate => count(rate < 10 ? Number(rate.toPrecision(rate < 1 ? 1 : 2)) : Math.round(rate));
+
+/**
+ * A limit is never rounded. It gets the unit in which it is shortest, which is usually the one that was typed.
+ * @param {number} limit
+ */
+export function limitText(limit) {
+  if (!limit) return "none";
+  const [shortest] = Object.entries(LIMIT_UNITS)
+    .filter(([, size]) => limit >= size && (limit * 10) % size === 0)
+    .map(([unit, size]) => ({ unit, digits: count(limit / size) }))
+    .sort((one, other) => one.digits.length - other.digits.length);
+  return shortest ? `${shortest.digits} ${shortest.unit}` : `${count(limit)} bytes`;
+}
+
+/**
+ * A size in the units of its limit. A refused message of 19.6 KiB would seem to fit into 20 kB.
+ * @param {number} size
+ */
+export const sizeBeside = (size, limit = 0) => !limit || limitText(limit).endsWith("iB") ? bytes(size) : scaled(size, 1000, DECIMAL_UNITS);
+
+/** @param {number} seconds */
+export function duration(seconds) {
+  if (seconds < 60) return `${Math.floor(seconds)} s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 2 * 86_400) return `${Math.floor(seconds / 3600)} h`;
+  return `${Math.floor(seconds / 86_400)} days`;
+}
+
+/** @param {number} seconds */
+export const ago = seconds => `${duration(seconds)} ago`;
+
+/** @param {number} time in seconds since 1970 */
+export const timeOfDay = time => new Date(time * 1000).toTimeString().slice(0, 8);
+
+/** @param {number} time in seconds since 1970 */
+export const minuteOfDay = time => timeOfDay(time).slice(0, 5);
+
+/** @param {string[]} names */
+export const listed = names => names.slice(0, 5).join(", ") + (names.length > 5 ? ", …" : "");
+
+/** @param {string} text */
+export const capitalized = text => text.charAt(0).toUpperCase() + text.slice(1);

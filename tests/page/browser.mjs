@@ -1,0 +1,127 @@
+// The program's page in Chromium. The page's clock stands still until a test advances it.
+
+/** @import { Page, Route } from "playwright-core" */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { after, test } from "node:test";
+import { busySite } from "./busy-site.mjs";
+import { startBroker } from "./mqtt.mjs";
+import { startSizegate, stopAll } from "./processes.mjs";
+import { requireTool } from "./tools.mjs";
+
+/** Only a failing test waits so long. */
+export const DEADLINE_MS = 180_000;
+export const LAPTOP = { width: 1366, height: 768 };
+export const PHONE = { width: 390, height: 800 };
+/** A fragment for each table of the tabs. */
+export const VIEWS = [
+  "/overview", "/traffic", "/traffic?by=clients", "/traffic?by=addresses", "/traffic?by=largest",
+  "/refusals", "/limits", "/problems",
+];
+
+/** @type {typeof import("playwright-core")} */
+const { chromium } = requireTool("playwright-core");
+const browser = await chromium.launch({
+  executablePath: process.env.SIZEGATE_TEST_CHROMIUM ?? execFileSync("sh", ["-c", "command -v chromium"]).toString().trim(),
+  args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
+});
+export const broker = await startBroker();
+/** A sizegate without limits and without clients. */
+export const idle = await startSizegate(broker);
+after(async () => {
+  stopAll();
+  await browser.close();
+});
+
+/**
+ * A test with a browser tab of its own. It also fails on a script's error, or on a violation of the page's policy.
+ * @param {string} name
+ * @param {(visit: Visit, page: Page) => Promise<void>} body
+ */
+export function pageTest(name, body) {
+  void test(name, { timeout: 3 * DEADLINE_MS }, async () => {
+    const page = await browser.newPage({ viewport: LAPTOP, timezoneId: "UTC" });
+    try {
+      page.setDefaultTimeout(DEADLINE_MS);
+      await page.clock.install({ time: "2030-01-01T13:00:00Z" });
+      await page.clock.pauseAt("2030-01-01T14:10:30Z");
+      await page.addInitScript(recordRequests);
+      const fault = new Promise((_, fail) => {
+        page.on("pageerror", fail);
+        page.on("console", line => line.text().includes("Content Security Policy") && fail(new Error(line.text())));
+      });
+      await Promise.race([fault, body(new Visit(page), page)]);
+    } finally {
+      await page.close();
+    }
+  });
+}
+
+/** Runs in the page, so that a test knows at once whether a request has begun. */
+function recordRequests() {
+  const original = fetch;
+  /** @type {string[]} */
+  const requests = [];
+  Object.assign(window, { requests });
+  window.fetch = (url, options) => {
+    requests.push(String(url).replace(location.origin, ""));
+    return original(url, options);
+  };
+}
+
+export class Visit {
+  report = busySite();
+  /** @type {((route: Route) => unknown) | undefined} Answers instead of the report. */
+  fault;
+
+  /** @param {Page} page */
+  constructor(page) {
+    this.page = page;
+  }
+
+  /** Opens the program's page with the made-up report. */
+  async open(fragment = "") {
+    await this.page.route("**/live.json*", route => this.fault ? this.fault(route) : route.fulfill({ json: this.report }));
+    await this.openReal(`${idle.url}#${fragment}`);
+  }
+
+  /** @param {string} url */
+  async openReal(url) {
+    await this.page.goto(url);
+    await this.shows("#freshness", /live|no figures/);
+  }
+
+  /** @param {string} fragment */
+  async go(fragment, filter = "") {
+    if (filter) fragment += `${fragment.includes("?") ? "&" : "?"}${new URLSearchParams({ filter })}`;
+    await this.page.evaluate(hash => location.hash === hash || new Promise(done => {
+      addEventListener("hashchange", () => done(true), { once: true });
+      location.hash = hash;
+    }), `#${fragment}`);
+  }
+
+  /** Waits until the page has drawn the made-up report anew. */
+  async refresh() {
+    this.report.version += "+";
+    await this.page.clock.runFor(2000);
+    await this.shows("footer", this.report.version);
+  }
+
+  /** @type {(selector: string, text: string | RegExp) => Promise<void>} Waits for a text. */
+  shows = (selector, text) => this.page.locator(selector, { hasText: text }).waitFor();
+
+  /** @type {(selector: string) => Promise<string[]>} */
+  texts = async selector => (await this.page.locator(selector).allInnerTexts()).map(text => text.replace(/\s+/g, " ").trim());
+
+  /** @type {(selector: string, ...parts: string[]) => Promise<void>} Asserts that these texts are there now. */
+  has = async (selector, ...parts) => {
+    const text = (await this.texts(`${selector}:visible`)).join("\n");
+    for (const part of parts) assert.ok(text.includes(part), `“${part}” is missing in: ${text}`);
+  };
+
+  /** @type {(table: string, heading: string) => Promise<string[]>} */
+  column = (table, heading) => this.texts(`table[aria-label="${table}"]:visible td[data-key="${heading}"]`);
+
+  /** @type {() => Promise<string[]>} */
+  requests = () => this.page.evaluate("requests");
+}

@@ -1,0 +1,125 @@
+// What each tab shows of a busy site.
+
+import assert from "node:assert/strict";
+import { LAPTOP, pageTest } from "./browser.mjs";
+
+pageTest("the first screen has the state, what needs attention, and the busiest users", async (visit, page) => {
+  await visit.open();
+  assert.deepEqual(await visit.texts("#state .card"), [
+    "Limits Enforced 1 MiB by default, and 3 rules", "Clients 345 the broker answers", "Sent now 1 MiB/s 251 msg/s",
+    "Refused in the last hour 46 of 1,947,626 messages",
+  ]);
+  assert.deepEqual(await visit.texts("#attention li"), [
+    "45 refused orders, 3 min ago up to 1.5 MiB; the default is 1 MiB",
+    "1 refused sensor, 38 min ago 2 MiB to roof/dump; the default is 1 MiB",
+    "TLS failed 10.7.7.7, 20 s ago unknown certificate authority",
+    "Near its limit uploader 17.8 MB; the rule is vhost:media=20MB",
+  ]);
+  assert.deepEqual(await visit.column("Busiest users", "Of its limit"),
+    ["38 % of 4 MiB", "89 % of 20 MB", "150 % of 1 MiB", "1 % of 1 MiB", "200 % of 1 MiB"]);
+  const box = await page.locator("#busiest").boundingBox();
+  assert.ok(box && box.y + box.height <= LAPTOP.height);
+  await visit.has("footer", "Version 1.2.3 on 10.0.9.1:5672, up 3 days", "--no-advertise");
+
+  Object.assign(visit.report, { broker_reachable: false, has_users: false });
+  await visit.refresh();
+  await visit.has("#state", "the broker is unreachable");
+  assert.equal((await visit.column("Busiest clients", "Client")).length, 8);
+  await page.click("text=Show all 94");
+  assert.equal((await visit.column("Busiest clients", "Client")).length, 94);
+});
+
+pageTest("a chosen slot names its senders, also one that has left", async (visit, page) => {
+  await visit.open();
+  await visit.has("#slot", "14:00, 10 min ago: 4 MiB/s sent (the peak", "Users search 3 MiB/s", "Clients search reindex 3 MiB/s");
+  await page.click("#slot >> text=search reindex");
+  await visit.has("dialog", "User search Vhost shop From 10.0.8.8", "has no row");
+  await page.click("#close");
+
+  await page.click("#slots .bar:has(.marker)");
+  await visit.has("#slot", "14:07, 3 min ago: 991 KiB/s sent, 45 refused", "Users camera 610 KiB/s");
+  await page.keyboard.press("ArrowLeft");
+  await page.getByLabel("Earlier slot").click();
+  visit.report.timeline.hour.shift();
+  await visit.refresh();
+  await visit.has("#slot", "14:05");
+  await page.selectOption("#measure", "messages");
+  await visit.has("#slot", "Users sensor 230 msg/s orders 12 msg/s");
+  assert.equal((await visit.column("Busiest users", "User"))[0], "sensor");
+  await visit.go("/overview?span=day");
+  await visit.has("#slot", "10:50, 3 h ago", "search reindex");
+  await page.selectOption("#way", "received");
+  await visit.has("#slot", "0 B/s received", "Clients none");
+});
+
+pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
+  visit.report.oversized[0].is_repeated = true;
+  visit.report.by_user[3].sent.largest_is_earlier.hour = true;
+  await visit.open();
+  await page.click("#tabs >> text=Traffic");
+  await visit.has("tr", "camera 2.1 GiB 3,600 610 KiB/s 1 2 1.5 MiB 38 % of 4 MiB 0 iot 30 clients", "8 16 – limit 1 MiB");
+  await page.selectOption("#span", "day");
+  await visit.has("tr", "camera 50.3 GiB 86,400 610 KiB/s 1 3");
+  await page.click(".choices >> text=Clients");
+  await visit.has("main", "This table is full", "sensor sensor-0800");
+  await page.click(".choices >> text=Addresses");
+  await visit.has("tr", "orders/data 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
+  await page.click(".choices >> text=Largest messages");
+  await visit.has("tr", "sensor sensor-0777 2 MiB 1 MiB 38 min ago roof/dump send iot 10.0.4.1");
+  await page.click("#tabs >> text=Refusals 46");
+  await visit.has("main", "orders 45 refused 3 min ago", "14 more messages not listed",
+    "orders orders-0777 3 min ago 1 1.5 MiB 1 MiB events/order.0 --max-message-size refused; same message again? shop 10.0.2.1");
+  await page.click("#tabs >> text=Problems 2");
+  await visit.has("tr", "client unresponsive 5 min ago 2 no answer to a probe sensor 10.0.4.1");
+});
+
+pageTest("the rules have plain words, and limits keep their units", async visit => {
+  await visit.open("/limits");
+  await visit.has("#rules", "46 refused (70 MiB in total)", "20 MB 17.8 MB yes none a message came close to this limit", "20msg/s – yes 7 delayed");
+  const limits = { "128 MB": 128e6, "64 kB": 64_000, "1.5 MiB": 1536 * 1024, "2.5 MB": 25e5, "1 GiB": 2 ** 30, "1,048,577 bytes": 2 ** 20 + 1, "none": 0 };
+  visit.report.rules = Object.values(limits).map(limit => ({ ...visit.report.rules[0], limit, mark: "too low" }));
+  visit.report.unlisted_rules = 3;
+  await visit.refresh();
+  assert.deepEqual(await visit.column("Rules", "Limit"), Object.keys(limits));
+  await visit.has("#rules", "too low for a recent message", "3 more rules not listed");
+});
+
+pageTest("the limits have the histogram, its slider and the suggestion", async (visit, page) => {
+  await visit.open("/limits");
+  await visit.has("#effect", "A default limit of 1 MiB would refuse 46 of these messages: orders (45).");
+  await page.press("#limit", "ArrowLeft");
+  assert.equal(await page.locator("#histogram .over").count(), 2);
+  await visit.shows("#suggestion", "--max-message-size 4Mi");
+  Object.assign(visit.report, { exact_from: [2 ** 20, 0], reload_age_seconds: 120, suggestion: "--max-message-size 8Mi" });
+  await visit.refresh();
+  await visit.has("#effect", "512 KiB would refuse at most 146", "only since the reload 2 min ago");
+  assert.deepEqual(await visit.requests(), ["/live.json?suggestion=no", "/live.json", "/live.json?suggestion=no"]);
+
+  await page.click("#update");
+  await visit.shows("#suggestion", "8Mi");
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.click("#copy");
+  await visit.shows("#copy", "Copied");
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), visit.report.suggestion);
+});
+
+pageTest("a name opens its details, and Escape returns to it", async (visit, page) => {
+  await visit.open("/overview?filter=sensor-0777");
+  await page.click("#busiest >> text=sensor sensor-0777");
+  await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Limit 1 MiB, by --max-message-size",
+    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused", "may hold back", "client unresponsive");
+  await page.click("dialog dd >> text='sensor'");
+  await visit.has("dialog", "User sensor", "828,000 messages", "Show all 60");
+  await visit.refresh();
+  await page.keyboard.press("Escape");
+  await page.locator("dialog").waitFor({ state: "hidden" });
+  assert.deepEqual(await visit.texts(":focus"), ["sensor sensor-0777"]);
+  visit.report.by_user[0].sent.day.refused = 2;
+  await visit.refresh();
+  await visit.go("/overview?details=user&name=camera");
+  await visit.has("dialog", "2 over the limit", "None is listed", "But some of its messages were over their limit");
+  await visit.go("/overview?details=address&name=camera/data");
+  await visit.has("dialog", "Users camera", "38 % of 4 MiB");
+  await page.click("dialog >> text=--limit user:camera=4Mi");
+  await visit.has("dialog", "Applied yes", "camera 610 KiB/s");
+});
