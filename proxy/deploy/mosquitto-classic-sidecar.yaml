@@ -92,9 +92,10 @@ spec:
             - name: sizegate
               containerPort: 9090
           # Istio sends HTTP probes to its proxy, which may start much later.
+          # The port must be that of the first --listen.
           startupProbe:
             exec:
-              command: [/sizegate, top, --once]
+              command: [/sizegate, top, --once, ":1883"]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30

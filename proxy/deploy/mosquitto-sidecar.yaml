@@ -111,9 +111,10 @@ spec:
               containerPort: 9090
           # The broker starts once sizegate answers. `top` needs no broker.
           # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
+          # The port must be that of the first --listen.
           startupProbe:
             exec:
-              command: [/sizegate, top, --once]
+              command: [/sizegate, top, --once, ":1883"]
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 30

@@ -106,6 +106,24 @@ fn every_startup_probe_runs_a_command() {
     }
 }
 
+/// Without a port, the probe would fail as soon as a second sizegate runs in the pod.
+#[test]
+fn every_startup_probe_of_sizegate_names_its_first_port() {
+    let mut probed = containers();
+    probed.retain(|(_, it)| it["name"] == "sizegate" && it["startupProbe"].is_object());
+    assert_eq!(probed.len(), 11);
+    for (place, container) in probed {
+        let mut flags = container["args"].as_array().unwrap().iter();
+        let listen = flags.find_map(|it| it.as_str()?.strip_prefix("--listen="));
+        let (_, port) = listen.unwrap().rsplit_once(':').unwrap();
+        let expected = json!(["/sizegate", "top", "--once", format!(":{port}")]);
+        assert_eq!(
+            container["startupProbe"]["exec"]["command"], expected,
+            "{place}"
+        );
+    }
+}
+
 /// Each container of the manifests, the snippets, the component and the manual, with its file and name.
 fn containers() -> Vec<(String, Value)> {
     let script = format!("{TESTS}/clients/scripts/containers.py");

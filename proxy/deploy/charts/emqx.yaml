@@ -26,8 +26,9 @@ initContainers:
       - {name: sizegate, mountPath: /limits}
     terminationMessagePolicy: FallbackToLogsOnError
     # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
+    # The port must be that of the first --listen.
     startupProbe:
-      exec: {command: [/sizegate, top, --once]}
+      exec: {command: [/sizegate, top, --once, ":1883"]}
       periodSeconds: 1
       timeoutSeconds: 5
       failureThreshold: 30

@@ -45,6 +45,8 @@ def read(files):
         for key, entries in addition.items():
             sidecar[key] += entries
     sidecar["args"] = [it for it in sidecar["args"] if it not in find(documents, "remove")]
+    if command := find(documents, "startupCommand"):
+        sidecar["startupProbe"]["exec"]["command"] = command
     broker = containers.get("rabbitmq", {"name": "broker"})
     volumes = find(documents, "volumes", "extraVolumes")
 
