@@ -1,6 +1,6 @@
 //! Translates alternative spellings, such as the deprecated name of a flag, to the usual ones.
 
-use super::TypedFlag;
+use super::{CommandLine, TypedFlag, derived};
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
 pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
@@ -25,12 +25,25 @@ pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
                 "{TLS_RELOAD_INTERVAL} is an earlier name of {RELOAD_INTERVAL}: expected only one of them"
             ));
         }
-        typed.push(TypedFlag {
-            flag: RELOAD_INTERVAL,
-            ..alias.clone()
-        });
+        // An invalid value is reported only for the flag that was typed.
+        if derived::check(alias).is_ok() {
+            typed.push(TypedFlag {
+                flag: RELOAD_INTERVAL,
+                ..alias.clone()
+            });
+        }
     }
     Ok(())
+}
+
+impl CommandLine {
+    /// The name under which the operator has typed a flag.
+    pub(crate) fn spelling(&self, flag: &'static str) -> &'static str {
+        match flag {
+            RELOAD_INTERVAL if self.has(TLS_RELOAD_INTERVAL) => TLS_RELOAD_INTERVAL,
+            _ => flag,
+        }
+    }
 }
 
 impl TypedFlag {

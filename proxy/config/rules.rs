@@ -39,7 +39,7 @@ pub(super) fn out_of_range(line: &CommandLine) -> Vec<Problem> {
     problems.extend(control_floor(args.max_control_size));
     problems.extend(timeouts(args));
     problems.extend(threads(args.threads));
-    problems.extend(interval(args.reload_interval));
+    problems.extend(interval(line));
     let located = problems.into_iter().map(|problem| match problem {
         Problem::Setting { flag, .. } => problem.at(line, line.lines_of(flag).next().flatten()),
         problem => problem,
@@ -257,10 +257,11 @@ fn threads(threads: usize) -> Option<Problem> {
     })
 }
 
-fn interval(interval: Duration) -> Option<Problem> {
+fn interval(line: &CommandLine) -> Option<Problem> {
+    let interval = line.args.reload_interval;
     let is_short = !interval.is_zero() && interval < SHORTEST_INTERVAL;
     is_short.then(|| Problem::Setting {
-        flag: "--reload-interval",
+        flag: line.spelling("--reload-interval"),
         value: humantime::format_duration(interval).to_string(),
         expected: "0s to reload only after SIGHUP, or at least 100ms, such as 1m".to_owned(),
     })

@@ -89,7 +89,11 @@ impl Config {
 pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Warning> {
     let (args, limits) = (&line.args, &rules.spec);
     let review = Review { args, limits };
-    let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
+    let spelt = line
+        .typed
+        .iter()
+        .filter(|it| line.spelling(it.flag) == it.flag);
+    let mut warnings = Vec::from_iter(spelt.filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());
     warnings.extend(review.short_connect_timeout());
