@@ -58,6 +58,7 @@ struct LoadedBroker {
     cas: Arc<CaFile>,
     /// When the CA file last changed.
     cas_loaded: SystemTime,
+    issuer_lifetimes: Vec<Lifetime>,
 }
 
 impl BrokerTls {
@@ -118,9 +119,11 @@ impl BrokerTls {
     pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
         let current = self.0.current_config();
         let loaded = &current.config;
-        loaded
+        let mut lifetimes = loaded
             .cas
-            .narrowed(&current.lifetimes, loaded.cas_loaded, now)
+            .narrowed(&current.lifetimes, loaded.cas_loaded, now);
+        lifetimes.extend_from_slice(&loaded.issuer_lifetimes);
+        lifetimes
     }
 
     /// A sentence for each CA that is not trusted to sign.
@@ -197,6 +200,10 @@ impl ConfigSource for BrokerSource {
                 config
             }
         };
+        let chains = identity.iter().chain(issuer);
+        let issuer_lifetimes = Vec::from_iter(
+            chains.filter_map(|it| it.issuer_lifetime(CertificateRole::UpstreamClient)),
+        );
         let (issuer, lifetime) = issuer.as_ref().map(Issuer::load).transpose()?.unzip();
         lifetimes.extend(lifetime);
         Ok(CurrentConfig {
@@ -207,6 +214,7 @@ impl ConfigSource for BrokerSource {
                 presents_version_1: identity.as_ref().is_some_and(IdentityFiles::has_version_1),
                 cas,
                 cas_loaded: self.ca_change.of(anchors.state()),
+                issuer_lifetimes,
             }),
             lifetimes,
         })

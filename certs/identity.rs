@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use rustls::pki_types::CertificateDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -73,6 +74,28 @@ impl IdentityFiles {
 
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
         self.cert.certificates()
+    }
+
+    /// The dates of the first certificate's direct issuer, if the file has it and it can be invalid while that
+    /// certificate is valid. Further issuers do not count, because peers often have another path to a root.
+    pub(crate) fn issuer_lifetime(&self, role: CertificateRole) -> Option<Lifetime> {
+        let (chain, now) = (self.certificates().ok()?, SystemTime::now());
+        let mut parsed = chain
+            .iter()
+            .filter_map(|it| ParsedCertificate::from_der(it).ok());
+        let own = parsed.next().filter(|it| !it.is_self_signed())?;
+        let (_, own_end) = own.validity().ok()?;
+        // A renewed or cross-signed issuer can be in the file twice, and one valid copy is enough.
+        let (not_before, not_after) = parsed
+            .filter(|it| it.subject == own.issuer && it.matches_key_id(&own.signed))
+            .filter_map(|it| it.validity().ok())
+            .max_by_key(|&(start, end)| ((start..=end).contains(&now), end))?;
+        (not_after < own_end || now < not_before).then(|| Lifetime {
+            role,
+            file: self.cert.path().to_owned(),
+            not_before,
+            not_after,
+        })
     }
 
     /// Whether the first certificate has version 1, which some peers refuse.

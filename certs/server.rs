@@ -79,6 +79,7 @@ struct LoadedListener {
     /// When the CA file last changed.
     cas_loaded: Option<SystemTime>,
     lists: Vec<Lifetime>,
+    issuer_lifetime: Option<Lifetime>,
 }
 
 impl ListenerTls {
@@ -139,10 +140,12 @@ impl ListenerTls {
 
     pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
         let current = self.0.current_config();
-        match (&current.config.cas, current.config.cas_loaded) {
+        let mut lifetimes = match (&current.config.cas, current.config.cas_loaded) {
             (Some(cas), Some(loaded)) => cas.narrowed(&current.lifetimes, loaded, now),
             _ => current.lifetimes.clone(),
-        }
+        };
+        lifetimes.extend(current.config.issuer_lifetime.clone());
+        lifetimes
     }
 
     pub(crate) fn revocation_lists(&self) -> Vec<Lifetime> {
@@ -251,6 +254,7 @@ impl ConfigSource for ListenerSource {
                     .as_ref()
                     .map(|file| self.ca_change.of(file.state())),
                 lists,
+                issuer_lifetime: identity.issuer_lifetime(CertificateRole::Server),
             }),
             lifetimes,
         })

@@ -112,9 +112,11 @@ pub(crate) enum Expiry {
 
 impl Expiry {
     pub(crate) fn of(lifetime: &Lifetime, now: SystemTime) -> Self {
+        let life = lifetime.not_after.duration_since(lifetime.not_before);
+        let notice = LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE);
         match lifetime.at(now) {
             CertificateValidity::NotYetValid => Self::NotYetValid,
-            CertificateValidity::Valid if now + LAST_DAYS < lifetime.not_after => Self::Distant,
+            CertificateValidity::Valid if now + notice < lifetime.not_after => Self::Distant,
             CertificateValidity::Valid => Self::Soon,
             CertificateValidity::Expired => Self::Past,
         }
@@ -165,7 +167,34 @@ fn log((role, lifetime): &Dated, now: SystemTime) {
 }
 
 const LAST_DAYS: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// Only the last of these parts is a problem, because automatic renewals usually come after two thirds.
+const PARTS_OF_LIFE: u32 = 5;
 /// The role of revocation lists.
 const LIST: &str = "client-crl";
 /// The system's clock may be set while a timer runs.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+#[test]
+fn an_expiry_is_soon_in_the_last_fifth_of_a_life_and_for_at_most_seven_days() {
+    let hour = |hours: u64| SystemTime::UNIX_EPOCH + Duration::from_secs(hours * 3_600);
+    for (life, left, expected) in [
+        (24, 24, Expiry::Distant),
+        (24, 5, Expiry::Distant),
+        (24, 4, Expiry::Soon),
+        (2_160, 169, Expiry::Distant),
+        (2_160, 167, Expiry::Soon),
+    ] {
+        let lifetime = Lifetime {
+            role: certs::CertificateRole::Server,
+            file: "server.crt".into(),
+            not_before: hour(0),
+            not_after: hour(life),
+        };
+        assert_eq!(
+            Expiry::of(&lifetime, hour(life - left)),
+            expected,
+            "{left} of {life}"
+        );
+    }
+}

@@ -419,3 +419,45 @@ fn restarts_that_no_client_notices_are_no_repeated_cuts() {
     let top = printed(&sidecar, &["top", "--once"]);
     assert!(top.contains("PROBLEMS: none"), "{top}");
 }
+
+#[test]
+fn only_the_direct_issuer_in_a_chain_has_to_be_valid() {
+    use rcgen::{CertificateParams, DnType, Issuer, KeyPair, date_time_ymd};
+    let key = KeyPair::generate().unwrap();
+    let named = |name: &str, last_year| {
+        let mut own = CertificateParams::new(["localhost".into()]).unwrap();
+        own.distinguished_name.push(DnType::CommonName, name);
+        own.not_after = date_time_ymd(last_year, 1, 1);
+        own
+    };
+    let issue = |name, last_year, issuer| {
+        let issuer = Issuer::new(named(issuer, last_year), &key);
+        named(name, last_year)
+            .signed_by(&key, &issuer)
+            .unwrap()
+            .pem()
+    };
+    let [valid, expired] = [2_900, 2_001].map(|year| issue("issuer", year, "root"));
+    let cross = issue("root", 2_001, "old root");
+    let certificates = Certificates::new();
+    fs::write(certificates.file("server.key"), key.serialize_pem()).unwrap();
+    for (issuers, expected) in [
+        (&[&*expired][..], "fail"),
+        (&[&cross, &expired], "fail"),
+        (&[&valid, &cross], "ok"),
+        (&[&expired, &valid], "ok"),
+    ] {
+        let chain = issue("own", 3_000, "issuer") + &issuers.concat();
+        fs::write(certificates.file("server.crt"), chain).unwrap();
+        for flags in [
+            "--tls-cert @server.crt --tls-key @server.key",
+            "--upstream-tls --upstream-tls-ca @ca.crt --upstream-tls-cert @server.crt --upstream-tls-key @server.key",
+        ] {
+            let flags = certificates.flags(&Vec::from_iter(flags.split(' ')));
+            let sidecar = Sidecar::start(([127, 0, 0, 1], free_port()).into(), &flags);
+            let found = checks(&sidecar, "tls");
+            assert!(found.starts_with(expected), "{found}");
+            assert_eq!(found.contains("the issuer"), expected == "fail", "{found}");
+        }
+    }
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use certs::internal::{broker_fault, listener_fault, revocation_lists};
-use certs::{BrokerTls, ListenerTls};
+use certs::{BrokerTls, CertificateRole, ListenerTls};
 use gate::internal::provenance;
 use gate::policy::Policy;
 
@@ -69,11 +69,19 @@ impl SiteFiles {
         let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
         let lifetimes = certificate_lifetimes(&self.clients, self.upstream.as_deref(), now);
         for own in &lifetimes {
-            let has_successor = lifetimes
+            let mut of_file = lifetimes
                 .iter()
-                .any(|it| (it.role, &it.file) == (own.role, &own.file) && it.not_after > now);
+                .filter(|it| (it.role, &it.file) == (own.role, &own.file));
+            let is_bundle = matches!(
+                own.role,
+                CertificateRole::ClientCa | CertificateRole::UpstreamCa
+            );
+            let has_successor = is_bundle && of_file.clone().any(|it| it.not_after > now);
             let expiry = Expiry::of(own, now);
-            let text = expiry.text(own);
+            let mut text = expiry.text(own);
+            if !is_bundle && of_file.next() != Some(own) {
+                text += "; it is the issuer of the first one";
+            }
             checks.extend(match expiry {
                 Expiry::Distant => None,
                 Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
