@@ -58,6 +58,8 @@ pub struct Sidecar {
     files: FileReloader,
     /// See [`Config::upstreams_blind_to_certificates`].
     blind_upstreams: Vec<String>,
+    /// See [`Site::default_drain`].
+    default_drain: Option<Duration>,
 }
 
 impl Sidecar {
@@ -83,6 +85,7 @@ impl Sidecar {
         let metrics = Metrics::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
         let limits = config.limits();
         let blind_upstreams = config.upstreams_blind_to_certificates();
+        let has_chosen_drain = config.typed.iter().any(|it| it.flag == "--drain-timeout");
         let ClientPorts {
             listen,
             threads,
@@ -141,6 +144,7 @@ impl Sidecar {
             shared,
             memory_limit,
             blind_upstreams,
+            default_drain: (!has_chosen_drain).then_some(config.drain_timeout),
             limits,
             drain_times: DrainTimes {
                 spread: config.drain_timeout,
@@ -259,6 +263,7 @@ impl Sidecar {
                 probes: brokers,
                 files,
                 blind_upstreams: self.blind_upstreams,
+                default_drain: self.default_drain,
             };
             spawn(
                 shared,

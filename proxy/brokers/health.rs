@@ -4,7 +4,7 @@
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -37,6 +37,10 @@ pub(crate) struct BrokerStates {
 pub(crate) struct BrokerState {
     /// Whether the latest attempt succeeded; none before the first one.
     pub(crate) is_up: Option<bool>,
+    /// Whether it has called itself RabbitMQ.
+    pub(crate) is_rabbitmq: bool,
+    /// The latest remote MQTT client without a name or a certificate that it has accepted, and has seen as local.
+    pub(crate) anonymous_peer: Option<IpAddr>,
     is_configured: bool,
     was_ever_up: bool,
     last_client: Option<Instant>,
@@ -89,6 +93,19 @@ impl BrokerStates {
             served.pop_first();
         }
         name
+    }
+
+    pub(crate) fn named_itself_rabbitmq(&self, broker: &str) {
+        if let Some(state) = lock(&self.states).get_mut(broker) {
+            state.is_rabbitmq = true;
+        }
+    }
+
+    /// See [`BrokerState::anonymous_peer`].
+    pub(crate) fn accepted_anonymous(&self, broker: &str, peer: IpAddr) {
+        if let Some(state) = lock(&self.states).get_mut(broker) {
+            state.anonymous_peer = Some(peer);
+        }
     }
 
     /// The protocols in which a broker has accepted a client since the start.

@@ -379,7 +379,14 @@ impl ConnectionRecord {
             && let (BrokerAnswer::Awaited(leg), Some(protocol)) =
                 (&self.answer, self.details.protocol)
         {
-            let broker = self.metrics.brokers().accepted(&leg.broker, protocol);
+            let brokers = self.metrics.brokers();
+            let broker = brokers.accepted(&leg.broker, protocol);
+            if gate.has_met_rabbitmq() {
+                brokers.named_itself_rabbitmq(&broker);
+            }
+            if outcome == LoginOutcome::AcceptedWithoutName && self.seems_local {
+                brokers.accepted_anonymous(&broker, self.details.peer.ip());
+            }
             self.answer = BrokerAnswer::Accepted(broker);
         }
         let fields = self.details.fields(Some(gate));
@@ -388,7 +395,9 @@ impl ConnectionRecord {
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
                 self.metrics.traffic().problems().add_remote_guest(&fields);
             }
-            LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
+            LoginOutcome::AcceptedAsGuest
+            | LoginOutcome::AcceptedWithoutName
+            | LoginOutcome::Accepted => {}
         }
     }
 

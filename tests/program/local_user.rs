@@ -47,6 +47,65 @@ fn a_remote_guest_is_a_warning_and_a_problem() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_remote_client_without_a_name_fails_only_once_the_broker_is_known_as_rabbitmq() {
+    use crate::support::amqp091::{long, method, short};
+    use crate::support::{From, greeting, pass};
+    use crate::verify::{checks, expect, printed};
+
+    let broker = FakeBroker::start();
+    let sidecar = Sidecar::start(broker.address, &[PROXIES]);
+    let play = |from, steps: &[(From, Vec<u8>)]| {
+        let mut client = client(&sidecar, from);
+        client.send(&steps[0].1);
+        let mut broker = broker.accept();
+        broker.expect(&steps[0].1, "the first bytes");
+        for (sender, bytes) in &steps[1..] {
+            match sender {
+                From::Client => pass(&mut client, &mut broker, bytes, "a request"),
+                From::Broker => pass(&mut broker, &mut client, bytes, "an answer"),
+            }
+        }
+    };
+    for (from, user, code, is_recorded) in [
+        ("127.0.0.1", None, 0, false),
+        (REMOTE, Some("alice"), 0, false),
+        (REMOTE, None, 5, false),
+        (REMOTE, None, 0, true),
+    ] {
+        let connect = Connect {
+            user,
+            ..Connect::new(Version::V311, "c")
+        };
+        play(
+            from,
+            &[
+                (From::Client, connect.encode()),
+                (From::Broker, vec![0x20, 2, 0, code]),
+            ],
+        );
+        assert_eq!(checks(&sidecar, "logins").contains(REMOTE), is_recorded);
+    }
+    assert!(printed(&sidecar, &["top", "--once"]).contains("PROBLEMS: none"));
+    for (product, status) in [("LavinMQ", "unknown"), ("RabbitMQ", "fail")] {
+        let table = long(&[short("product"), vec![b'S'], long(product.as_bytes())].concat());
+        let mut steps = greeting("amqp091");
+        steps[1].1 = method(
+            0,
+            (10, 10),
+            &[&[0, 9], &table, &long(b"PLAIN"), &long(b"en_US")],
+        );
+        play(REMOTE, &steps);
+        expect(&sidecar, "logins", status);
+        let accepted = printed(&sidecar, &["verify", "--allow-guest"]);
+        assert!(
+            accepted.contains("--allow-guest accepts that"),
+            "{accepted}"
+        );
+    }
+}
+
+#[test]
 fn a_remote_client_is_not_forwarded_unread_also_after_a_reload() {
     let broker = FakeBroker::start();
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -18,7 +18,7 @@ use crate::support::{
 };
 
 /// The status and the text of each check on a topic, one on each line.
-fn checks(sidecar: &Sidecar, topic: &str) -> String {
+pub fn checks(sidecar: &Sidecar, topic: &str) -> String {
     let output = program()
         .args(["verify", "--json", &sidecar.listen().to_string()])
         .output()
@@ -291,7 +291,7 @@ fn tls_files_fail_if_they_have_expired_or_would_stop_a_restart() {
     assert!(printed(sidecar, &["verify"]).ends_with(" failed, 1 unknown.\n"));
 }
 
-fn printed(sidecar: &Sidecar, words: &[&str]) -> String {
+pub fn printed(sidecar: &Sidecar, words: &[&str]) -> String {
     let output = program()
         .args(words)
         .arg(sidecar.listen().to_string())
@@ -459,5 +459,30 @@ fn only_the_direct_issuer_in_a_chain_has_to_be_valid() {
             assert!(found.starts_with(expected), "{found}");
             assert_eq!(found.contains("the issuer"), expected == "fail", "{found}");
         }
+    }
+}
+
+#[test]
+fn only_a_drain_that_was_not_chosen_is_a_note() {
+    for chosen in [
+        None,
+        Some("--drain-timeout=0s"),
+        Some("--drain-timeout=25s"),
+    ] {
+        let upstream = format!("--upstream=127.0.0.1:{}", free_port());
+        let mut command = program();
+        command.args(chosen);
+        let sidecar = Sidecar::start_by(command, &["--listen", "127.0.0.1:0", &upstream]);
+        let found = checks(&sidecar, "shutdown");
+        assert_eq!(
+            found.starts_with("note --drain-timeout"),
+            chosen.is_none(),
+            "{found}"
+        );
+        let text = printed(&sidecar, &["verify"]);
+        assert_eq!(
+            text.contains("set --drain-timeout=0s --linger=1s"),
+            chosen.is_none()
+        );
     }
 }

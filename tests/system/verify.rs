@@ -193,7 +193,17 @@ fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
             sidecar.nth_line("remote guest accepted", 1);
             sidecar
         };
-        let site = (mosquitto(LOCAL), log_in());
+        let verify_without_name = |flags| {
+            let _sidecar = sidecar(&format!("{FITTING} --proxy-protocol-from 127.0.0.1/32"));
+            let mut client = Peer::connect(LISTENER.parse().unwrap());
+            client.send("PROXY TCP4 192.0.2.7 192.0.2.1 1000 1883\r\n");
+            client.send(mqtt::Connect::new(mqtt::Version::V311, "c").encode());
+            client.expect(mqtt::Version::V311.connack(), "CONNACK");
+            verify(flags)
+        };
+        let broker = mosquitto(LOCAL);
+        verify_without_name("").passes_with("logins", "ok");
+        let site = (broker, log_in());
         verify("").passes_with("logins", "note");
         drop(site);
 
@@ -201,6 +211,8 @@ fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
         let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
         wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
         let _of_the_same_user = Mosquitto::start("user root");
+        verify_without_name("").finds(&[("logins", "without a user name")]);
+        verify_without_name("--allow-guest").passes_with("logins", "note");
         let _sidecar = log_in();
         verify("").finds(&[("logins", "remote guest")]);
         verify("--allow-guest").passes_with("logins", "note");

@@ -230,6 +230,11 @@ pub trait Facts {
         None
     }
 
+    /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.
+    fn has_met_rabbitmq(&self) -> bool {
+        false
+    }
+
     /// The names of the client.
     fn identity(&self) -> Identity<'_> {
         Identity::default()

@@ -10,6 +10,7 @@ use parsers::amqp091::Table;
 use super::token::{self, Token};
 use super::{Breach, Guard};
 use crate::contract::{LoginOutcome, LoginRefusal, Side};
+use crate::policy::AddressSyntax;
 
 /// The names in a login.
 #[derive(Debug)]
@@ -47,6 +48,7 @@ pub(super) enum LoginState {
     Forwarded {
         kind: LoginKind,
         is_guest: bool,
+        lacks_user: bool,
     },
     Refused(LoginRefusal),
 }
@@ -203,6 +205,7 @@ impl Guard {
         self.login = LoginState::Forwarded {
             kind: login.kind,
             is_guest: login.names().any(|name| name == GUEST),
+            lacks_user: login.lacks_user(),
         };
         self.admission.claim();
         Ok(())
@@ -267,6 +270,7 @@ impl Guard {
             self.login = LoginState::Forwarded {
                 kind: LoginKind::Anonymous,
                 is_guest: true,
+                lacks_user: true,
             };
         }
     }
@@ -278,6 +282,11 @@ impl Guard {
             _ if !self.admission.is_accepted() => None,
             LoginState::Forwarded { is_guest: true, .. } if self.broker.may_keep_guest_local() => {
                 Some(LoginOutcome::AcceptedAsGuest)
+            }
+            LoginState::Forwarded {
+                lacks_user: true, ..
+            } if self.grammar.addresses == AddressSyntax::Topic && self.names.subject.is_none() => {
+                Some(LoginOutcome::AcceptedWithoutName)
             }
             _ => Some(LoginOutcome::Accepted),
         }

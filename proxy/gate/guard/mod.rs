@@ -64,6 +64,8 @@ pub(crate) struct Guard {
     has_client_paused: bool,
     /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
     broker: BrokerKind,
+    /// Whether the broker has called itself RabbitMQ, so that this is more than an assumption.
+    has_met_rabbitmq: bool,
     /// Whether the broker is reached without TLS.
     is_broker_plain: bool,
     /// Whether `--local-user` applies to the client, whatever its address.
@@ -126,6 +128,7 @@ impl Guard {
             library: None,
             has_client_paused: false,
             broker: BrokerKind::default(),
+            has_met_rabbitmq: false,
             is_broker_plain: false,
             is_remote: false,
             reading: Reading::Frames,
@@ -206,10 +209,21 @@ impl Guard {
     pub(crate) fn set_broker(&mut self, broker: BrokerKind) {
         self.broker = broker;
         if broker == BrokerKind::RabbitMq {
+            self.has_met_rabbitmq = true;
             self.broker_is_rabbitmq();
         } else if self.limits.is_some() {
             self.identify();
         }
+    }
+
+    /// Records the broker that has sent this connection.start of AMQP 0-9-1.
+    #[cold]
+    pub(crate) fn read_broker_start(&mut self, frame: &[u8]) {
+        self.has_met_rabbitmq = BrokerKind::is_rabbitmq_start(frame);
+    }
+
+    pub(crate) fn has_met_rabbitmq(&self) -> bool {
+        self.has_met_rabbitmq
     }
 
     pub(crate) fn broker(&self) -> BrokerKind {

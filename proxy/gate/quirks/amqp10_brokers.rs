@@ -28,6 +28,12 @@ impl BrokerKind {
         }
     }
 
+    /// Whether a connection.start of AMQP 0-9-1 has the table entry with RabbitMQ's product name.
+    pub(crate) fn is_rabbitmq_start(frame: &[u8]) -> bool {
+        let entry = b"\x07productS\0\0\0\x08RabbitMQ";
+        frame.windows(entry.len()).any(|bytes| bytes == entry)
+    }
+
     /// Whether it never answers a flow with `echo`, although AMQP 1.0 §2.7.4 recommends that.
     pub(crate) fn ignores_echo(self) -> bool {
         self == Self::Artemis

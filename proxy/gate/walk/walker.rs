@@ -125,6 +125,10 @@ impl<P: FrameHandler> Facts for P {
         self.guard().login_outcome()
     }
 
+    fn has_met_rabbitmq(&self) -> bool {
+        self.guard().has_met_rabbitmq()
+    }
+
     fn identity(&self) -> Identity<'_> {
         self.guard().identity()
     }

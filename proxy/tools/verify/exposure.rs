@@ -104,7 +104,7 @@ fn other_port(port: u16, sockets: &[&OpenPort], allowed: &[u16]) -> Check {
         None => Topic::OtherPorts.note(format!("{text}, which carries no client's messages")),
         Some(remedy) => Topic::OtherPorts.fail(
             text,
-            format!("{remedy} To accept the port, add --allow-port {port}."),
+            format!("{remedy} While the port stays open, you must also add --allow-port {port} to clear this failure."),
         ),
     }
 }
@@ -186,5 +186,18 @@ fn only_public_ports_of_the_broker_s_user_are_findings() {
             expected,
             "{found:?}"
         );
+    }
+}
+
+#[cfg(test)]
+#[test]
+fn a_remedy_that_leaves_its_port_open_says_that_allow_port_must_follow() {
+    for port in [15672, 61613, 5552, 8161] {
+        let remedy = other_port(port, &[], &[]).remedy.unwrap();
+        assert!(
+            remedy.contains(&format!("must also add --allow-port {port}")),
+            "{remedy}"
+        );
+        assert_eq!(other_port(port, &[], &[port]).status, super::Status::Note);
     }
 }

@@ -41,16 +41,30 @@ fn holds_for_all(
     !brokers.is_empty() && brokers.iter().all(holds_for)
 }
 
-/// A remote `guest` is the only failure of its topic.
+/// A remote `guest`, with or without that name, is the only failure or doubt of its topic.
 fn is_remote_guest(check: &Check) -> bool {
-    check.check == Topic::Logins && check.status == Status::Fail
+    check.check == Topic::Logins && matches!(check.status, Status::Fail | Status::Unknown)
+}
+
+pub(super) fn is_held_by_mosquitto(socket: Inode) -> bool {
+    is_held_by(socket, |process| {
+        fs::read(process.join("comm")).is_ok_and(|name| name == b"mosquitto\n")
+    })
+}
+
+/// Erlang's machine also runs EMQX and VerneMQ, so the module that it has started decides.
+pub(super) fn is_held_by_rabbitmq(socket: Inode) -> bool {
+    is_held_by(socket, |process| {
+        fs::read_to_string(process.join("cmdline"))
+            .is_ok_and(|line| line.contains("\0-s\0rabbit\0"))
+    })
 }
 
 /// Only root and the broker's user can read the broker's descriptors.
-fn is_held_by_mosquitto(socket: Inode) -> bool {
+fn is_held_by(socket: Inode, is_broker: impl Fn(&Path) -> bool) -> bool {
     let link = PathBuf::from(format!("socket:[{socket}]"));
     entries(Path::new("/proc"))
-        .filter(|process| fs::read(process.join("comm")).is_ok_and(|name| name == b"mosquitto\n"))
+        .filter(|process| is_broker(process))
         .flat_map(|process| entries(&process.join("fd")))
         .any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
 }

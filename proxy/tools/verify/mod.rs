@@ -9,7 +9,9 @@
 //! | `sockets` | the command | reads the listening sockets, which would delay the server's clients |
 //! | `exposure` | the command | finds the ports among them by which a client can go around sizegate |
 //! | `guest` | the command | finds out whether a remote `guest` is an ordinary user |
+//! | `anonymous` | the command | finds out whether a remote MQTT client without a name has become `guest` |
 
+mod anonymous;
 mod exposure;
 mod files;
 mod guest;
@@ -19,6 +21,7 @@ mod site;
 mod sockets;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +64,7 @@ enum Topic {
     BrokerRefusal,
     UpstreamPort,
     OtherPorts,
+    Shutdown,
 }
 
 /// The output and the exit code. Fails if no sizegate answers.
@@ -78,10 +82,8 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
                 .advise("Restart it with this version."),
         );
     }
-    if args.allow_guest {
-        guest::accept(&mut checks, "--allow-guest accepts that");
-    }
-    match sockets::listening() {
+    let inodes = sockets::listening();
+    match &inodes {
         Ok(inodes) => {
             let mut listening = BTreeSet::from_iter(inodes.keys().copied());
             // In a pod, sizegate may have the broker's user.
@@ -96,6 +98,11 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),
         ),
     }
+    checks.extend(site.anonymous.checks(&inodes.unwrap_or_default()));
+    if args.allow_guest {
+        guest::accept(&mut checks, "--allow-guest accepts that");
+    }
+    checks.extend(site.default_drain.map(drain_note));
     checks.push(Topic::OtherPorts.note("firewalls and network policies cannot be seen from here"));
     checks.sort_by_key(|it| it.check);
     let [findings, unknown] = [Status::Fail, Status::Unknown]
@@ -111,6 +118,14 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         0 => EarlyExit::done(text),
         _ => EarlyExit::finding(text),
     })
+}
+
+/// The default suits a cluster, and only the operator knows whether the clients have another node.
+fn drain_note(drain: Duration) -> Check {
+    let drain = humantime::format_duration(drain);
+    Topic::Shutdown
+        .note(format!("--drain-timeout is not set, so a restart keeps the ports closed for a drain of up to {drain}"))
+        .advise("On a single node, set --drain-timeout=0s --linger=1s.")
 }
 
 impl Check {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use gate::internal::LimitSign;
 use gate::policy::{Direction, Policy};
@@ -11,6 +11,7 @@ use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
+use super::anonymous::AnonymousLogins;
 use super::{Check, SiteFiles, Topic, limits, problems, sentence};
 use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut};
 use crate::config::Destination;
@@ -29,6 +30,8 @@ pub(crate) struct Site {
     pub(crate) files: SiteFiles,
     /// The upstreams that cannot tell clients with a certificate from others.
     pub(crate) blind_upstreams: Vec<String>,
+    /// The time of the drain, unless the operator has chosen it.
+    pub(crate) default_drain: Option<Duration>,
 }
 
 /// The server's answer.
@@ -41,6 +44,11 @@ pub(super) struct SiteReport {
     /// Each as `HOST:PORT`.
     pub(super) upstreams: BTreeSet<String>,
     pub(super) own_ports: Vec<SocketAddr>,
+    #[serde(default)]
+    pub(super) anonymous: AnonymousLogins,
+    /// The command makes this check, because an older one could not read its topic.
+    #[serde(default)]
+    pub(super) default_drain: Option<Duration>,
 }
 
 impl Site {
@@ -103,6 +111,8 @@ impl Site {
             checks,
             upstreams: upstreams.map(ToString::to_string).collect(),
             own_ports: listen.chain(&self.operator_ports).copied().collect(),
+            anonymous: AnonymousLogins::of(brokers),
+            default_drain: self.default_drain,
         }
     }
 
