@@ -10,14 +10,14 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gate::internal::{BrokerLimit, LimitSign, applicable_limits, is_management};
-use gate::policy::{Limit, Mode, Policy};
+use gate::internal::{BrokerLimit, LimitSign, PROTOCOL_SYNTAXES, applicable_limits, is_management};
+use gate::policy::{AddressSyntax, Limit, Mode, Policy};
 use gate::{Direction, Limits};
 use tracing::warn;
 
 use crate::lock::lock;
 use crate::names::{ConnectionFields, without_signatures};
-use crate::traffic::{Note, ProblemReport};
+use crate::traffic::{Note, ProblemReport, SizeClass};
 
 /// What all brokers have shown.
 #[derive(Debug, Default)]
@@ -50,9 +50,10 @@ struct Evidence {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Conflict {
     pub(crate) sign: LimitSign,
-    broker: Arc<str>,
-    size: Option<u64>,
-    rule: String,
+    pub(super) broker: Arc<str>,
+    pub(super) protocol: &'static str,
+    pub(super) size: Option<u64>,
+    pub(super) rule: String,
 }
 
 impl BrokerLimits {
@@ -122,33 +123,45 @@ impl BrokerLimits {
         conflicts
     }
 
-    /// The conflicts as `sizegate top` shows them.
-    pub(crate) fn problems(&self) -> impl Iterator<Item = ProblemReport> {
-        self.conflicts()
-            .into_iter()
-            .map(|(conflict, age)| ProblemReport {
-                age_seconds: age.as_secs(),
-                ..ProblemReport::new(conflict.kind(), &conflict.text())
-            })
+    /// Completes the limits of some classes. MQTT 3, for example, is named no limit, but has that of MQTT 5.0.
+    pub(crate) fn shared_with(&self, mut classes: Vec<SizeClass>) -> Vec<SizeClass> {
+        let mut highest = HashMap::<_, u64>::new();
+        for evidence in lock(&self.0).evidence.values().filter(|it| it.is_recent()) {
+            if let Some(size) = evidence.size.filter(|it| *it > 0) {
+                let known = highest
+                    .entry((Arc::clone(&evidence.broker), evidence.sender.syntax))
+                    .or_default();
+                *known = size.max(*known);
+            }
+        }
+        for class in &mut classes {
+            let syntax = class.largest.syntax;
+            class.share_limit(|upstream| highest.get(&(Arc::clone(upstream), syntax)).copied());
+        }
+        classes
     }
 
-    /// The lowest limit that a broker has named in any way.
-    pub(crate) fn lowest_of(&self, broker: &str) -> Option<u64> {
+    /// The lowest limit that a broker has named in any way to clients of one protocol.
+    pub(crate) fn lowest_of(&self, broker: &str, syntax: AddressSyntax) -> Option<u64> {
         let table = lock(&self.0);
         let own = table
             .evidence
             .values()
-            .filter(|it| *it.broker == *broker && it.is_recent());
+            .filter(|it| it.is_of(broker, syntax) && it.is_recent());
         own.filter_map(|it| it.size).min()
     }
 
-    /// The lowest limit that a broker has advertised, and the rules that were compared with any of its limits.
-    pub(crate) fn advertised_by(&self, broker: &str) -> Option<(u64, BTreeSet<Arc<str>>)> {
+    /// The lowest limit that a broker has advertised in a protocol, and the rules that were compared with any of its limits.
+    pub(crate) fn advertised_by(
+        &self,
+        broker: &str,
+        syntax: AddressSyntax,
+    ) -> Option<(u64, BTreeSet<Arc<str>>)> {
         let table = lock(&self.0);
         let own = table
             .evidence
             .values()
-            .filter(|it| it.sign == LimitSign::Advertised && *it.broker == *broker);
+            .filter(|it| it.sign == LimitSign::Advertised && it.is_of(broker, syntax));
         let lowest = own.clone().filter_map(|it| it.size).min()?;
         let rules = own.flat_map(|it| &it.rules).map(|it| Arc::clone(&it.rule));
         Some((lowest, rules.collect()))
@@ -196,7 +209,9 @@ impl EvidenceTable {
                 == (&new.sender.client.user, &new.sender.address)
         {
             let outdated = [old.size, None];
-            self.retain(|it| it.broker != new.broker || !outdated.contains(&it.size));
+            self.retain(|it| {
+                !it.is_of(&new.broker, new.sender.syntax) || !outdated.contains(&it.size)
+            });
         }
     }
 
@@ -245,6 +260,10 @@ impl EvidenceTable {
 }
 
 impl Evidence {
+    fn is_of(&self, broker: &str, syntax: AddressSyntax) -> bool {
+        *self.broker == *broker && self.sender.syntax == syntax
+    }
+
     fn is_recent(&self) -> bool {
         self.sign == LimitSign::Advertised || self.sender.at.elapsed() < REFUSAL_KEPT
     }
@@ -258,6 +277,7 @@ impl Evidence {
         self.rules.iter().filter(permits_more).map(|rule| Conflict {
             sign: self.sign,
             broker: Arc::clone(&self.broker),
+            protocol: protocol_of(self.sender.syntax),
             size: self.size,
             rule: without_signatures(&rule.rule),
         })
@@ -283,17 +303,32 @@ impl Conflict {
     }
 
     pub(crate) fn text(&self) -> String {
-        let Self { broker, rule, .. } = self;
+        let Self {
+            broker,
+            rule,
+            protocol,
+            ..
+        } = self;
         let size = self
             .size
             .map_or(String::new(), |size| format!(" of {size} bytes"));
         match self.sign {
             LimitSign::Advertised => {
-                format!("{rule} permits more than the limit{size} of the broker {broker}")
+                format!(
+                    "{rule} permits more than the limit{size} of the broker {broker} for {protocol}"
+                )
             }
             LimitSign::Refused => format!(
-                "{rule} has permitted a message that the broker {broker} refused for its own size limit{size}"
+                "{rule} has permitted a message that the broker {broker} refused for its own size limit{size} in {protocol}"
             ),
+        }
+    }
+
+    /// The conflict as `sizegate top` shows it.
+    pub(crate) fn problem(&self, age: Duration) -> ProblemReport {
+        ProblemReport {
+            age_seconds: age.as_secs(),
+            ..ProblemReport::new(self.kind(), &self.text())
         }
     }
 
@@ -317,6 +352,11 @@ impl Conflict {
             self.kind()
         );
     }
+}
+
+pub(crate) fn protocol_of(syntax: AddressSyntax) -> &'static str {
+    let found = PROTOCOL_SYNTAXES.into_iter().find(|(_, it)| *it == syntax);
+    found.expect("each syntax belongs to a protocol").0
 }
 
 /// See [`Evidence::rules`]. A rule without a size leaves the decision to the broker.

@@ -5,9 +5,11 @@
 mod cuts;
 mod health;
 mod limits;
+mod rule_use;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use cuts::RepeatedCut;
 pub(crate) use health::{BrokerState, BrokerStates};
-pub(crate) use limits::Conflict;
+pub(crate) use limits::{Conflict, protocol_of};
+pub(crate) use rule_use::RuleUse;

@@ -77,6 +77,14 @@ fn a_limit_is_compared_with_the_rules_of_the_client_that_has_met_it() {
     }
 }
 
+#[test]
+fn a_limit_explains_only_the_cuts_of_its_own_protocol() {
+    let limits = BrokerLimits::default();
+    show(&limits, &policy(RULES), ("backup", Advertised, Some(500)));
+    assert_eq!(limits.lowest_of("b:1", AddressSyntax::Topic), Some(500));
+    assert_eq!(limits.lowest_of("b:1", AddressSyntax::Node), None);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_conflict_ends_with_its_rule_its_broker_or_its_hour() {
     let (limits, first) = (BrokerLimits::default(), policy(RULES));
@@ -126,6 +134,7 @@ async fn only_the_first_cuts_of_each_listed_sender_cause_a_port_check() {
             has_own_id: true,
             reloads: 0,
             broker_limit: None,
+            route: None,
             is_job_copy: false,
         };
         cuts.doubt(&broker, &note, &fields);

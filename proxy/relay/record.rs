@@ -387,6 +387,7 @@ impl ConnectionRecord {
             if outcome == LoginOutcome::AcceptedWithoutName && self.seems_local {
                 brokers.accepted_anonymous(&broker, self.details.peer.ip());
             }
+            self.traffic.accepted_by(&broker);
             self.answer = BrokerAnswer::Accepted(broker);
         }
         let fields = self.details.fields(Some(gate));

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::internal::HiddenNames;
+use gate::policy::AddressSyntax;
 use gate::{Direction, VerdictKind};
 use tokio::time::Instant;
 
 use super::sampler::{MAX_UNSAMPLED, RENEWAL};
 use super::shape::{shape, words};
-use super::{COPY_FACTOR, Note, smallest_similar};
+use super::{COPY_FACTOR, Note, Route, smallest_similar};
 
 /// Messages of similar size.
 #[derive(Clone, Debug)]
@@ -22,6 +23,10 @@ pub(crate) struct SizeClass {
     pub(crate) last_seen: Instant,
     /// None of its messages is smaller; `smallest <= largest.size`.
     pub(crate) smallest: u64,
+    /// The smallest message that it was given; `smallest <= smallest_sample`.
+    pub(crate) smallest_sample: u64,
+    /// The upstreams of its clients; empty if they are unknown, or more than [`MAX_ROUTES`].
+    pub(crate) routes: Vec<Route>,
     /// The reloads of the limits before its first message.
     pub(crate) first_reloads: u32,
     /// The highest limit that the broker has named to its clients; none unless it has named one to each.
@@ -60,6 +65,47 @@ impl SizeClass {
         }
     }
 
+    /// Gives it the limit that its upstreams have named to other clients of its protocol, unless it has its own.
+    pub(crate) fn share_limit(&mut self, named_by: impl Fn(&Arc<str>) -> Option<u64>) {
+        let shared = || {
+            let limits = self
+                .routes
+                .iter()
+                .map(|it| named_by(&it.upstream).filter(|_| !it.is_unlimited));
+            limits.collect::<Option<Vec<_>>>()?.into_iter().max()
+        };
+        self.broker_limit = self.broker_limit.or_else(shared);
+        // A broker ends the connection, channel or link at such a message, so no smaller one hides behind its sample.
+        if self.largest.direction == Direction::ToBroker
+            && self.is_over_broker_limit(self.smallest_sample)
+        {
+            self.smallest = self.smallest_sample;
+        }
+    }
+
+    /// Whether the broker refuses a message of this size from its clients.
+    pub(crate) fn is_over_broker_limit(&self, size: u64) -> bool {
+        let uncounted = match self.largest.syntax {
+            AddressSyntax::Topic => MAX_LENGTH_BYTES,
+            AddressSyntax::Name => USUAL_PROPERTIES,
+            AddressSyntax::Node => 0,
+        };
+        self.broker_limit
+            .is_some_and(|limit| size.saturating_sub(uncounted) > limit)
+    }
+
+    /// The largest of its sizes that the broker may have taken; 0 if it has refused all of them.
+    pub(crate) fn accepted_size(&self) -> u64 {
+        let size = self.seen_size();
+        let is_refused =
+            self.largest.direction == Direction::ToBroker && self.is_over_broker_limit(size);
+        match self.broker_limit.filter(|_| is_refused) {
+            None => size,
+            Some(_) if self.is_over_broker_limit(self.smallest) => 0,
+            Some(limit) => limit,
+        }
+    }
+
     /// Whether one of its messages may have come within this time.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
         is_within(
@@ -93,6 +139,8 @@ impl SizeClass {
                 (VerdictKind::Allowed, Direction::ToBroker) => smallest_similar(note.size),
                 (VerdictKind::Allowed, Direction::ToClient) => 0,
             },
+            smallest_sample: note.size,
+            routes: Vec::from_iter(note.route.clone()),
             first_reloads: note.reloads,
             broker_limit: note.broker_limit,
             hidden: note.hidden_names(),
@@ -127,7 +175,8 @@ impl SizeClass {
             peer: own.peer != theirs.peer,
             aliases: false,
         });
-        let is_one_client = !self.hidden.user && !self.hidden.client;
+        self.add_routes(&other.routes);
+        let is_one_client = !self.hidden.user && !self.hidden.client && self.routes.len() <= 1;
         self.broker_limit = match self.broker_limit.zip(other.broker_limit) {
             // The broker may have been changed.
             _ if is_one_client && other.last_seen > self.last_seen => other.broker_limit,
@@ -135,6 +184,7 @@ impl SizeClass {
         };
         self.last_seen = self.last_seen.max(other.last_seen);
         self.smallest = self.smallest.min(other.smallest);
+        self.smallest_sample = self.smallest_sample.min(other.smallest_sample);
         self.first_reloads = self.first_reloads.min(other.first_reloads);
         self.samples = self.samples.saturating_add(other.samples);
         self.over_limit = self.over_limit.saturating_add(other.over_limit);
@@ -153,6 +203,23 @@ impl SizeClass {
             self.recent = Some(Arc::clone(&other.largest));
         }
         has_grown
+    }
+
+    fn add_routes(&mut self, routes: &[Route]) {
+        let is_unknown = self.routes.is_empty() || routes.is_empty();
+        for route in routes {
+            match self
+                .routes
+                .iter_mut()
+                .find(|it| it.upstream == route.upstream)
+            {
+                Some(known) => known.is_unlimited |= route.is_unlimited,
+                None => self.routes.push(route.clone()),
+            }
+        }
+        if is_unknown || self.routes.len() > MAX_ROUTES {
+            self.routes = Vec::new();
+        }
     }
 }
 
@@ -192,3 +259,9 @@ pub(super) fn order(note: &Note) -> impl Ord {
 const RECENT: Duration = Duration::from_secs(30 * 60);
 /// Enough to tell a fleet from a few faulty devices.
 const MAX_SENDERS: usize = 8;
+/// Clients choose their original destinations, so these need a ceiling.
+const MAX_ROUTES: usize = 8;
+/// mosquitto 2.0 does not count the bytes that encode the length of a packet.
+const MAX_LENGTH_BYTES: u64 = 4;
+/// In AMQP 0-9-1, RabbitMQ counts only the body.
+const USUAL_PROPERTIES: u64 = 1_024;

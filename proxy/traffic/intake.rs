@@ -90,6 +90,7 @@ impl Traffic {
         let is_under_default = sample.set_by == SetBy::Default;
         let note = Arc::new(Note {
             broker_limit: connection.broker_limit(),
+            route: connection.route(),
             ..Note::new(sample, fields, connection.reloads)
         });
         let novelty = self.add_note(connection, fields, &note);
@@ -150,6 +151,7 @@ impl Traffic {
             let confirmed = Arc::make_mut(&mut note);
             confirmed.message.client = ClientKey::new(fields);
             confirmed.broker_limit = connection.broker_limit();
+            confirmed.route = connection.route();
             self.add_note(connection, fields, &note);
         }
     }

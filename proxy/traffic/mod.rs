@@ -64,7 +64,7 @@ pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
-pub(crate) use note::{COPY_FACTOR, Note};
+pub(crate) use note::{COPY_FACTOR, Note, Route};
 pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
 pub(crate) use problem_kind::ProblemKind;
@@ -129,6 +129,8 @@ pub struct ConnectionTraffic {
     reloads: u32,
     /// The highest limit that the broker has named to it; 0 before it could name one, and the maximum for no limit.
     broker_limit: u32,
+    /// The upstream that has accepted it.
+    upstream: Option<Arc<str>>,
 }
 
 impl ConnectionTraffic {
@@ -136,6 +138,17 @@ impl ConnectionTraffic {
     pub(crate) fn broker_has_named(&mut self, limit: Option<u64>) {
         let limit = limit.and_then(|it| it.try_into().ok()).unwrap_or(u32::MAX);
         self.broker_limit = self.broker_limit.max(limit);
+    }
+
+    pub(crate) fn accepted_by(&mut self, upstream: &Arc<str>) {
+        self.upstream = Some(Arc::clone(upstream));
+    }
+
+    fn route(&self) -> Option<Route> {
+        Some(Route {
+            upstream: self.upstream.clone()?,
+            is_unlimited: self.broker_limit == u32::MAX,
+        })
     }
 
     fn broker_limit(&self) -> Option<u64> {

@@ -63,6 +63,14 @@ const MAX_COPIED: usize = 2 * LONGEST;
 /// How much larger than a failed job its copy for an error queue may be. EasyNetQ's was 2.2 times as large.
 pub(crate) const COPY_FACTOR: u64 = 3;
 
+/// The way of a client to its broker.
+#[derive(Clone, Debug)]
+pub(crate) struct Route {
+    pub(crate) upstream: Arc<str>,
+    /// Whether the broker could have named a limit to the client, and has named none.
+    pub(crate) is_unlimited: bool,
+}
+
 /// A sample with its client.
 #[derive(Clone, Debug)]
 pub(crate) struct Note {
@@ -79,6 +87,8 @@ pub(crate) struct Note {
     pub(crate) reloads: u32,
     /// The limit that the broker has named to its client.
     pub(crate) broker_limit: Option<u64>,
+    /// None in a snapshot, and until the broker has accepted the client.
+    pub(crate) route: Option<Route>,
     /// See [`Note::copy_of_job`].
     pub(crate) is_job_copy: bool,
 }
@@ -95,6 +105,7 @@ impl Note {
             has_own_id: sample.has_own_id,
             reloads,
             broker_limit: None,
+            route: None,
             is_job_copy: false,
         }
     }

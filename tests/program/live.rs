@@ -265,9 +265,11 @@ fn suggest_sums_up_the_wider_limits_and_names_those_that_rest_on_one_message() {
 # suggest:   --limit user:backup=2Mi: new, rests on a single message of 781.3Ki
 # suggest:   --max-message-size 1Mi: new
 # suggest:   --limit user:cam=512Ki: raised from 1Ki, for messages of up to 195.4Ki
-# suggest: 1 limit lowered.
-";
-    assert_eq!(String::from_utf8(output.stderr).unwrap(), expected);
+# suggest: 1 limit lowered:
+# suggest:   --limit user:log=1Mi: lowered from 1Gi
+# suggest: WARNING: this file lowers a limit, but sizegate has watched for";
+    let remarks = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(remarks.split_once(" only ").unwrap().0, expected);
 }
 
 #[test]

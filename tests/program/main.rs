@@ -37,6 +37,8 @@ mod log;
 #[cfg(target_os = "linux")]
 mod memory;
 #[cfg(target_os = "linux")]
+mod named_limits;
+#[cfg(target_os = "linux")]
 mod plan;
 mod presettled;
 mod proxy_protocol;

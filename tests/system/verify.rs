@@ -219,6 +219,97 @@ fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
     });
 }
 
+#[test]
+fn a_mixed_site_follows_its_suggestion_without_a_failure_or_a_problem() {
+    isolated(|| {
+        let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\nmqtt.max_packet_size_authenticated = 262144\n\
+                     distribution.listener.interface = 127.0.0.1\n";
+        let broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
+        wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
+        let add_users = r#"Vhosts = [<<"plant">>, <<"shop">>], All = <<".*">>,
+            [rabbit_vhost:add(V, V) || V <- Vhosts],
+            [begin
+                rabbit_auth_backend_internal:add_user(U, <<"secret">>, U),
+                [rabbit_auth_backend_internal:set_permissions(U, V, All, All, All, U) || V <- Vhosts]
+            end || U <- [<<"device">>, <<"worker">>, <<"updater">>, <<"billing">>, <<"archive">>]]."#;
+        broker.control(&["eval", add_users]);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let (path, amqp) = (file.path().to_str().unwrap(), broker.address);
+        let sidecar = sidecar(&format!(
+            "--listen 0.0.0.0:5672 --upstream {amqp} --limits-file {path}"
+        ));
+        let play = || {
+            let arrived = Running::client("mixed_site.py", &["5672", "1883"]).json();
+            assert_eq!(
+                arrived,
+                json!([200_000, 200_000, 2_000_000, 2_000_000, 3_000_000])
+            );
+        };
+        play();
+        assert_eq!(
+            apply_suggestion(&sidecar, path),
+            [
+                "--max-message-size 1Mi",
+                "--limit user:archive=16Mi",
+                "--limit user:billing=8Mi",
+                "--limit user:updater=4Mi",
+            ]
+        );
+        play();
+        verify("").passes_with("limits", "ok");
+        let top: Value = serde_json::from_str(&printed(&["top", "--json"])).unwrap();
+        assert_eq!(top["problems"], json!([]));
+    });
+}
+
+#[test]
+fn a_suggestion_keeps_mosquittos_limit_also_for_mqtt_3_and_after_a_refusal() {
+    isolated(|| {
+        let _broker = mosquitto(&format!("{LOCAL}\nmax_packet_size 20000"));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = file.path().to_str().unwrap();
+        let sidecar = sidecar(&format!("--limits-file {path}"));
+        for size in [15_000, 100_000] {
+            let words = [
+                "-h",
+                "127.0.0.1",
+                "-V",
+                "311",
+                "-t",
+                "old",
+                "-m",
+                &"x".repeat(size),
+            ];
+            Running::start("mosquitto_pub", &words).finish();
+        }
+        publish("sensor", 10);
+        sidecar.nth_line("connection closed", 3);
+        assert_eq!(
+            apply_suggestion(&sidecar, path),
+            ["--max-message-size 20000"]
+        );
+        verify("").passes_with("broker-limit", "ok");
+    });
+}
+
+/// Runs `suggest`, `plan --strict` and a reload. Returns the new flags.
+fn apply_suggestion(sidecar: &Sidecar, path: &str) -> Vec<String> {
+    let suggestion = printed(&["suggest"]);
+    fs::write(path, &suggestion).unwrap();
+    printed(&["plan", "--strict", path]);
+    sidecar.signal("HUP");
+    sidecar.nth_line("limits reloaded", 1);
+    let flags = suggestion.lines().filter(|it| it.starts_with("--"));
+    flags.map(String::from).collect()
+}
+
+/// The output of a command that has to succeed.
+fn printed(words: &[&str]) -> String {
+    let output = program().args(words).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
 /// The result of `sizegate verify --json`.
 #[derive(Debug)]
 struct Report {

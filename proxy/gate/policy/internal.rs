@@ -16,6 +16,7 @@ use super::matcher::clients::Reading;
 pub use super::matcher::precedence::tie_key;
 pub use super::matcher::rule_set::RuleId;
 pub use super::options::{ClientRules, PolicyOptions, Provenance};
+use super::pattern::spelling::{each_name, split_key};
 pub use super::rules::limit_spec::{clients_spec, selectors};
 pub use super::rules::name::RuleName;
 pub use super::rules::rule::AnyRule;
@@ -130,4 +131,18 @@ pub type GuardRule = KeeperRule;
 /// Whether `--local-user` is set.
 pub fn has_local_users(policy: &Policy) -> bool {
     !policy.options.local_users.is_empty()
+}
+
+/// The topics under which MQTT clients may receive a message to this address, with a slash for each dot. Any exchange
+/// counts, because RabbitMQ's exchange for MQTT can be changed, or bound to others.
+pub fn delivered_topics(address: &str, syntax: AddressSyntax) -> Vec<String> {
+    let topic = |key: &[u8]| String::from_utf8_lossy(key).replace('.', "/");
+    let mut topics = vec![topic(address.as_bytes())];
+    let mut add_key = |name: &[u8]| topics.push(topic(split_key(name).1));
+    match syntax {
+        AddressSyntax::Name if !address.starts_with('/') => add_key(address.as_bytes()),
+        AddressSyntax::Node => each_name(address.as_bytes(), add_key),
+        AddressSyntax::Topic | AddressSyntax::Name => {}
+    }
+    topics
 }

@@ -7,7 +7,7 @@ use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume}
 use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 
-use crate::brokers::RepeatedCut;
+use crate::brokers::{RepeatedCut, RuleUse};
 use crate::names::without_signatures;
 use crate::telemetry::Metrics;
 use crate::tools::shared::collect::{Suggestion, full_report};
@@ -72,7 +72,10 @@ impl LiveFacts {
 
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
         let traffic = self.metrics.traffic();
-        let (classes, reloads) = (traffic.size_classes(), traffic.reloads());
+        let (limits, reloads) = (self.metrics.brokers().limits(), traffic.reloads());
+        let classes = limits.shared_with(traffic.size_classes());
+        let job_copies = limits.shared_with(traffic.job_copies());
+        let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
         let oversized = oversized.map(|(message, verdict)| Oversized {
@@ -99,19 +102,20 @@ impl LiveFacts {
             clients: traffic.clients_with_largest(),
             users: traffic.users(),
             classes,
-            deliveries: traffic.deliveries(),
+            earlier_classes: Vec::new(),
+            deliveries: limits.shared_with(traffic.deliveries()),
             window: None,
             has_only_peaks: false,
-            job_copies: traffic.job_copies(),
+            job_copies,
             oversized: oversized.collect(),
             largest: traffic.largest(),
-            problems: self.problems(),
+            problems,
             rules,
             unlisted_rules,
         }
     }
 
-    fn problems(&self) -> Vec<ProblemReport> {
+    fn problems(&self, rules: &RuleUse<'_>) -> Vec<ProblemReport> {
         let traffic = self.metrics.traffic();
         let brokers = self.metrics.brokers().unreachable().into_iter();
         let brokers = brokers.map(|it| ProblemReport::new("broker unreachable", &it));
@@ -122,7 +126,10 @@ impl LiveFacts {
                 &format!("{listen} refuses clients; {reason}"),
             )
         });
-        let limits = self.metrics.brokers().limits().problems();
+        let conflicts = rules.conflicts(self.metrics.brokers().limits()).into_iter();
+        let limits = conflicts
+            .filter(|(conflict, _)| !rules.excuses(conflict))
+            .map(|(conflict, age)| conflict.problem(age));
         Vec::from_iter(
             ports
                 .chain(brokers)

@@ -2,11 +2,12 @@
 
 use std::collections::HashSet;
 
-use gate::Direction;
-use gate::internal::applicable_limits;
+use gate::internal::{applicable_limits, default_limit};
 use gate::policy::{AddressSyntax, Limit};
+use gate::{Direction, VerdictKind};
 
 use super::change::Change;
+use crate::brokers::{RuleUse, protocol_of};
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, UNDATED};
@@ -44,6 +45,28 @@ pub(super) fn warnings(Change { now, then, .. }: &Change) -> impl Iterator<Item 
     warnings
         .into_iter()
         .filter_map(|(applies, text)| applies.then_some(text))
+}
+
+/// Whether the file lowers a limit. The first limits of a site that has had none do not count.
+pub(super) fn lowers_limit(Change { now, then, .. }: &Change, observed: &[&Observed]) -> bool {
+    let is_lower = |old: u64, new: u64| (1..old).contains(&new);
+    let lowers_rule = Direction::ALL.into_iter().any(|direction| {
+        let [old, new] = [now, then].map(|it| it.sizes(direction));
+        let [old_default, new_default] =
+            [now, then].map(|it| default_limit(it.judge.policy(), direction).size.0);
+        old.keys().chain(new.keys()).any(|selectors| {
+            let before = match old.get(selectors) {
+                // The operator has granted this exemption.
+                Some(0) if !selectors.is_empty() => u64::MAX,
+                size => size.copied().unwrap_or(old_default),
+            };
+            is_lower(before, new.get(selectors).copied().unwrap_or(new_default))
+        })
+    });
+    // A new rule above the default can still take a client from a larger one.
+    let mut notes = observed.iter().flat_map(|it| it.notes());
+    lowers_rule
+        || notes.any(|note| is_lower(now.judge.limit(note).size.0, then.judge.limit(note).size.0))
 }
 
 /// The doubt about a file that counts sizes or reads names otherwise than the notes do.
@@ -89,6 +112,10 @@ fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
 
 fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
     let (mut notes, mut named) = (Vec::new(), HashSet::new());
+    let rules = RuleUse::new(
+        observed.classes.iter().chain(&observed.job_copies),
+        change.then.judge.policy(),
+    );
     let subscribers = observed
         .deliveries
         .iter()
@@ -102,6 +129,13 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
             );
             continue;
         };
+        if class.accepted_size() < note.size
+            && !own.allows(note.size)
+            && note.verdict != VerdictKind::Denied
+        {
+            let (sent, address) = (bytes(note.size), &note.address);
+            notes.push(format!("{sent} to {address} do not pass today either, because the broker has named a limit of {size} bytes."));
+        }
         // MQTT names one limit for all topics, and AMQP 1.0 one for each link.
         let limits = note.limits(change.then.judge.policy());
         let others = applicable_limits(&limits, Direction::ToBroker)
@@ -109,7 +143,9 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
         for Limit { rule, .. } in [&own]
             .into_iter()
             .chain(others)
-            .filter(|it| it.size.0 > size)
+            .filter(|it| {
+                it.size.0 > size && !rules.serves_others(&it.rule, None, protocol_of(note.syntax))
+            })
             .take(MAX_ABOVE_BROKER)
         {
             if named.insert(rule.clone()) {

@@ -1,10 +1,11 @@
 //! A node's limits before and after its limits file is replaced. The flags of its command line stay.
 
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use gate::Direction;
-use gate::policy::{Limit, Rule};
+use gate::policy::{Limit, Rule, Selector};
 
 use crate::cli::{self, CommandLine, EarlyExit};
 use crate::config::limits::{SEND_LIMITS, policy_spec};
@@ -93,6 +94,15 @@ impl CompiledLimits {
         note.limits(self.judge.policy())
             .limit(Direction::ToBroker, note.address.as_bytes())
             .clone()
+    }
+
+    /// The size of each rule by its selectors, of which the default has none.
+    pub(super) fn sizes(&self, direction: Direction) -> HashMap<&[Selector], u64> {
+        // Of two rules with the same selectors, the first one applies.
+        let rules = self.rules.of(direction).iter().rev();
+        rules
+            .map(|it| (it.selectors(), it.limit().size.0))
+            .collect()
     }
 
     pub(super) fn is_dry_run(&self) -> bool {

@@ -3,7 +3,7 @@
 //! Snapshots are not united for this: a union would drop names, and one node may be in a dry run while another is not.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +18,13 @@ use super::caveats;
 use super::change::{Change, NewFile};
 use super::edits::{Edit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
+use super::outranked::{self, Outranking};
 use crate::cli::EarlyExit;
 use crate::tools::shared::broker_side::only_delivered;
 use crate::tools::shared::marks::are_several;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::text::is_near;
+use crate::tools::shared::watch_time;
 use crate::tools::snapshot::Process;
 use crate::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
 
@@ -39,8 +41,9 @@ pub(super) struct Forecast<'a> {
     pub(super) near_limit: Vec<Row<'a>>,
     pub(super) newly_permitted: Vec<Row<'a>>,
     pub(super) unmatched_rules: BTreeSet<String>,
-    /// Each with the rule that outranks it.
+    /// Each with a rule that outranks it.
     pub(super) outranked_rules: BTreeMap<String, String>,
+    pub(super) outranked_for: Outranking,
     /// The new rules that match no listed message, but may match a hidden one.
     pub(super) unknown_rules: BTreeSet<String>,
     /// Why further messages may be refused.
@@ -48,6 +51,9 @@ pub(super) struct Forecast<'a> {
     /// Those of the notes on which `--strict` fails.
     pub(super) warnings: BTreeSet<&'static str>,
     pub(super) notes: BTreeSet<String>,
+    /// The note that a limit is lowered too early. It changes no exit code.
+    #[serde(skip)]
+    pub(super) short_watch: Option<String>,
     #[serde(skip)]
     pub(super) window: Option<Duration>,
     #[serde(skip)]
@@ -92,11 +98,8 @@ pub(super) struct Row<'a> {
 
 impl<'a> Forecast<'a> {
     pub(super) fn new(file: &NewFile<'_>, processes: &'a [Process]) -> Result<Self, EarlyExit> {
-        let mut watched = HashMap::<_, u64>::new();
         let mut by_limits = Vec::<(&Process, Vec<&Observed>)>::new();
         for process in processes {
-            let seconds = watched.entry(&process.source.node).or_default();
-            *seconds = seconds.saturating_add(process.source.watched_seconds);
             match by_limits
                 .iter_mut()
                 .find(|(first, _)| first.limits == process.limits)
@@ -118,9 +121,10 @@ impl<'a> Forecast<'a> {
                 .flat_map(|it| it.observed.notes())
                 .map(|it| &it.client)
         };
+        let sources = processes.iter().map(|it| &it.source);
         let mut forecast = Self {
-            nodes: watched.len(),
-            watched_seconds: watched.into_values().max().unwrap_or(0),
+            nodes: HashSet::<_>::from_iter(sources.clone().map(|it| &it.node)).len(),
+            watched_seconds: watch_time::longest(sources).unwrap_or(0),
             window: processes.first().and_then(|it| it.observed.window),
             has_users: clients().any(|it| it.user.is_some()),
             has_vhosts: are_several(clients().map(|it| it.vhost.as_deref())),
@@ -128,7 +132,12 @@ impl<'a> Forecast<'a> {
         };
         let matched = forecast.judge_listed(&groups);
         forecast.judge_hidden(&groups, &matched);
-        let sent = Vec::from_iter(processes.iter().flat_map(|it| &it.observed.classes));
+        let sent = Vec::from_iter(processes.iter().flat_map(|it| {
+            it.observed
+                .classes
+                .iter()
+                .chain(&it.observed.earlier_classes)
+        }));
         for group in &groups {
             forecast.describe(group, &sent);
         }
@@ -158,7 +167,7 @@ impl<'a> Forecast<'a> {
                         it.syntax,
                         it.verdict,
                     )) {
-                        matched.insert(self.judge(it, last_seen, observed.reloads, change));
+                        matched.insert(self.judge(it, last_seen, observed, change));
                     }
                 }
             }
@@ -199,6 +208,17 @@ impl<'a> Forecast<'a> {
                 let comparison = compare(&change.now, &change.then, direction);
                 self.changes
                     .extend(comparison.is_reordered().then(Edit::of_order));
+                let notes = observed
+                    .iter()
+                    .flat_map(|it| listed(it))
+                    .map(|(note, _)| note);
+                outranked::find(
+                    change,
+                    &comparison,
+                    direction,
+                    notes,
+                    &mut self.outranked_for,
+                );
                 let mut rules = new_rules(group, direction);
                 rules.retain(|it| !matched.contains(&it.limit().rule));
                 for observed in observed {
@@ -223,6 +243,15 @@ impl<'a> Forecast<'a> {
                 Some(Reach::Unknown) | None => _ = self.unknown_rules.insert(rule),
             }
         }
+        for (rule, winners) in &self.outranked_for {
+            self.unknown_rules.remove(rule);
+            self.outranked_rules.extend(
+                winners
+                    .keys()
+                    .next()
+                    .map(|winner| (rule.clone(), winner.clone())),
+            );
+        }
     }
 
     /// Adds the changes and the notes. `sent` has the classes of all nodes.
@@ -232,6 +261,10 @@ impl<'a> Forecast<'a> {
         self.notes
             .extend(caveats::warnings(change).map(String::from));
         self.notes.extend(caveats::of(change, observed));
+        if caveats::lowers_limit(change, observed) {
+            self.short_watch = watch_time::warning(self.watched_seconds);
+            self.notes.extend(self.short_watch.clone());
+        }
         self.doubts
             .extend(caveats::about_counting(change).map(String::from));
         for class in observed
@@ -248,17 +281,17 @@ impl<'a> Forecast<'a> {
         }
     }
 
-    /// Adds the rows of a note, and returns its new rule. `reloads` marks the notes that today's limits have judged.
+    /// Adds the rows of a note, and returns its new rule.
     fn judge(
         &mut self,
         note: &'a Note,
         last_seen: Instant,
-        reloads: u32,
+        observed: &Observed,
         change: &Change,
     ) -> Arc<str> {
         let (size, then) = (note.counted_size(), change.then.judge.limit(note));
         // Most notes have passed, and are far below their new limit.
-        let is_current = note.reloads == reloads;
+        let is_current = note.reloads == observed.reloads;
         if is_current && note.applied().allows(size) && !is_near(size, then.size.0) {
             return then.rule;
         }
@@ -268,6 +301,7 @@ impl<'a> Forecast<'a> {
             now.as_ref().is_none_or(|it| it.allows(size)),
             then.allows(size),
         ) {
+            (true, false) if then.allows(accepted_size(note, observed)) => {}
             (true, false) => self.newly_refused.push(row()),
             (false, true) => self.newly_permitted.push(row()),
             (true, true) | (false, false) => {}
@@ -336,6 +370,20 @@ fn new_rules<'g>(
             .iter()
             .filter(|it| is_new(&it.limit().rule)),
     )
+}
+
+/// The size up to which the broker may have taken messages like that of a note. Only the classes know its limit.
+fn accepted_size(note: &Note, observed: &Observed) -> u64 {
+    let holding = observed.classes_of(note.direction).iter().filter(|class| {
+        class.largest.syntax == note.syntax
+            && (class.smallest..=class.largest.size).contains(&note.size)
+            && (class.has_several_users || class.largest.user() == note.user())
+            && class.may_have_address(&note.address)
+    });
+    holding
+        .map(SizeClass::accepted_size)
+        .max()
+        .unwrap_or(note.size)
 }
 
 /// The messages that the tables list by name, each with the time at which such a size was last seen.

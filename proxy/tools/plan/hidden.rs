@@ -137,7 +137,7 @@ impl<'a> HiddenMessages<'a> {
             let largest = if self.lacks_receivers() {
                 self.largest_delivery()
             } else {
-                class.largest.size
+                class.accepted_size()
             };
             if lowerings(&messages, largest, doubts).is_empty() {
                 continue;
@@ -320,7 +320,7 @@ impl<'a> HiddenMessages<'a> {
                     hidden,
                     ..all.clone()
                 },
-                note.size.min(class.largest.size),
+                note.size.min(class.accepted_size()),
             )
         })
     }
@@ -372,7 +372,7 @@ impl<'a> HiddenMessages<'a> {
 }
 
 /// The one message that a note describes.
-fn noted(note: &Note) -> PartlyKnown<'_> {
+pub(super) fn noted(note: &Note) -> PartlyKnown<'_> {
     PartlyKnown {
         syntax: note.syntax,
         who: note.identity(),

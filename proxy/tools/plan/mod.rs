@@ -6,6 +6,7 @@
 //! | `edits` | lists the flags that differ between these |
 //! | `forecast` | judges each noted message by both, and reaches the verdict |
 //! | `hidden` | finds what the change may do to the messages that the notes only stand for |
+//! | `outranked` | finds the rules that keep a changed one from an observed client |
 //! | `caveats` | says what else the operator should know |
 //! | `output` | prints the result |
 
@@ -15,6 +16,7 @@ mod edits;
 mod forecast;
 mod hidden;
 mod output;
+mod outranked;
 #[cfg(test)]
 pub(super) mod tests;
 

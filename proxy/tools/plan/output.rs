@@ -11,6 +11,7 @@ use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::{
     Fit, Heading, TitledTable, age, bytes, padded, printable, window_text,
 };
+use crate::tools::shared::watch_time;
 
 /// The changes come first, and the verdict last.
 pub(super) fn text(forecast: &Forecast<'_>) -> String {
@@ -23,12 +24,10 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
                 rules.map(|it| [it.clone()]),
             ))
         };
-        let outranked = forecast
-            .outranked_rules
-            .iter()
-            .map(|(rule, winner)| [rule.clone(), format!("outranked by {winner}")]);
         let notes = forecast.notes.iter().filter(|it| {
-            !forecast.warnings.contains(it.as_str()) && !forecast.doubts.contains(*it)
+            !forecast.warnings.contains(it.as_str())
+                && !forecast.doubts.contains(*it)
+                && forecast.short_watch.as_ref() != Some(it)
         });
         parts.extend([
             rows(forecast, "NEWLY REFUSED", &forecast.newly_refused),
@@ -45,7 +44,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             lines(&TitledTable::new(
                 "NEW RULES THAT MATCH, BUT DO NOT APPLY",
                 [RULE, Heading::text("Reason")],
-                outranked,
+                outranked(forecast).into_iter(),
             )),
             rules(
                 "NEW RULES WHOSE MESSAGES ARE UNKNOWN",
@@ -84,12 +83,35 @@ fn changes(forecast: &Forecast<'_>) -> Vec<String> {
     .concat()
 }
 
+/// A row for each pair of a changed rule and one that outranks it.
+fn outranked(forecast: &Forecast<'_>) -> Vec<[String; 2]> {
+    let mut rows = Vec::new();
+    for (rule, winner) in &forecast.outranked_rules {
+        let Some(winners) = forecast.outranked_for.get(rule) else {
+            rows.push([rule.clone(), format!("outranked by {winner}")]);
+            continue;
+        };
+        for (winner, clients) in winners {
+            let first = clients.first().map_or("", String::as_str);
+            let more = match clients.len() {
+                0 | 1 => String::new(),
+                all => format!(" and {} more", all - 1),
+            };
+            rows.push([
+                rule.clone(),
+                format!("outranked by {winner} for {first}{more}"),
+            ]);
+        }
+    }
+    rows
+}
+
 fn watched(forecast: &Forecast<'_>) -> Vec<String> {
     let verb = if forecast.nodes == 1 { "has" } else { "have" };
     let nodes = format!(
         "{} {verb} watched for {}.",
         counted(forecast.nodes, "node"),
-        time(forecast.watched_seconds)
+        watch_time::text(forecast.watched_seconds)
     );
     [nodes]
         .into_iter()
@@ -117,6 +139,7 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
         Verdict::Unknown => vec![NO_TRAFFIC.to_owned()],
     };
     lines.extend(forecast.warnings.iter().copied().map(String::from));
+    lines.extend(forecast.short_watch.clone());
     lines
 }
 
@@ -198,15 +221,6 @@ fn at_most(most: usize, mut lines: impl Iterator<Item = String>) -> Vec<String> 
 
 fn omitted(count: usize) -> Option<String> {
     (count > 0).then(|| format!("and {count} more, which --json lists"))
-}
-
-fn time(seconds: u64) -> String {
-    let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")];
-    let (length, unit) = units
-        .into_iter()
-        .find(|(length, _)| seconds >= 2 * length)
-        .unwrap_or((1, "second"));
-    counted((seconds / length) as usize, unit)
 }
 
 /// A table has to fit on a screen or two.

@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use gate::internal::delivered_topics;
 use gate::policy::AddressSyntax;
 use gate::{Meter, VerdictKind};
 
@@ -30,14 +31,16 @@ pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> V
         if !is_mqtt || size <= Meter::MAX_UNNOTED || topic.starts_with("$SYS") {
             return None;
         }
-        let mut senders = sent.iter().filter(|it| it.may_have_address(topic));
-        if senders
-            .clone()
-            .any(|it| it.largest.size.saturating_add(MAX_ADDED) >= size)
-        {
+        let is_its_publish = |class: &&SizeClass| {
+            class.largest.size.saturating_add(MAX_ADDED) >= size && may_reach(class, topic)
+        };
+        if sent.iter().any(is_its_publish) {
             return None;
         }
-        let sender = senders.find(|it| !it.is_shared()).map(|it| &it.largest);
+        let sender = sent
+            .iter()
+            .find(|it| !it.is_shared() && it.may_have_address(topic))
+            .map(|it| &it.largest);
         let mut note = Arc::clone(sender.unwrap_or(&delivery.largest));
         let own = Arc::make_mut(&mut note);
         own.message.size = size;
@@ -55,6 +58,20 @@ pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> V
         })
     };
     deliveries.iter().filter_map(without_publish).collect()
+}
+
+/// Whether a subscriber may receive the messages of a class under this topic, whatever protocol has sent them.
+fn may_reach(class: &SizeClass, topic: &str) -> bool {
+    let (note, delivered) = (&class.largest, topic.replace('.', "/"));
+    class.may_have_address(topic)
+        || match &class.prefix {
+            None => delivered_topics(&note.address, note.syntax).contains(&delivered),
+            // Without a dot, the topics are delivered as they were sent.
+            Some(_) if note.syntax == AddressSyntax::Topic && !note.address.contains('.') => false,
+            Some(prefix) => delivered_topics(prefix, note.syntax)
+                .iter()
+                .any(|start| delivered.starts_with(start)),
+        }
 }
 
 pub(crate) const REMINDER: &str = "Some limits are above the default of many brokers. Check that your broker's own limit permits them.";

@@ -19,6 +19,7 @@ use super::report::{
 };
 use super::text::window_text;
 use super::timeline::{Rate, slots};
+use super::watch_time;
 use crate::cli::counted;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
@@ -158,6 +159,9 @@ impl Reporter<'_> {
         });
         let watched = Watched {
             classes: &observed.classes,
+            earlier_classes: &observed.earlier_classes,
+            seconds: watch_time::longest(observed.sources.iter())
+                .unwrap_or(observed.uptime.as_secs()),
             deliveries: &observed.deliveries,
             job_copies: &observed.job_copies,
             clients: &Vec::from_iter(observed.clients.iter().map(|row| row.sums.clone())),

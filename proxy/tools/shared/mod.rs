@@ -9,6 +9,7 @@
 //! | `timeline` | makes the rates and the slots of the report |
 //! | `broker_side` | finds what `suggest` and `plan` say about the broker's own limit and its stored messages |
 //! | `draft` | holds a limits file while `suggest` or `merge` edits it |
+//! | `watch_time` | tells how long sizegate has watched, and whether that is enough to lower a limit |
 //! | `text` | writes numbers and tables for a terminal |
 
 pub(super) mod attention;
@@ -21,3 +22,4 @@ pub(super) mod observed;
 pub mod report;
 pub(super) mod text;
 pub(super) mod timeline;
+pub(super) mod watch_time;

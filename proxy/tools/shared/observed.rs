@@ -38,6 +38,8 @@ pub(crate) struct Observed {
     pub(crate) users: Vec<UserSums>,
     /// The largest first.
     pub(crate) classes: Vec<SizeClass>,
+    /// Those that `--since` leaves out. They still show where a later delivery came from.
+    pub(crate) earlier_classes: Vec<SizeClass>,
     pub(crate) deliveries: Vec<SizeClass>,
     /// Whether they are from before 0.1.8. Of each client, only the largest delivery is then known, and a refusal hides
     /// its largest permitted message.
@@ -60,13 +62,11 @@ impl Observed {
     /// old, because that stands for the recent ones.
     pub(crate) fn keep_since(&mut self, window: Option<Duration>) {
         self.window = window;
-        for classes in [
-            &mut self.classes,
-            &mut self.deliveries,
-            &mut self.job_copies,
-        ] {
-            classes.retain(|class| window.is_none_or(|time| class.is_within(time)));
-        }
+        let is_recent = |class: &SizeClass| window.is_none_or(|time| class.is_within(time));
+        self.earlier_classes
+            .extend(self.classes.extract_if(.., |class| !is_recent(class)));
+        self.deliveries.retain(is_recent);
+        self.job_copies.retain(is_recent);
     }
 
     pub(crate) fn classes_of(&self, direction: Direction) -> &[SizeClass] {

@@ -73,6 +73,7 @@ impl Loader<'_> {
             users: snapshot.users.into_iter().map(|it| self.user(it)).collect(),
             classes: classes(snapshot.classes),
             job_copies,
+            earlier_classes: Vec::new(),
             oversized: oversized.collect(),
             largest: snapshot
                 .largest
@@ -165,6 +166,8 @@ impl Loader<'_> {
         SizeClass {
             last_seen,
             smallest: spread.smallest.min(largest.size),
+            smallest_sample: spread.smallest.min(largest.size),
+            routes: Vec::new(),
             first_reloads: if spread.limits { 0 } else { largest.reloads },
             broker_limit: class.broker_limit.filter(|it| *it > 0),
             hidden: largest.hidden_names().or(HiddenNames {
@@ -198,6 +201,7 @@ impl Loader<'_> {
             is_verified: note.verified_user,
             has_own_id: note.own_id,
             broker_limit: None,
+            route: None,
             is_job_copy: false,
             reloads: if note.current && self.has_newest_limits {
                 CURRENT

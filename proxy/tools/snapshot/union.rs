@@ -228,6 +228,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.clients.extend(part.clients);
         all.users.extend(part.users);
         all.classes.extend(part.classes);
+        all.earlier_classes.extend(part.earlier_classes);
         all.deliveries.extend(part.deliveries);
         all.job_copies.extend(part.job_copies);
         all.oversized.extend(part.oversized);

@@ -9,20 +9,14 @@ use super::revision::Target;
 use super::trial::Trial;
 use crate::traffic::SizeClass;
 
-/// The highest useful size of each limit whose clients have all been named a limit by the broker.
+/// The highest useful size of each limit whose clients all have a named limit, for their upstream and protocol.
 pub(super) fn ceilings(
     classes: &[SizeClass],
     trial: &Trial<Target>,
     sized_by: impl Fn(Target) -> Target,
 ) -> BTreeMap<Target, u64> {
     let mut by_target = BTreeMap::<_, Vec<_>>::new();
-    // The broker names a limit only to a link that sends, so a mere consumer says nothing about it.
-    let senders = || {
-        classes
-            .iter()
-            .filter(|it| !it.is_job_copy() || it.broker_limit.is_some())
-    };
-    for class in senders() {
+    for class in classes {
         for target in trial.deciding(class) {
             by_target
                 .entry(target.map_or(Target::Default, &sized_by))
@@ -32,7 +26,7 @@ pub(super) fn ceilings(
     }
     by_target
         .entry(Target::Default)
-        .or_insert_with(|| senders().collect());
+        .or_insert_with(|| classes.iter().collect());
     let ceiling = |own: Vec<&SizeClass>| {
         let named = own
             .iter()
@@ -45,7 +39,9 @@ pub(super) fn ceilings(
         let forwarded = all.filter(|it| it.largest.verdict != VerdictKind::Denied);
         Some(
             forwarded
-                .map(SizeClass::seen_size)
+                // A consumer may receive a job from another protocol that it could never send.
+                .filter(|it| !it.is_over_broker_limit(it.accepted_size()))
+                .map(SizeClass::accepted_size)
                 .fold(named.into_iter().max()?, u64::max),
         )
     };

@@ -1,6 +1,7 @@
 //! Writes a revision into the limits file in force. Without a file, the result replaces the limits on the command line.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gate::VerdictKind;
@@ -10,7 +11,7 @@ use gate::policy::{Direction, Mode, Policy};
 use super::outliers::is_large;
 use super::proposals::{Change, Exception, Proposal, proposals};
 use super::revision::{Revision, Target};
-use super::summary::summary;
+use super::summary::{lowered, summary};
 use crate::config::differs_on_disk;
 use crate::telemetry::ClientSums;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
@@ -18,6 +19,7 @@ use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
 use crate::tools::shared::text::last_seen;
+use crate::tools::shared::watch_time;
 use crate::traffic::replay::Judge;
 use crate::traffic::{COPY_FACTOR, Note, ProblemKind, ProblemReport, SizeClass, with_room};
 
@@ -25,11 +27,15 @@ use crate::traffic::{COPY_FACTOR, Note, ProblemKind, ProblemReport, SizeClass, w
 pub(crate) struct Watched<'a> {
     /// The largest first.
     pub(crate) classes: &'a [SizeClass],
+    /// Those that `--since` leaves out.
+    pub(crate) earlier_classes: &'a [SizeClass],
     pub(crate) deliveries: &'a [SizeClass],
     /// What AMQP consumers may send if a job fails.
     pub(crate) job_copies: &'a [SizeClass],
     pub(crate) clients: &'a [ClientSums],
     pub(crate) problems: &'a [ProblemReport],
+    /// The time that the node with the longest observation has watched.
+    pub(crate) seconds: u64,
     /// A sentence about each sizegate that has watched.
     pub(crate) sources: &'a [String],
     /// What the operator must know about these.
@@ -41,9 +47,9 @@ pub(crate) struct Watched<'a> {
 pub(crate) struct Suggested {
     /// The replacement for the limits file.
     pub(crate) file: String,
-    /// Those of its comments that the operator must see before the file is replaced.
+    /// The comments that the operator must see before the file is replaced.
     pub(crate) warnings: Vec<String>,
-    /// What it adds or raises, as comments.
+    /// What it adds, raises or lowers, as comments.
     pub(crate) summary: Vec<String>,
 }
 
@@ -77,7 +83,8 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     file.remove_comments(REMARK);
     let mut classes = [watched.classes, watched.job_copies].concat();
     classes.sort_by_key(|class| Reverse(class.largest.size));
-    let delivered = only_delivered(watched.deliveries, &Vec::from_iter(watched.classes));
+    let sent = Vec::from_iter(watched.classes.iter().chain(watched.earlier_classes));
+    let delivered = only_delivered(watched.deliveries, &sent);
     let mut revision = Revision::new(&classes, policy, &configured);
     revision.consider(&delivered);
     let mut writer = Writer {
@@ -99,7 +106,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     let Writer {
         file,
         mut end,
-        warnings,
+        mut warnings,
         ..
     } = writer;
     if text.is_none() && !typed.is_empty() {
@@ -107,6 +114,10 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     }
     end.extend(problem_remarks(watched.problems));
     end.extend(warnings.iter().cloned());
+    // The head of the file names the time already.
+    if !lowered(&revision).is_empty() {
+        warnings.extend(watch_time::warning(watched.seconds).map(|it| format!("{REMARK} {it}")));
+    }
     let head = Vec::from_iter(watched.sources.iter().map(|it| format!("{REMARK} {it}"))).join("\n");
     let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));
     Suggested {
@@ -136,6 +147,7 @@ impl Writer<'_> {
                 self.resize(target, limit);
             }
         }
+        self.renew_largest();
         for (target, rule) in self.revision.added() {
             let line = match rule.keeps {
                 Some(keeps) => self.keeper_line(&KeeperRule {
@@ -177,7 +189,7 @@ impl Writer<'_> {
                 .any(|it| self.revision.size(it) > *named)
         }) {
             self.end.push(format!(
-                "{REMARK} The broker has named a limit of {named} bytes. Some limits are higher, for a forwarded message or for clients that were named none."
+                "{REMARK} The broker has named a limit of {named} bytes. Some limits are higher, for a forwarded message or for another protocol or upstream."
             ));
         } else if self.revision.revised().into_iter().any(is_unusual) {
             self.end.push(format!("{REMARK} {REMINDER}"));
@@ -208,6 +220,28 @@ impl Writer<'_> {
             explain(&mut line, self.revision, target);
             line.resize(old, size);
             self.file.append(line);
+        }
+    }
+
+    /// Corrects the comment of each rule that has passed a larger message since, also if the rule stays as it is.
+    fn renew_largest(&mut self) {
+        let mut renewed = BTreeSet::new();
+        for observation in &self.revision.observations {
+            let (class, size) = (observation.class, observation.size());
+            let has_passed = class.largest.direction == Direction::ToBroker
+                && class.largest.verdict != VerdictKind::Denied
+                && !class.is_over_broker_limit(size);
+            for &rule in observation.rule.iter().chain(&observation.other_rules) {
+                // The largest come first. A message over the revised size has a proposal instead.
+                if has_passed
+                    && !(1..size).contains(&self.revision.size(Target::InForce(rule)))
+                    && renewed.insert(rule)
+                    && let Some(line) = self.file.line(SendLimit::Rule(rule))
+                    && line.largest().is_some_and(|named| named < size)
+                {
+                    line.set_largest(Some(size), Some(class.last_seen.elapsed()));
+                }
+            }
         }
     }
 
@@ -256,6 +290,9 @@ impl Writer<'_> {
                 message.address
             ),
             VerdictKind::Denied => "were refused",
+            _ if class.is_over_broker_limit(message.size) => {
+                "are over the broker's own limit, which would have to rise too"
+            }
             VerdictKind::WouldDeny => "were over their limit",
             VerdictKind::Allowed if self.is_refused_today(message) => {
                 "have passed, but are over their limit now"

@@ -11,7 +11,7 @@
 //! | `ceilings` | keeps these within the broker's own limit |
 //! | `proposals` | finds rules for the messages that the revision refuses, for the operator to decide on |
 //! | `file` | writes all this into the limits file |
-//! | `summary` | lists the wider limits for standard error |
+//! | `summary` | lists the changed limits for standard error |
 
 mod ceilings;
 mod file;

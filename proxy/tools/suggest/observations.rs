@@ -54,6 +54,9 @@ impl Observation<'_> {
         if self.class.is_job_copy() {
             return true;
         }
+        if self.class.is_over_broker_limit(self.class.smallest) {
+            return false;
+        }
         let note = &self.class.largest;
         let is_permitted_today = note.limit_under(policy).allows(note.size);
         let has_rule = self.rule.is_some() || !self.other_rules.is_empty();

@@ -128,7 +128,11 @@ impl<'a> Revision<'a> {
     fn choose_wishes(&mut self, classes: &[SizeClass]) -> Vec<Wish> {
         let mut evidence = Vec::from_iter(self.observations.iter().enumerate());
         evidence.retain(|(_, observation)| observation.is_evidence(self.policy));
-        if !evidence.is_empty() {
+        let is_refused_by_broker = |it: &SizeClass| it.is_over_broker_limit(it.smallest);
+        // A site without a default needs one, even if the broker has refused all messages so far.
+        let lacks_default =
+            self.old_size(Target::Default) == 0 && classes.iter().any(is_refused_by_broker);
+        if !evidence.is_empty() || lacks_default {
             // Any legitimate traffic shows which default is enough, even if all its messages are small.
             self.needs.insert(Target::Default, 0);
         }

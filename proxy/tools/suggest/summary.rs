@@ -1,4 +1,4 @@
-//! The summary of a suggestion: the limits that it adds or raises, and how much traffic each rests on.
+//! The summary of a suggestion: the limits that it adds, raises or lowers, and how much traffic each rests on.
 //!
 //! ```text
 //! # suggest: 2 limits added or raised, the widest first:
@@ -7,6 +7,8 @@
 //! ```
 
 use std::cmp::Reverse;
+use std::ops::RangeInclusive;
+use std::ptr;
 
 use gate::Histogram;
 
@@ -23,25 +25,19 @@ pub(super) fn summary(
     clients: &[ClientSums],
     proposals: usize,
 ) -> Vec<String> {
-    let (mut wider, mut lowered) = (Vec::new(), 0);
+    let mut wider = Vec::new();
     for target in revision.revised() {
         let (old, size) = (revision.old_size(target), revision.size(target));
         let change = match target {
             Target::Added(_) => "new".to_owned(),
             Target::Default if old == 0 => "new".to_owned(),
             _ if size > old => format!("raised from {}", size_text(old)),
-            _ => {
-                lowered += usize::from(size < old);
-                continue;
-            }
+            _ => continue,
         };
         let flag = Line::new(revision.selectors(target), size).with_size(size);
         wider.push((
             size,
-            format!(
-                "  {flag}: {change}{}",
-                evidence(revision.basis(target), clients)
-            ),
+            format!("  {flag}: {change}{}", evidence(revision, target, clients)),
         ));
     }
     wider.sort_by_key(|(size, _)| Reverse(*size));
@@ -54,7 +50,11 @@ pub(super) fn summary(
     let more = wider.len().saturating_sub(MAX_LISTED);
     lines.extend(wider.into_iter().take(MAX_LISTED).map(|(_, line)| line));
     lines.extend((more > 0).then(|| format!("  and {more} more")));
-    lines.extend((lowered > 0).then(|| format!("{} lowered.", counted(lowered, "limit"))));
+    let lowered = lowered(revision);
+    if !lowered.is_empty() {
+        lines.push(format!("{} lowered:", counted(lowered.len(), "limit")));
+    }
+    lines.extend(lowered);
     lines.extend((proposals > 0).then(|| {
         format!(
             "{} in comments, for you to decide on.",
@@ -64,35 +64,77 @@ pub(super) fn summary(
     Vec::from_iter(lines.iter().map(|line| format!("{REMARK} {line}")))
 }
 
+/// A line for each lowered limit. None is left out, because each can refuse a message that passes today.
+pub(super) fn lowered(revision: &Revision<'_>) -> Vec<String> {
+    let line = |target| {
+        let (old, size) = (revision.old_size(target), revision.size(target));
+        (size < old && !matches!(target, Target::Added(_))).then(|| {
+            let flag = Line::new(revision.selectors(target), size).with_size(size);
+            format!("  {flag}: lowered from {}", size_text(old))
+        })
+    };
+    revision.revised().into_iter().filter_map(line).collect()
+}
+
 /// Describes the messages that a limit has to permit. It is empty if all of them are small.
-fn evidence(basis: &[&SizeClass], clients: &[ClientSums]) -> String {
+fn evidence(revision: &Revision<'_>, target: Target, clients: &[ClientSums]) -> String {
+    let basis = revision.basis(target);
     let Some(largest) = basis.iter().max_by_key(|class| class.largest.size) else {
         return String::new();
     };
     let deciding = basis
         .iter()
         .filter(|class| with_room(class.largest.size) == with_room(largest.largest.size));
-    let is_single = matches!(Vec::from_iter(deciding)[..], [class] if is_single(class, clients));
+    let count = count_almost_equal(largest, clients);
+    let is_single = deciding.count() == 1
+        && largest.samples == 1
+        && count <= 1
+        && !has_neighbour(largest, basis, revision);
+    // Without a count, repeats within one second are unknown.
+    let doubt = if count == 0 { ", or on one burst" } else { "" };
     let size = bytes(largest.seen_size());
     match (is_single, largest.is_job_copy()) {
-        (true, false) => format!(", rests on a single message of {size}"),
-        (true, true) => format!(", rests on a single received message of {size}"),
+        (true, false) => format!(", rests on a single message of {size}{doubt}"),
+        (true, true) => format!(", rests on a single received message of {size}{doubt}"),
         (false, false) => format!(", for messages of up to {size}"),
         (false, true) => format!(", for copies of failed jobs of up to {size}"),
     }
 }
 
-/// A class gets only the first of similar messages within a second, but the counts of its client have them all.
-fn is_single(class: &SizeClass, clients: &[ClientSums]) -> bool {
-    let note = &class.largest;
+/// A class gets only the first of similar messages within a second, but the counts of its client have all of the last day.
+fn count_almost_equal(class: &SizeClass, clients: &[ClientSums]) -> u64 {
+    let (note, sizes) = (&class.largest, almost_equal(class));
+    let buckets = Histogram::bucket(*sizes.start())..=Histogram::bucket(*sizes.end());
     let sender = clients.iter().find(|it| it.client == note.client);
-    let similar = sender.and_then(|sender| {
+    sender.map_or(0, |sender| {
         let [_, day] = sender.latest(note.direction);
-        day.counts
-            .get(Histogram::bucket(class.seen_size()))
-            .copied()
+        day.counts.get(buckets).unwrap_or_default().iter().sum()
+    })
+}
+
+/// Whether messages of the same rule, user or addresses are only just in a lower class.
+fn has_neighbour(class: &SizeClass, basis: &[&SizeClass], revision: &Revision<'_>) -> bool {
+    let (note, all) = (&class.largest, revision.observations.iter());
+    let own = all.clone().find(|it| ptr::eq(it.class, class));
+    let pattern = own.map(|it| &it.pattern).filter(|it| !it.is_empty());
+    let related = all.filter(|it| {
+        Some(&it.pattern) == pattern
+            || note.user().is_some() && it.class.largest.user() == note.user()
     });
-    class.samples == 1 && similar.is_none_or(|count| count <= 1)
+    related
+        .map(|it| it.class)
+        .chain(basis.iter().copied())
+        .any(|other| {
+            !ptr::eq(other, class)
+                && other.largest.direction == note.direction
+                && almost_equal(class).contains(&other.seen_size())
+        })
+}
+
+/// The sizes that are at most an eighth below the largest message of a class.
+fn almost_equal(class: &SizeClass) -> RangeInclusive<u64> {
+    let size = class.seen_size();
+    size - size / 8..=size
 }
 
 /// The summary has to fit on a screen.

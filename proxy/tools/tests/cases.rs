@@ -3,7 +3,7 @@
 use super::*;
 
 #[track_caller]
-fn has(text: &str, parts: &[&str]) {
+pub(super) fn has(text: &str, parts: &[&str]) {
     let words = Vec::from_iter(text.split(' ').filter(|it| !it.is_empty())).join(" ");
     for part in parts {
         match part.strip_prefix('!') {
@@ -111,7 +111,7 @@ fn a_limit_for_one_of_thousands_of_devices_gets_no_all_clear() {
         "{doubted}"
     );
     assert!(
-        doubted.ends_with("that a full table has merged.\nThis file removes the default limit."),
+        doubted.contains("that a full table has merged.\nThis file removes the default limit.\nWARNING: this file lowers"),
         "{doubted}"
     );
     has(

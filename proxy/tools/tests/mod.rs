@@ -1,6 +1,7 @@
 //! The tools together, on sites that overflow their tables and run for months.
 
 mod cases;
+mod mixed_sites;
 mod random_sites;
 
 use std::collections::HashMap;

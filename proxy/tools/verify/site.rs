@@ -5,15 +5,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use gate::internal::LimitSign;
+use gate::internal::{LimitSign, PROTOCOL_SYNTAXES};
 use gate::policy::{Direction, Policy};
 use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::anonymous::AnonymousLogins;
-use super::{Check, SiteFiles, Topic, limits, problems, sentence};
-use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut};
+use super::{Check, SiteFiles, Status, Topic, limits, problems, sentence};
+use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
 use crate::config::Destination;
 use crate::names::without_signatures;
 use crate::tools::shared::report::LiveFacts;
@@ -68,7 +68,11 @@ impl Site {
             facts.metrics.brokers(),
             facts.metrics.traffic().problems().with_kinds(),
         );
-        let mut checks = limits::checks(policy, &facts.metrics.traffic().size_classes());
+        let traffic = facts.metrics.traffic();
+        let classes = brokers.limits().shared_with(traffic.size_classes());
+        let job_copies = brokers.limits().shared_with(traffic.job_copies());
+        let rules = RuleUse::new(classes.iter().chain(&job_copies), policy);
+        let mut checks = limits::checks(policy, &classes);
         checks.extend(self.files.check_limits(policy));
         checks.extend(self.files.check_tls(SystemTime::now()));
         if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {
@@ -90,7 +94,7 @@ impl Site {
         }));
         for (broker, state) in brokers.required() {
             checks.push(self.reachability(&broker, state, brokers, &problems));
-            checks.extend(own_limit(&broker, brokers, policy));
+            checks.extend(own_limit(&broker, brokers, policy, &rules));
             checks.extend(cuts(&broker, brokers));
         }
         let redirects = self
@@ -159,13 +163,13 @@ impl Site {
 
 /// The senders whose connections a broker keeps ending within a permitted message.
 fn cuts(broker: &str, brokers: &BrokerStates) -> Vec<Check> {
-    let known = brokers.limits().lowest_of(broker);
     let own = brokers
         .cuts()
         .repeated()
         .into_iter()
         .filter(|it| *it.broker == *broker);
     Vec::from_iter(own.map(|cut| {
+        let known = brokers.limits().lowest_of(broker, cut.message.syntax);
         match known.filter(|it| *it < cut.message.size && cut.message.limit > 0) {
             Some(limit) => Topic::BrokerRefusal.fail(
                 format!("{}, and has named a limit of {limit} bytes", cut.text()),
@@ -178,42 +182,59 @@ fn cuts(broker: &str, brokers: &BrokerStates) -> Vec<Check> {
     }))
 }
 
-/// Compares a broker's own limit with the rules.
-fn own_limit(broker: &str, brokers: &BrokerStates, policy: &Policy) -> Vec<Check> {
-    let conflicts = brokers
-        .limits()
-        .conflicts()
-        .into_keys()
-        .filter(|it| it.is_about(broker));
-    let findings = Vec::from_iter(conflicts.map(|conflict| {
-        let topic = match conflict.sign {
-            LimitSign::Advertised => Topic::BrokerLimit,
-            LimitSign::Refused => Topic::BrokerRefusal,
-        };
-        topic.fail(conflict.text(), Conflict::remedy(conflict.sign))
+/// Compares a broker's own limits with the rules.
+fn own_limit(
+    broker: &str,
+    brokers: &BrokerStates,
+    policy: &Policy,
+    rules: &RuleUse<'_>,
+) -> Vec<Check> {
+    let conflicts = rules.conflicts(brokers.limits()).into_keys();
+    let mut checks = Vec::from_iter(conflicts.filter(|it| it.is_about(broker)).map(|conflict| {
+        let (text, remedy) = (conflict.text(), Conflict::remedy(conflict.sign));
+        match conflict.sign {
+            _ if rules.excuses(&conflict) => Topic::BrokerLimit
+                .note(format!("{text}, but also serves another protocol or upstream"))
+                .advise("The broker refuses larger messages itself. To let sizegate do that, give these clients a rule of their own."),
+            LimitSign::Advertised => Topic::BrokerLimit.fail(text, remedy),
+            LimitSign::Refused => Topic::BrokerRefusal.fail(text, remedy),
+        }
     }));
-    if !findings.is_empty() {
-        return findings;
+    let has_conflict = !checks.is_empty();
+    let mut unnamed = brokers.served(broker);
+    for (protocol, syntax) in PROTOCOL_SYNTAXES {
+        let Some((lowest, compared)) = brokers.limits().advertised_by(broker, syntax) else {
+            continue;
+        };
+        unnamed.retain(|it| *it != protocol);
+        if has_conflict {
+            continue;
+        }
+        let doubtful = policy
+            .usage()
+            .filter(|it| it.direction == Direction::ToBroker)
+            .filter(|it| it.limit.size.0 > lowest && !compared.contains(&it.limit.rule))
+            .map(|it| without_signatures(&it.limit.rule))
+            .find(|rule| !rules.serves_others(rule, Some(broker), protocol));
+        let named = format!("{broker} has named a limit of {lowest} bytes for {protocol}");
+        checks.push(match doubtful {
+            None => Topic::BrokerLimit.ok(format!("{named}, and the rules of its clients fit")),
+            Some(rule) => Topic::BrokerLimit
+                .unknown(format!("{named}, but none to a client of {rule}, which permits more"))
+                .advise("If the broker has one limit for all clients, raise it, or lower that of the rule."),
+        });
     }
-    let Some((lowest, compared)) = brokers.limits().advertised_by(broker) else {
-        let text = format!(
-            "{broker} has named no limit of its own; a broker can name it only to clients of MQTT 5.0 and AMQP 1.0"
-        );
-        return vec![
-            Topic::BrokerLimit
-                .unknown(text)
-                .advise("Check that its configuration permits your largest limit."),
-        ];
+    let scope = if checks.is_empty() {
+        String::new()
+    } else if unnamed.is_empty() || checks.iter().any(|it| it.status == Status::Fail) {
+        return checks;
+    } else {
+        format!(" for {}", unnamed.join(" or "))
     };
-    let mut rules = policy
-        .usage()
-        .filter(|it| it.direction == Direction::ToBroker)
-        .map(|it| it.limit);
-    let named = format!("{broker} has named a limit of {lowest} bytes");
-    vec![match rules.find(|it| it.size.0 > lowest && !compared.contains(&it.rule)) {
-        None => Topic::BrokerLimit.ok(format!("{named}, and the rules of its clients fit")),
-        Some(limit) => Topic::BrokerLimit
-            .unknown(format!("{named}, but none to a client of {}, which permits more", without_signatures(&limit.rule)))
-            .advise("If the broker has one limit for all clients, raise it, or lower that of the rule."),
-    }]
+    checks.push(
+        Topic::BrokerLimit
+            .unknown(format!("{broker} has named no limit of its own{scope}; a broker can name it only to clients of MQTT 5.0 and AMQP 1.0"))
+            .advise("Check that its configuration permits your largest limit."),
+    );
+    checks
 }

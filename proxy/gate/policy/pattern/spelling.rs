@@ -41,7 +41,7 @@ pub(crate) fn destination(address: &[u8]) -> Cow<'_, [u8]> {
 /// Calls `find` with the canonical form of an AMQP 1.0 address, with the queue of RabbitMQ 3's
 /// `/reply-queue/QUEUE`, and with its names in other brokers: with and without ActiveMQ's `queue://` and `topic://`, the path of a URL, and both parts of
 /// Artemis's `ADDRESS::QUEUE`.
-pub(super) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) {
+pub(in crate::policy) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) {
     find(&destination(address));
     // This is no part of the canonical form, so that a pattern such as `/reply-queue/*` does not match all queues.
     if let Some(queue) = address.strip_prefix(b"/reply-queue/") {

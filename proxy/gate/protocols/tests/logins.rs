@@ -53,6 +53,18 @@ fn a_local_missing_or_unreadable_user_is_not_authorized_in_any_mode() {
 }
 
 #[test]
+fn an_mqtt_login_has_no_name_only_without_a_user_and_a_certificate() {
+    for (user, subject, expected) in [
+        ("", None, LoginOutcome::AcceptedWithoutName),
+        ("", Some("CN=alice"), LoginOutcome::Accepted),
+        ("alice", None, LoginOutcome::Accepted),
+    ] {
+        let gate = accepted(Terms::DEFAULT.subject(subject), "mqtt", user);
+        assert_eq!(gate.gate.login_outcome(), Some(expected));
+    }
+}
+
+#[test]
 fn other_users_and_loopback_clients_are_accepted() {
     for protocol in ALL {
         let outcome = |terms, user| accepted(terms, protocol, user).gate.login_outcome();

@@ -79,6 +79,8 @@ impl Site {
         let oversized = oversized.cloned().collect();
         let watched = Watched {
             deliveries: &[],
+            earlier_classes: &[],
+            seconds: u64::MAX,
             classes: &traffic.size_classes(),
             job_copies: &traffic.job_copies(),
             clients: &[],

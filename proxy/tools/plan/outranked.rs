@@ -1,0 +1,75 @@
+//! Finds the observed clients that a new or resized rule matches, but for which another rule has precedence.
+//!
+//! A new `vhost:shop=20MB` does not help the user `billing` of that vhost, if it has `user:billing=4Mi`.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use gate::Direction;
+use gate::internal::{Comparison, HiddenNames, PartlyKnown, RuleReach, default_limit, split_user};
+
+use super::change::Change;
+use super::hidden::noted;
+use crate::traffic::Note;
+
+/// For each changed rule, the rules that outrank it, each with the clients for which it does.
+pub(super) type Outranking = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+
+/// Adds what the notes of one direction show.
+pub(super) fn find<'a>(
+    Change { now, then, .. }: &Change,
+    comparison: &Comparison<'_>,
+    direction: Direction,
+    notes: impl Iterator<Item = &'a Note>,
+    found: &mut Outranking,
+) {
+    let in_force = now.sizes(direction);
+    let changed = Vec::from_iter(
+        then.rules
+            .of(direction)
+            .iter()
+            .filter(|rule| {
+                !rule.selectors().is_empty()
+                    && in_force.get(rule.selectors()) != Some(&rule.limit().size.0)
+            })
+            .take(MAX_CHANGED),
+    );
+    let mut seen = HashSet::new();
+    for note in notes.filter(|it| it.direction == direction) {
+        let winner = then.judge.limit(note);
+        if winner == *default_limit(then.judge.policy(), direction)
+            || !seen.insert((&note.client, note.peer, &note.address, note.syntax))
+        {
+            continue;
+        }
+        let losers = changed.iter().copied().filter(|it| *it.limit() != winner);
+        // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
+        let own = note.identity();
+        for who in [own].into_iter().chain(split_user(&own, note.syntax)) {
+            let hidden = HiddenNames {
+                aliases: false,
+                ..note.hidden_names()
+            };
+            let message = PartlyKnown {
+                who,
+                hidden,
+                ..noted(note)
+            };
+            for (rule, reach) in losers
+                .clone()
+                .zip(comparison.reach(losers.clone(), &message))
+            {
+                if let RuleReach::Outranked(by) = reach {
+                    let winners = found.entry(rule.limit().rule.to_string()).or_default();
+                    let client = note.client_name().unwrap_or_else(|| note.peer.to_string());
+                    winners
+                        .entry(by.rule.to_string())
+                        .or_default()
+                        .insert(client);
+                }
+            }
+        }
+    }
+}
+
+/// Each is compared with each note, and a generated file may change 100,000.
+const MAX_CHANGED: usize = 1_000;
