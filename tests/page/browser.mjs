@@ -33,28 +33,42 @@ after(async () => {
   await browser.close();
 });
 
+/** @type {Page | undefined} A new window costs more than most tests, so a test that has passed leaves its own to the next. */
+let spare;
+
 /**
- * A test with a browser tab of its own. It also fails on a script's error, or on a violation of the page's policy.
+ * A test that opens the page anew. It also fails on a script's error, or on a violation of the page's policy.
  * @param {string} name
  * @param {(visit: Visit, page: Page) => Promise<void>} body
  */
 export function pageTest(name, body) {
   void test(name, { timeout: 3 * DEADLINE_MS }, async () => {
-    const page = await browser.newPage({ viewport: LAPTOP, timezoneId: "UTC" });
-    try {
-      page.setDefaultTimeout(DEADLINE_MS);
-      await page.clock.install({ time: "2030-01-01T13:00:00Z" });
-      await page.clock.pauseAt("2030-01-01T14:10:30Z");
-      await page.addInitScript(recordRequests);
-      const fault = new Promise((_, fail) => {
-        page.on("pageerror", fail);
-        page.on("console", line => line.text().includes("Content Security Policy") && fail(new Error(line.text())));
-      });
-      await Promise.race([fault, body(new Visit(page), page)]);
-    } finally {
-      await page.close();
-    }
+    const page = spare ?? await openWindow();
+    spare = undefined;
+    await page.setViewportSize(LAPTOP);
+    await page.emulateMedia({ colorScheme: "light" });
+    await page.mouse.move(0, 0);
+    await page.clock.setSystemTime("2030-01-01T14:10:30Z");
+    const fault = new Promise((_, fail) => {
+      page.on("pageerror", fail);
+      page.on("console", line => line.text().includes("Content Security Policy") && fail(new Error(line.text())));
+    });
+    await Promise.race([fault, body(new Visit(page), page)]);
+    for (const event of ["pageerror", "console", "request"]) page.removeAllListeners(event);
+    // Unlike about:blank, a page of the same site needs no new process.
+    await page.goto(`${idle.url}missing`);
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+    spare = page;
   });
+}
+
+async function openWindow() {
+  const page = await browser.newPage({ timezoneId: "UTC" });
+  page.setDefaultTimeout(DEADLINE_MS);
+  await page.clock.install({ time: "2030-01-01T13:00:00Z" });
+  await page.clock.pauseAt("2030-01-01T14:00:00Z");
+  await page.addInitScript(recordRequests);
+  return page;
 }
 
 /** Runs in the page, so that a test knows at once whether a request has begun. */
