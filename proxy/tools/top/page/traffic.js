@@ -10,6 +10,9 @@ import { table } from "./table.js";
 import { link, view } from "./view.js";
 import { byteRate, bytes, capitalized, count, counted, listed } from "./words.js";
 
+/** With all rows of a full table, typing into the filter would lag. */
+const MAX_TRAFFIC_ROWS = 100;
+
 /**
  * @param {Report} report
  * @param {Matches} matches
@@ -55,6 +58,7 @@ function groupTable(report, kind, rows) {
       key: groupKey,
       columns: [columns[kind], volume, messages, now, pace, peakPace, largest, share, over, report.has_vhosts && VHOST, from],
       sortBy: volume.heading,
+      most: MAX_TRAFFIC_ROWS,
       empty: noTraffic(report),
     }),
   ];
@@ -89,6 +93,7 @@ function addressTable(report, rows) {
       report.has_vhosts && VHOST,
     ],
     sortBy: LARGEST.heading,
+    most: MAX_TRAFFIC_ROWS,
     empty: noTraffic(report),
   })];
 }
