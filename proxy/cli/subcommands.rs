@@ -31,6 +31,10 @@ pub struct TopArgs {
     #[argh(switch)]
     pub(crate) json: bool,
 
+    /// show only the rows with this text in a user, client id, vhost, IP address or address, in any letter case
+    #[argh(option, arg_name = "TEXT")]
+    pub(crate) filter: Option<String>,
+
     /// show these files of sizegate snapshot together; needs no running sizegate. Takes several files, and - for
     /// standard input
     #[argh(option, arg_name = "FILE")]
@@ -202,7 +206,7 @@ pub(crate) fn refuse_address_beside_snapshots(
 }
 
 const FROM: &str = "--from";
-const WITH_VALUE: [&str; 4] = ["--merge", "--since", "--allow-port", FROM];
+const WITH_VALUE: [&str; 5] = ["--filter", "--merge", "--since", "--allow-port", FROM];
 
 /// A subcommand, as a shell completes it.
 #[derive(Debug)]

@@ -51,6 +51,8 @@ mod rules;
 mod service;
 #[cfg(target_os = "linux")]
 mod snapshot;
+#[cfg(target_os = "linux")]
+mod terminal;
 mod tls;
 mod tokens;
 mod unread_log;

@@ -9,7 +9,7 @@ use crate::cli::counted;
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::{
-    Fit, Heading, TitledTable, age, bytes, padded, printable, window_text,
+    Heading, TitledTable, age, bytes, padded, printable, window_text,
 };
 use crate::tools::shared::watch_time;
 
@@ -203,11 +203,9 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
 
 /// None for a table without rows.
 fn lines(table: &TitledTable) -> Vec<String> {
-    let lines = table
-        .lines(0, MAX_ROWS, usize::MAX, Fit::Shorten)
+    table
+        .lines(MAX_ROWS)
         .into_iter()
-        .map(|it| it.text);
-    lines
         .take_while(|_| table.len() > 0)
         .chain(omitted(table.len().saturating_sub(MAX_ROWS)))
         .collect()

@@ -66,7 +66,7 @@ fn has_part_in(row: &GroupReport, message: &MessageReport) -> bool {
     is_row_of(row, client) || is_shared && has_refusals && has_user_of(row, client)
 }
 
-pub(super) fn indexes<T>(list: &[T], is_meant: impl Fn(&T) -> bool) -> Vec<usize> {
+pub(crate) fn indexes<T>(list: &[T], is_meant: impl Fn(&T) -> bool) -> Vec<usize> {
     let all = list.iter().enumerate();
     all.filter(|(_, it)| is_meant(it))
         .map(|(at, _)| at)

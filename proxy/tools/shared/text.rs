@@ -1,10 +1,9 @@
 //! Numbers and tables as text for a terminal.
 
-use std::iter::repeat;
 use std::time::Duration;
 
 use serde::Serialize;
-use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
 use crate::names::is_deceptive;
@@ -13,20 +12,17 @@ use crate::names::is_deceptive;
 #[derive(Debug)]
 pub(crate) struct TitledTable {
     title: String,
-    /// The first columns, which are aligned to the right and never shortened.
+    /// The first columns, which are aligned to the right.
     numbers: usize,
     headings: Vec<String>,
     rows: Vec<Vec<String>>,
-    title_style: Style,
-    /// The styles of the first rows. Further rows are plain.
-    row_styles: Vec<Style>,
 }
 
 /// The heading of a column. A terminal writes it in capitals.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Heading {
     pub(crate) name: &'static str,
-    is_number: bool,
+    pub(crate) is_number: bool,
 }
 
 impl Heading {
@@ -45,70 +41,21 @@ impl Heading {
     }
 }
 
-/// A line for a terminal. Its text has no escape sequences yet, so that it can be measured and cut.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Line {
-    pub(crate) text: String,
-    pub(crate) style: Style,
-}
-
-/// How a terminal sets a line off.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Style {
-    #[default]
-    Plain,
-    Title,
-    /// The headings of columns, and the chosen view.
-    Heading,
-    /// Keys and notes.
-    Quiet,
-    /// Close to a limit.
-    Warning,
-    /// Over a limit, or another problem.
-    Alarm,
-    /// The title of such problems.
-    AlarmTitle,
-}
-
-impl Style {
-    pub(crate) fn line(self, text: impl Into<String>) -> Line {
-        Line {
-            text: text.into(),
-            style: self,
-        }
-    }
-
-    /// A text between the escape sequences of this style (ECMA-48 §8.3.117).
-    pub(crate) fn paint(self, text: &str) -> String {
-        let parameters = match self {
-            Self::Plain => return text.to_owned(),
-            Self::Title => "1",
-            Self::Heading => "7",
-            Self::Quiet => "2",
-            Self::Warning => "33",
-            Self::Alarm => "31",
-            Self::AlarmTitle => "1;31",
-        };
-        format!("\x1b[{parameters}m{text}\x1b[m")
-    }
-}
-
 impl TitledTable {
     /// The headings of numbers come first.
-    pub(crate) fn new<const N: usize>(
+    pub(crate) fn new(
         title: impl Into<String>,
-        headings: [Heading; N],
-        rows: impl Iterator<Item = [String; N]>,
+        headings: impl AsRef<[Heading]>,
+        rows: impl Iterator<Item = impl IntoIterator<Item = String>>,
     ) -> Self {
+        let headings = headings.as_ref().iter();
         Self {
             title: title.into(),
-            numbers: headings.iter().take_while(|it| it.is_number).count(),
-            headings: headings.map(|it| it.name.to_uppercase()).into(),
+            numbers: headings.clone().take_while(|it| it.is_number).count(),
+            headings: headings.map(|it| it.name.to_uppercase()).collect(),
             rows: rows
-                .map(|row| row.map(|cell| printable(&cell)).into())
+                .map(|row| row.into_iter().map(|cell| printable(&cell)).collect())
                 .collect(),
-            title_style: Style::Title,
-            row_styles: Vec::new(),
         }
     }
 
@@ -130,35 +77,17 @@ impl TitledTable {
         self
     }
 
-    pub(crate) fn with_title_style(self, title_style: Style) -> Self {
-        Self {
-            title_style,
-            ..self
-        }
-    }
-
-    pub(crate) fn with_row_styles(self, styles: impl Iterator<Item = Style>) -> Self {
-        let row_styles = styles.collect();
-        Self { row_styles, ..self }
-    }
-
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// The title, the headings, and up to `most` rows from `first` on, for a terminal of this width.
-    pub(crate) fn lines(&self, first: usize, most: usize, width: usize, fit: Fit) -> Vec<Line> {
-        let rows: Vec<_> = self.rows.iter().skip(first).take(most).collect();
+    /// The title, the headings, and up to `most` rows.
+    pub(crate) fn lines(&self, most: usize) -> Vec<String> {
+        let rows: Vec<_> = self.rows.iter().take(most).collect();
         let title = match rows.len() {
-            0 => return vec![self.title_style.line(&self.title)],
+            0 => return vec![self.title.clone()],
             all if all == self.len() => self.title.clone(),
-            some => format!(
-                "{} ({}-{} of {})",
-                self.title,
-                first + 1,
-                first + some,
-                self.len()
-            ),
+            some => format!("{} (1-{some} of {})", self.title, self.len()),
         };
         let all = || [&self.headings].into_iter().chain(rows.iter().copied());
         let mut widths = vec![0; self.headings.len()];
@@ -167,168 +96,28 @@ impl TitledTable {
                 *width = cell.width().max(*width);
             }
         }
-        let layout = match fit {
-            Fit::Shorten => shortened(widths, self.numbers, width),
-            Fit::Split => self.split(widths, width),
-            Fit::Fold => self.folded(widths, width),
-        };
-        let styles = self
-            .row_styles
+        [title]
+            .into_iter()
+            .chain(all().map(|row| self.line(row, &widths)))
+            .collect()
+    }
+
+    fn line(&self, cells: &[String], widths: &[usize]) -> String {
+        let cells = cells
             .iter()
-            .skip(first)
-            .copied()
-            .chain(repeat(Style::Plain));
-        let mut lines = vec![self.title_style.line(title)];
-        for (row, style) in all().zip([Style::Heading].into_iter().chain(styles)) {
-            lines.extend(
-                self.row(row, &layout)
-                    .into_iter()
-                    .map(|text| style.line(text)),
-            );
-        }
-        lines
+            .zip(widths)
+            .enumerate()
+            .map(|(at, (cell, &width))| match at < self.numbers {
+                true => " ".repeat(width - cell.width()) + cell,
+                false => padded(cell, width),
+            });
+        Vec::from_iter(cells).join(GAP).trim_end().to_owned()
     }
-
-    /// The numbers and the first text in one line, and all other texts in a second one.
-    fn split(&self, mut widths: Vec<usize>, width: usize) -> Vec<Column> {
-        let others = widths.split_off(widths.len().min(self.numbers + 1));
-        let mut second_line = shortened(others, 0, width.saturating_sub(INDENT.len()));
-        if let Some(first) = second_line.first_mut() {
-            first.begins_line = true;
-        }
-        [shortened(widths, self.numbers, width), second_line].concat()
-    }
-
-    /// A column that does not fit begins another line. It shrinks only if that line is too short as well.
-    fn folded(&self, widths: Vec<usize>, width: usize) -> Vec<Column> {
-        let widest = width.saturating_sub(INDENT.len()).max(MIN_COLUMN);
-        let mut used = 0;
-        let mut columns = Vec::new();
-        for (at, own) in widths.into_iter().enumerate() {
-            let begins_line = at >= self.numbers && used + own > width;
-            if begins_line {
-                used = INDENT.len();
-            }
-            let width = own.min(widest);
-            used += width + GAP.len();
-            columns.push(Column { width, begins_line });
-        }
-        columns
-    }
-
-    /// The lines of one row.
-    fn row(&self, cells: &[String], layout: &[Column]) -> Vec<String> {
-        let mut lines = Vec::new();
-        let mut line = String::new();
-        for (at, (cell, &Column { width, begins_line })) in cells.iter().zip(layout).enumerate() {
-            if begins_line {
-                lines.push(line.trim_end().to_owned());
-                line = INDENT.to_owned();
-            }
-            line += &match cell.width() {
-                len if at < self.numbers => " ".repeat(width.saturating_sub(len)) + cell,
-                len if len > width => padded(
-                    &cut(cell, width, self.rows.iter().filter_map(|row| row.get(at))),
-                    width,
-                ),
-                _ => padded(cell, width),
-            };
-            line += GAP;
-        }
-        lines.push(line.trim_end().to_owned());
-        lines
-    }
-}
-
-/// Shortens a cell to a width. It loses its end, unless only that tells it from another cell of its column: then
-/// `sensor room-1` becomes `sen…om-1`.
-fn cut<'a>(cell: &str, width: usize, column: impl Iterator<Item = &'a String>) -> String {
-    let shared = |other: &String| {
-        cell.chars()
-            .zip(other.chars())
-            .take_while(|(a, b)| a == b)
-            .count()
-    };
-    let differs_at = column
-        .filter(|other| *other != cell)
-        .map(shared)
-        .max()
-        .unwrap_or(0);
-    let start = excerpt(cell, 0, width - 1);
-    if differs_at < start.chars().count() {
-        return start + "…";
-    }
-    let tail = width / 2;
-    let rest_of_word = cell
-        .chars()
-        .skip(differs_at + 1)
-        .take_while(|c| c.is_alphanumeric());
-    let end = cell
-        .chars()
-        .count()
-        .min(differs_at + 1 + rest_of_word.take(tail / 2).count());
-    let distinct = String::from_iter(cell.chars().take(end));
-    let ending = excerpt(&distinct, distinct.width().saturating_sub(tail), tail);
-    format!("{}…{ending}", excerpt(cell, 0, width - 1 - tail))
-}
-
-/// The part of a text in `width` cells of a terminal, from the cell `first` on. A wide character takes two cells.
-pub(crate) fn excerpt(text: &str, first: usize, width: usize) -> String {
-    let (mut part, mut end) = (String::new(), 0);
-    for character in text.chars() {
-        let start = end;
-        end += character.width().unwrap_or(0);
-        if end > first.saturating_add(width) {
-            break;
-        } else if start >= first {
-            part.push(character);
-        } else if end > first {
-            part.push(' ');
-        }
-    }
-    // An emoji of several characters can be wider than their sum.
-    while part.width() > width {
-        part.pop();
-    }
-    part
 }
 
 /// A text with spaces up to a width.
 pub(crate) fn padded(text: &str, width: usize) -> String {
     text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
-}
-
-/// These columns in one line. The widest ones shrink to fit, except for the first `numbers`.
-fn shortened(mut widths: Vec<usize>, numbers: usize, width: usize) -> Vec<Column> {
-    while widths.iter().map(|it| it + GAP.len()).sum::<usize>() > width.saturating_add(GAP.len())
-        && let Some(widest) = widths.iter_mut().skip(numbers).max()
-        && *widest > MIN_COLUMN
-    {
-        *widest -= 1;
-    }
-    let column = |width| Column {
-        width,
-        begins_line: false,
-    };
-    widths.into_iter().map(column).collect()
-}
-
-/// What happens to rows that are wider than the terminal.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Fit {
-    /// Each row stays one line, and long texts are cut.
-    Shorten,
-    /// Each row takes two lines, and its first text gets most of the first line.
-    Split,
-    /// Each row takes several lines, and texts stay whole.
-    Fold,
-}
-
-/// The position of a column in a row.
-#[derive(Clone, Copy, Debug)]
-struct Column {
-    width: usize,
-    begins_line: bool,
 }
 
 /// A text without characters that a terminal could obey.
@@ -413,29 +202,8 @@ fn scaled(number: u64, step: u128, units: &[&str]) -> String {
     }
 }
 
-/// The characters to which a column can shrink.
-const MIN_COLUMN: usize = 8;
 /// Between two columns.
 const GAP: &str = "  ";
-/// Before the further lines of a folded row.
-const INDENT: &str = "    ";
-
-#[cfg(test)]
-#[test]
-fn a_shortened_name_keeps_what_tells_it_from_the_others() {
-    let column = [
-        "sensor room-1 10.0.0.1",
-        "sensor room-9 10.0.0.1",
-        "sensor room-12",
-        "gateway in the hall",
-    ]
-    .map(String::from);
-    let shown = column.each_ref().map(|cell| cut(cell, 10, column.iter()));
-    assert_eq!(
-        shown,
-        ["sens…-1 10", "sens…oom-9", "sens…om-12", "gateway i…"]
-    );
-}
 
 #[cfg(test)]
 #[test]
@@ -448,9 +216,7 @@ fn wide_characters_keep_the_columns_in_line() {
     ]
     .map(|it| [it, "|"].map(String::from));
     let table = TitledTable::new("", ["Address", "|"].map(Heading::text), rows.into_iter());
-    for width in 11..=23 {
-        for line in &table.lines(0, 9, width, Fit::Shorten)[1..] {
-            assert_eq!(line.text.width(), width, "{}", line.text);
-        }
+    for line in &table.lines(9)[1..] {
+        assert_eq!(line.width(), 23, "{line}");
     }
 }

@@ -41,6 +41,20 @@ pub(crate) struct SlotReport {
     pub(crate) receivers: BusyLists,
 }
 
+impl SlotReport {
+    pub(crate) fn way(&self, direction: Direction) -> (&Count, &BusyLists) {
+        match direction {
+            Direction::ToBroker => (&self.sent, &self.senders),
+            Direction::ToClient => (&self.received, &self.receivers),
+        }
+    }
+
+    /// Some of its bytes or messages, as an average a second.
+    pub(crate) fn rate(&self, amount: u64) -> f64 {
+        amount as f64 / self.seconds.max(1) as f64
+    }
+}
+
 /// Each list has the five with the most bytes and the five with the most messages, the most bytes first.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct BusyLists {

@@ -9,7 +9,8 @@ use super::*;
 use crate::config::limits_file::settings_of;
 use crate::telemetry::Metrics;
 use crate::tools::live::facts::LiveFacts;
-use crate::tools::top::view::{View, everything};
+use crate::tools::top::once::everything;
+use crate::tools::top::screen::tests::Desk;
 use crate::traffic::tests::{fields_of, judged};
 
 /// One start of one sizegate.
@@ -161,7 +162,7 @@ fn the_newest_limits_are_edited_and_a_difference_is_a_warning() {
                 .ends_with("until 1970-01-01T00:00:01Z.")
         );
         assert!(report.suggestion_warnings[0].contains("the limits differ"));
-        let screen = everything(&report).join("\n");
+        let screen = everything(&report, "").join("\n");
         assert!(
             screen.contains("PROBLEMS at the time: limits differ"),
             "{screen}"
@@ -288,13 +289,15 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
         let one = edited(&snapshot, &pointer, replacement);
         if parse(one.as_bytes()).is_ok() {
             let report = report_on(&[edited(&one, "/source/process", json!("other")), one]);
-            let screen = [everything(&report), View::default().draw(&report, 80, 24)]
-                .concat()
-                .concat();
+            let screen = everything(&report, "").concat();
             assert!(!screen.contains(['\x1b', '\n', '\u{202E}']), "{pointer}");
             assert!(!report.json().contains('\u{202E}'), "{pointer}");
             assert!(
                 !report.suggestion.lines().any(|it| it == "--dry-run"),
+                "{pointer}"
+            );
+            assert!(
+                !Desk::new(report).press("\n").contains('\u{202E}'),
                 "{pointer}"
             );
         }

@@ -17,7 +17,7 @@ use super::plan::tests::planned;
 use super::shared::collect::Suggestion;
 use super::snapshot::Snapshots;
 use super::snapshot::tests::Node;
-use super::top::view::everything;
+use super::top::once::everything;
 use crate::config::limits_file::settings_of;
 use crate::names::ConnectionFields;
 use crate::traffic::ConnectionTraffic;
@@ -159,7 +159,7 @@ impl Site {
     }
 
     fn top(&self) -> String {
-        everything(&self.node.0.full_report(Suggestion::Omitted)).join("\n")
+        everything(&self.node.0.full_report(Suggestion::Omitted), "").join("\n")
     }
 }
 

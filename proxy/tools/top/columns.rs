@@ -1,6 +1,6 @@
-//! The columns and marks of `sizegate top` and the page, and what they mean.
+//! The columns and marks of `sizegate top`, and what they mean.
 
-use crate::tools::shared::text::{Heading, TitledTable};
+use crate::tools::shared::text::Heading;
 
 pub(super) const LARGEST: Heading = Heading::number("Largest");
 pub(super) const SIZE: Heading = Heading::number("Size");
@@ -18,6 +18,17 @@ pub(super) const DAY: Heading = Heading::number("Day");
 pub(super) const PER_SECOND: Heading = Heading::number("Msg/s");
 /// It stands among the numbers, so that it is never shortened.
 pub(super) const NODE: Heading = Heading::number("Node");
+pub(super) const NOW: Heading = Heading::number("Now");
+pub(super) const MESSAGES_NOW: Heading = Heading::number("Msg now");
+pub(super) const SHARE: Heading = Heading::number("Of limit");
+pub(super) const UTC: Heading = Heading::number("UTC");
+pub(super) const BYTE_RATE: Heading = Heading::number("Rate");
+pub(super) const MESSAGE_RATE: Heading = Heading::number("Msg rate");
+pub(super) const MOST_BYTES: Heading = Heading::text("Most bytes");
+pub(super) const MOST_MESSAGES: Heading = Heading::text("Most messages");
+pub(super) const OVER_IN_WORDS: Heading = Heading::text("Over");
+pub(super) const WHO: Heading = Heading::text("Who");
+pub(super) const WHAT: Heading = Heading::text("What");
 pub(super) const MOST_FROM: Heading = Heading::text("Most from");
 pub(super) const USER: Heading = Heading::text("User");
 pub(super) const USERS: Heading = Heading::text("Users");
@@ -31,9 +42,9 @@ pub(super) const PROBLEM: Heading = Heading::text("Problem");
 pub(super) const DETAIL: Heading = Heading::text("Detail");
 pub(super) const DIRECTION: Heading = Heading::text("Direction");
 
-/// Each row fits a line of 80 characters, and with the marks they fit a terminal of 24 lines.
+/// Each row fits a line of 80 characters.
 #[rustfmt::skip]
-pub(super) const MEANINGS: [(&[Heading], &str); 12] = [
+const MEANINGS: [(&[Heading], &str); 12] = [
     (&[LARGEST], "the largest message (and its age); for a rule, the largest allowed"),
     (&[LIMIT], "the limit of that message, or the amount of a rule"),
     (&[OVER], "messages over their limit, also in a dry run; for a rate, waits"),
@@ -49,7 +60,7 @@ pub(super) const MEANINGS: [(&[Heading], &str); 12] = [
 ];
 
 #[rustfmt::skip]
-pub(super) const MARKS: [(&str, &str); 7] = [
+const MARKS: [(&str, &str); 7] = [
     ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
     ("at most", "includes messages that a rule may allow"),
     ("since reload", "messages over the default from before the reload are missing"),
@@ -59,16 +70,30 @@ pub(super) const MARKS: [(&str, &str); 7] = [
     ("Ki, Mi, k, M", "1024 and 1024² bytes, a thousand and a million; all rounded up"),
 ];
 
-/// The legend for a terminal.
-pub(super) fn legend() -> TitledTable {
-    let columns = MEANINGS.map(|(headings, meaning)| {
-        let names = Vec::from_iter(headings.iter().map(|it| it.name.to_uppercase()));
-        [names.join(", "), meaning.to_owned()]
-    });
-    let marks = MARKS.map(|(mark, meaning)| [mark, meaning].map(String::from));
-    TitledTable::new(
-        "LEGEND",
-        ["Term", "Meaning"].map(Heading::text),
-        columns.into_iter().chain(marks),
-    )
+/// The columns that `--once` lacks.
+#[rustfmt::skip]
+pub(super) const ON_SCREEN: [(Heading, &str); 4] = [
+    (NOW, "bytes a second, over the last ten seconds"),
+    (MESSAGES_NOW, "messages a second, over the last ten seconds"),
+    (SHARE, "the largest message as a share of its limit"),
+    (UTC, "the time of day at which a slot of the timeline began"),
+];
+
+#[rustfmt::skip]
+const OF_TIMELINE: [(&[Heading], &str); 3] = [
+    (&[BYTE_RATE], "bytes a second, on average in a slot of the timeline"),
+    (&[MESSAGE_RATE], "messages a second in that slot"),
+    (&[MOST_BYTES], "its busiest user or client; likewise MOST MESSAGES"),
+];
+
+/// The terms of a terminal, each with its meaning.
+pub(super) fn legend() -> impl Iterator<Item = (String, &'static str)> {
+    let columns = MEANINGS
+        .into_iter()
+        .chain(OF_TIMELINE)
+        .map(|(headings, meaning)| {
+            let names = Vec::from_iter(headings.iter().map(|it| it.name.to_uppercase()));
+            (names.join(", "), meaning)
+        });
+    columns.chain(MARKS.map(|(mark, meaning)| (mark.to_owned(), meaning)))
 }

@@ -1,0 +1,95 @@
+//! `sizegate top --once`: all tables at their full width.
+
+use std::time::SystemTime;
+
+use super::columns::{AGO, MESSAGE_RATE, NODE, WATCHED, legend};
+use super::filter::Filter;
+use super::query::{Query, Sort};
+use super::tables::{Listing, Scope, headline, limits, problems, timeline, traffic};
+use crate::tools::shared::draft::size_text;
+use crate::tools::shared::marks::WITHHELD;
+use crate::tools::shared::report::FullReport;
+use crate::tools::shared::text::{Heading, TitledTable, age, printable};
+
+pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
+    let scope = &Scope {
+        full,
+        query: &Query::new(filter, Sort::Bytes),
+        filter: Filter::new(full, filter),
+        taken: SystemTime::now(),
+        limit: size_text,
+    };
+    let troubles = match (problems::oversized(scope), problems::problems(scope)) {
+        (oversized, problems) if oversized.rows.is_empty() => vec![problems],
+        // Without rows, the title of the problems is the heading of the refusals.
+        (oversized, problems) if problems.rows.is_empty() => vec![problems, oversized],
+        (oversized, problems) => vec![oversized, problems],
+    };
+    let mut slots = timeline::slots(scope);
+    slots.rows.retain(|it| it.cell(MESSAGE_RATE) != "0");
+    let others = [
+        (traffic::users(scope), ALL),
+        (traffic::addresses(scope), ALL),
+        (traffic::clients(scope), PRINTED_CLIENTS),
+        (limits::rules(scope), ALL),
+        (limits::largest(scope), ALL),
+        (limits::other_limits(scope), ALL),
+        (slots, ALL),
+    ];
+    let mut all = troubles.iter().chain(others.iter().map(|(it, _)| it));
+    let note = match !scope.filter.is_empty() && all.all(|it| it.rows.is_empty()) {
+        true => Some(scope.no_match()),
+        false => full.advertises_limits.then(|| vec![WITHHELD.to_owned()]),
+    };
+    let mut sections = vec![vec![headline(full)]];
+    sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
+    sections.extend(note);
+    sections.extend(others.iter().map(|(it, most)| table(it).lines(*most)));
+    sections.extend(sources(full).map(|it| it.lines(ALL)));
+    let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
+    sections
+        .push(TitledTable::new("LEGEND", ["Term", "Meaning"].map(Heading::text), terms).lines(ALL));
+    sections
+        .join(&String::new())
+        .iter()
+        .map(|it| printable(it))
+        .collect()
+}
+
+fn table(listing: &Listing<'_>) -> TitledTable {
+    let headings = Vec::from_iter(
+        listing
+            .printed
+            .iter()
+            .copied()
+            .filter(|it| listing.has(*it)),
+    );
+    let rows = listing
+        .rows
+        .iter()
+        .map(|row| headings.iter().map(|it| row.cell(*it).to_owned()));
+    TitledTable::new(&listing.title, &headings, rows)
+}
+
+/// The snapshots; none for a running sizegate.
+fn sources(full: &FullReport) -> Option<TitledTable> {
+    let rows = full.sources.iter().map(|it| {
+        let [node, taken, digest, file] =
+            [&it.node, &it.taken, &it.digest, &it.file].map(String::clone);
+        [
+            age(it.age_seconds),
+            age(it.watched_seconds),
+            node,
+            taken,
+            digest,
+            file,
+        ]
+    });
+    let [node, taken, digest, file] =
+        [NODE.name, "Taken", "Digest of limits", "File"].map(Heading::text);
+    let headings = [AGO, WATCHED, node, taken, digest, file];
+    (!full.sources.is_empty()).then(|| TitledTable::new("SNAPSHOTS", headings, rows))
+}
+
+const ALL: usize = usize::MAX;
+const PRINTED_CLIENTS: usize = 20;

@@ -1,0 +1,150 @@
+//! The lines above and below each view.
+
+use std::time::Duration;
+
+use gate::Direction;
+use ratatui::style::Stylize;
+use ratatui::text::{Line, Span};
+
+use super::controls::Controls;
+use super::views::{VIEWS, View};
+use crate::cli::counted;
+use crate::tools::shared::marks::Enforcement;
+use crate::tools::shared::report::FullReport;
+use crate::tools::shared::text::{age, printable};
+use crate::tools::top::query;
+use crate::tools::top::tables::headline;
+
+pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
+    if !full.sources.is_empty() {
+        return headline(full).bold().into();
+    }
+    let report = &full.report;
+    let parts = [
+        format!("sizegate {}", printable(&report.version)).bold(),
+        match full.enforcement {
+            Enforcement::Enforced => "limits enforced".green(),
+            Enforcement::DryRun => "dry run".yellow(),
+            Enforcement::NoLimits => "no limits".yellow(),
+        },
+        match report.broker_reachable {
+            true => "broker answers".green(),
+            false => "broker unreachable".red().bold(),
+        },
+        counted(report.connections as usize, "client").into(),
+        format!("up {}", age(report.uptime_seconds)).into(),
+        format!("on {}", printable(&report.listen.join(" "))).into(),
+    ];
+    spaced(parts, "   ", width.into())
+}
+
+/// Replaces the state, which is no longer known.
+pub(super) fn no_answer(since: Duration) -> Line<'static> {
+    let text = format!(
+        "sizegate does not answer. These figures are {} old. Trying again.",
+        age(since.as_secs())
+    );
+    Line::from(text).red().bold().reversed()
+}
+
+pub(super) fn tabs(chosen: View) -> Line<'static> {
+    let mut line = Line::default();
+    // The brackets take the place of spaces, so that all tabs fit into 80 columns.
+    let mut gap = " ";
+    for (view, keys, name) in VIEWS {
+        if view == chosen {
+            line.push_span(format!("[{keys:.1} {name}]").reversed());
+            gap = "";
+        } else {
+            line.extend([format!("{gap}{keys:.1}").bold(), format!(" {name}").into()]);
+            gap = " ";
+        }
+    }
+    line
+}
+
+/// The pause and the filter, which both hide something.
+pub(super) fn choices(controls: &Controls, since: Duration) -> Line<'static> {
+    let mut line = Line::default();
+    if controls.is_paused {
+        line.push_span(
+            format!("PAUSED for {}   ", age(since.as_secs()))
+                .yellow()
+                .bold(),
+        );
+    }
+    let filter = printable(&controls.query.filter);
+    if controls.is_typing {
+        line.push_span(format!("Filter: {filter}█").bold());
+    } else if !filter.is_empty() {
+        line.extend([
+            format!("Filter: {filter}").cyan().bold(),
+            "   Esc clears it".dim(),
+        ]);
+    }
+    line
+}
+
+/// The keys that matter most in this view. A wider screen names more of them.
+pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
+    if controls.is_typing {
+        return "Type a user, client id, vhost, IP address or address.  Enter keep  Esc clear"
+            .dim()
+            .into();
+    }
+    let measure = controls.next_measure().pick("n by bytes", "n by messages");
+    let span = match controls.query.span {
+        query::Span::Hour => "d day",
+        query::Span::Day => "h hour",
+    };
+    let direction = match controls.query.direction {
+        Direction::ToBroker => "r received",
+        Direction::ToClient => "s sent",
+    };
+    let (filter, details) = ("/ filter", "Enter details");
+    let own = match controls.view {
+        _ if controls.overlay.is_some() => vec!["Esc back", "↑↓ scroll"],
+        View::Overview | View::Users | View::Clients => {
+            vec![
+                filter,
+                details,
+                measure,
+                "% by limit",
+                span,
+                direction,
+                "l largest",
+                "x over",
+                "→ more columns",
+            ]
+        }
+        View::Timeline => vec!["←→ time", span, measure, details, filter, direction],
+        View::Sizes => vec![filter, details, direction, "→ more columns"],
+        View::Problems | View::Addresses | View::Rules => vec![filter, details, "→ more columns"],
+    };
+    let last = format!(
+        "p {}  ? help  q quit",
+        if controls.is_paused {
+            "resume"
+        } else {
+            "pause"
+        }
+    );
+    let room = usize::from(width).saturating_sub(last.len() + 2);
+    (spaced(own.into_iter().map(Span::from), "  ", room) + Span::from(last)).dim()
+}
+
+/// The first parts that fit, each followed by a gap.
+fn spaced(
+    parts: impl IntoIterator<Item = Span<'static>>,
+    gap: &'static str,
+    room: usize,
+) -> Line<'static> {
+    let mut line = Line::default();
+    for part in parts {
+        if line.width() + part.width() > room {
+            break;
+        }
+        line.extend([part, gap.into()]);
+    }
+    line
+}

@@ -1,0 +1,133 @@
+//! The timeline as bars, between a line with the current rates and an axis.
+
+use ratatui::buffer::Buffer;
+use ratatui::layout::Constraint::{Fill, Length};
+use ratatui::layout::{Layout, Rect};
+use ratatui::style::Stylize;
+use ratatui::text::Line;
+use ratatui::widgets::{RenderDirection, Sparkline, Widget};
+
+use crate::tools::shared::text::printable;
+use crate::tools::shared::timeline::SlotReport;
+use crate::tools::top::query::Span;
+use crate::tools::top::tables::timeline::{ago, leader};
+use crate::tools::top::tables::{Scope, byte_rate, message_rate};
+
+/// The lines that the chart takes of those of a view.
+pub(super) fn height(scope: &Scope<'_>, room: u16) -> u16 {
+    match room {
+        _ if scope.full.timeline.is_none() => 2,
+        0..16 => 1,
+        _ => (3 + room / 6).min(11),
+    }
+}
+
+pub(super) fn draw(
+    scope: &Scope<'_>,
+    selected: Option<&SlotReport>,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
+    let Some(timeline) = &scope.full.timeline else {
+        return format!("Rates and the timeline are {}.", scope.unavailable()).render(area, buffer);
+    };
+    let slots = scope.query.span.of(timeline);
+    caption(scope, slots, area.width).render(area, buffer);
+    let (most, minutes) = match scope.query.span {
+        Span::Hour => (60, 1),
+        Span::Day => (72, 20),
+    };
+    let room = area.width.saturating_sub(INDENT);
+    let (visible, bar_width) = (room.min(most), (room / most).max(1));
+    if area.height < 4 || visible == 0 {
+        return;
+    }
+    let plot = Rect {
+        x: area.x + INDENT,
+        width: visible * bar_width,
+        ..area
+    };
+    let [_, bars, marks, axis] =
+        Layout::vertical([Length(1), Fill(1), Length(1), Length(1)]).areas(plot);
+    let newest_first = slots.iter().rev().take(visible.into());
+    let highest = newest_first
+        .clone()
+        .map(|it| load(scope, it))
+        .max()
+        .unwrap_or(0)
+        .max(1);
+    // A character has eight steps. Rounding up keeps a little traffic apart from none.
+    let steps = u64::from(bars.height) * 8;
+    let heights = newest_first
+        .clone()
+        .map(|it| (load(scope, it) as f64 / highest as f64 * steps as f64).ceil() as u64);
+    Sparkline::default()
+        .data(heights.flat_map(|it| std::iter::repeat_n(it, bar_width.into())))
+        .max(steps)
+        .direction(RenderDirection::RightToLeft)
+        .cyan()
+        .render(bars, buffer);
+    "─".repeat(plot.width.into()).dim().render(marks, buffer);
+    for (slot, number) in newest_first.zip(1..) {
+        let mark = match slot.way(scope.query.direction).0.refused {
+            _ if selected.is_some_and(|it| std::ptr::eq(it, slot)) => "▲".bold(),
+            0 => continue,
+            _ => "!".red(),
+        };
+        mark.not_dim().render(
+            Rect {
+                x: plot.right() - number * bar_width,
+                width: 1,
+                ..marks
+            },
+            buffer,
+        );
+    }
+    let label = |minutes: u16| match minutes % 60 {
+        0 => format!("{}h ago", minutes / 60),
+        _ => format!("{minutes}m ago"),
+    };
+    Line::from(label(visible * minutes))
+        .dim()
+        .render(axis, buffer);
+    Line::from(label(visible * minutes / 2))
+        .centered()
+        .render(axis, buffer);
+    Line::from("now").right_aligned().render(axis, buffer);
+}
+
+/// The current rates and the highest bar. Like the bars, they count all clients, even under a filter.
+fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static> {
+    let (query, measure) = (scope.query, scope.query.measure());
+    let mut line = Line::default();
+    if let Some(now) = scope.full.now.as_ref().map(|it| it.of(query.direction)) {
+        let (bytes, messages) = (
+            byte_rate(now.bytes_per_second),
+            message_rate(now.messages_per_second),
+        );
+        line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
+    }
+    let active = slots.iter().filter(|it| load(scope, it) > 0);
+    if let Some(peak) = active.max_by_key(|it| load(scope, it)) {
+        let rate = peak.rate(load(scope, peak));
+        let rate = measure.pick(byte_rate(rate), format!("{} msg/s", message_rate(rate)));
+        line.push_span(format!("   peak {rate}, {} ago", ago(peak)));
+        let [users, clients] = scope.filter.busy(peak.way(query.direction).1);
+        let names = [&clients[..], &[]].map(|clients| leader(&users, clients, measure));
+        let mut endings = names
+            .iter()
+            .flatten()
+            .map(|it| format!(", by {}", printable(it)).reset());
+        let ending = endings.find(|it| line.width() + it.width() <= width.into());
+        line.extend(ending.filter(|_| scope.filter.is_empty()));
+    }
+    line
+}
+
+fn load(scope: &Scope<'_>, slot: &SlotReport) -> u64 {
+    let (total, _) = slot.way(scope.query.direction);
+    scope.query.measure().pick(total.bytes, total.messages)
+}
+
+/// As far as the rows of a table.
+const INDENT: u16 = 2;

@@ -1,0 +1,311 @@
+//! The text behind Enter: all that the report knows about one row.
+
+use std::cmp::Reverse;
+
+use gate::Direction;
+
+use super::sheet::Sheet;
+use crate::cli::counted;
+use crate::tools::shared::attention::{Attention, RowIndex};
+use crate::tools::shared::links::{indexes, is_row_of, linked};
+use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleReport};
+use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
+use crate::tools::shared::timeline::SlotReport;
+use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
+use crate::tools::top::query::Span;
+use crate::tools::top::tables::problems::result;
+use crate::tools::top::tables::timeline::{ago, clock};
+use crate::tools::top::tables::{Row, Scope, Subject, byte_rate, message_rate, share};
+
+pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
+    let mut details = Details { sheet, scope };
+    match row.subject {
+        Subject::User(user) => details.user(user),
+        Subject::Client(client) => details.group(client),
+        Subject::Slot(slot) => details.slot(slot),
+        Subject::Attention(attention) => details.attention(attention, row),
+        Subject::Cells => details.cells(row, &[]),
+        Subject::Rule(rule) => {
+            details.cells(row, &[]);
+            details.rule(rule);
+        }
+        Subject::Address(address) => {
+            details.cells(row, &[USERS, VHOST]);
+            details.sheet.field("Users", &joined(&address.users));
+            details.sheet.field("Vhost", &joined(&address.vhosts));
+            details.refusals(&address.refusals, 0);
+        }
+        Subject::Message(message) => {
+            details.cells(row, &[WHO]);
+            if let Some(client) = scope
+                .full
+                .by_client
+                .iter()
+                .find(|it| is_row_of(it, &message.client))
+            {
+                details.sheet.title("ITS CLIENT");
+                details.group(client);
+            }
+        }
+    }
+}
+
+struct Details<'a> {
+    sheet: &'a mut Sheet,
+    scope: &'a Scope<'a>,
+}
+
+impl Details<'_> {
+    fn cells(&mut self, row: &Row<'_>, except: &[Heading]) {
+        for (heading, text) in row.cells().iter().filter(|(it, _)| !except.contains(it)) {
+            self.sheet.field(heading.name, text);
+        }
+    }
+
+    fn attention(&mut self, attention: &Attention, row: &Row<'_>) {
+        let full = self.scope.full;
+        match attention.row {
+            Some(RowIndex::ByUser(at)) => linked(&full.by_user, &[at]).for_each(|it| self.user(it)),
+            Some(RowIndex::ByClient(at)) => {
+                linked(&full.by_client, &[at]).for_each(|it| self.group(it))
+            }
+            Some(RowIndex::Rules(at)) => {
+                self.cells(row, &[]);
+                linked(&full.rules, &[at]).for_each(|it| self.rule(it));
+            }
+            None if attention.problems.is_empty() => self.refusals(&attention.refusals, 0),
+            None => self.problems(&attention.problems),
+        }
+    }
+
+    fn user(&mut self, user: &GroupReport) {
+        self.group(user);
+        let mut clients = Vec::from_iter(
+            self.scope
+                .full
+                .by_client
+                .iter()
+                .filter(|it| it.user == user.user),
+        );
+        clients.sort_by_key(|it| Reverse(it.sent.traffic.latest.hour.bytes));
+        self.sheet.title(&format!(
+            "ITS CLIENTS by bytes sent, {}",
+            self.scope.covered(Span::Hour)
+        ));
+        for it in clients {
+            let name = it.client.as_ref().unwrap_or(&it.name);
+            self.sheet.field(
+                &bytes(it.sent.traffic.latest.hour.bytes),
+                &format!("{name} from {}", it.from),
+            );
+        }
+    }
+
+    fn group(&mut self, group: &GroupReport) {
+        self.sheet
+            .field("User", group.user.as_deref().unwrap_or("none"));
+        self.sheet
+            .field("Client id", group.client.as_deref().unwrap_or_default());
+        self.sheet.field("Vhost", &joined(&group.vhosts));
+        self.sheet.field(FROM.name, &group.from);
+        self.way("SENT", &group.sent);
+        if group.may_withhold {
+            self.sheet.field("Unseen", "The limit is advertised, so its library may hold back a larger message; see --no-advertise.");
+        }
+        let [sent, received] =
+            [&group.sent, &group.received].map(|it| it.traffic.latest.hour.refused);
+        self.way("RECEIVED", &group.received);
+        self.problems(&group.problems);
+        self.refusals(&group.refusals, sent + received);
+    }
+
+    fn way(&mut self, title: &str, way: &GroupDirection) {
+        let limit = match way.traffic.limit {
+            0 => "no limit".to_owned(),
+            limit => format!("limit {}, set by {}", exact_limit(limit), way.traffic.rule),
+        };
+        if way.largest == 0 && way.traffic.latest.day.messages == 0 {
+            return self.sheet.title(&format!("{title}: nothing; {limit}"));
+        }
+        self.sheet.title(&format!("{title}: {limit}"));
+        let largest = [
+            Some(bytes(way.largest)),
+            way.limit_percent.map(|it| format!("{it}% of the limit")),
+            way.largest_age_seconds.map(|it| format!("{} ago", age(it))),
+            way.largest_address.as_ref().map(|it| format!("to {it}")),
+        ];
+        self.sheet
+            .field("Largest", &joined(largest.iter().flatten()));
+        let now = way
+            .now
+            .map(|it| rates(it.bytes_per_second, it.messages_per_second));
+        self.sheet
+            .field("Now", &now.unwrap_or_else(|| self.scope.unavailable()));
+        for (label, span) in [("Last hour", Span::Hour), ("Last day", Span::Day)] {
+            let peak = way
+                .peak_messages_per_second
+                .map(|it| format!(", peak {} msg/s", count(*span.of(&it))));
+            self.sheet.field(
+                label,
+                &(sums(span.of(&way.traffic.latest)) + &peak.unwrap_or_default()),
+            );
+        }
+    }
+
+    fn rule(&mut self, rule: &RuleReport) {
+        let full = self.scope.full;
+        if rule.amount.is_some() {
+            return self.problems(&indexes(&full.problems, |it| it.text.contains(&rule.rule)));
+        }
+        let senders = if full.has_users {
+            &full.by_user
+        } else {
+            &full.by_client
+        };
+        self.sheet
+            .title("SHARES OF THIS LIMIT, by the largest message of each");
+        for group in senders {
+            for way in [&group.sent, &group.received] {
+                if way.traffic.rule == rule.rule && way.largest > 0 {
+                    self.sheet.field(
+                        &share(way.limit_percent),
+                        &format!("{}, {}", group.name, bytes(way.largest)),
+                    );
+                }
+            }
+        }
+        self.refusals(
+            &indexes(&full.oversized, |it| it.message.rule == rule.rule),
+            0,
+        );
+    }
+
+    /// `in_row` is the number of such messages that the row has counted, or 0.
+    fn refusals(&mut self, indexes: &[usize], in_row: u64) {
+        let entries = linked(&self.scope.full.oversized, indexes);
+        let listed = entries
+            .clone()
+            .map(|it| it.message.messages)
+            .fold(0, u64::saturating_add);
+        let remark = match listed {
+            _ if in_row > listed => {
+                format!(": {}, of which the list still has {listed}", count(in_row))
+            }
+            0 => ": none listed".to_owned(),
+            _ => String::new(),
+        };
+        self.sheet.title(&format!(
+            "OVER THE LIMIT, {}{remark}",
+            self.scope.covered(Span::Hour)
+        ));
+        let mut cause_before = None;
+        for entry in entries {
+            let it = &entry.message;
+            let cause = (&it.client.name, it.way(), it.limit, &it.rule);
+            if cause_before.replace(cause) != Some(cause) {
+                let role = match it.way() {
+                    Direction::ToBroker => "Sender",
+                    Direction::ToClient => "Receiver",
+                };
+                self.sheet.field(
+                    role,
+                    &format!(
+                        "{}; limit {}, set by {}",
+                        it.client.name,
+                        exact_limit(it.limit),
+                        it.rule
+                    ),
+                );
+            }
+            let text = format!(
+                "{} {}: {} to {}",
+                count(it.messages),
+                result(entry),
+                bytes(it.size),
+                it.address
+            );
+            self.sheet
+                .field(&format!("  {} ago", age(it.age_seconds)), &text);
+        }
+    }
+
+    fn problems(&mut self, indexes: &[usize]) {
+        self.sheet.title(if indexes.is_empty() {
+            "PROBLEMS: none"
+        } else {
+            "PROBLEMS"
+        });
+        for it in linked(&self.scope.full.problems, indexes) {
+            let circumstances = [
+                it.client.clone(),
+                it.peer.map(|it| it.to_string()),
+                it.node.clone(),
+                Some(counted(it.count as usize, "time")),
+            ];
+            let text = format!(
+                "{} ({}): {}",
+                it.kind,
+                joined(circumstances.iter().flatten()),
+                it.text
+            );
+            self.sheet
+                .field(&format!("{} ago", age(it.age_seconds)), &text);
+        }
+    }
+
+    fn slot(&mut self, slot: &SlotReport) {
+        let began = format!(
+            "{} from {} UTC, {} ago",
+            age(slot.seconds),
+            clock(self.scope, slot),
+            ago(slot)
+        );
+        self.sheet.field("Slot", &began);
+        for (direction, title) in Direction::ALL.into_iter().zip(["SENT", "RECEIVED"]) {
+            let (total, lists) = slot.way(direction);
+            self.sheet.title(&format!("{title}: {}", sums(total)));
+            for (mut label, list) in ["Users", "Clients"]
+                .into_iter()
+                .zip(self.scope.filter.busy(lists))
+            {
+                for it in list {
+                    let facts = [
+                        Some(rates(slot.rate(it.bytes), slot.rate(it.messages))),
+                        it.vhost.as_ref().map(|it| format!("in {it}")),
+                        it.peer.map(|it| format!("from {it}")),
+                    ];
+                    self.sheet.field(
+                        label,
+                        &format!("{}: {}", it.name, joined(facts.iter().flatten())),
+                    );
+                    label = "";
+                }
+            }
+        }
+    }
+}
+
+fn sums(sums: &Count) -> String {
+    if sums.messages == 0 {
+        return "nothing".to_owned();
+    }
+    let noun = if sums.messages == 1 {
+        "message"
+    } else {
+        "messages"
+    };
+    format!(
+        "{} in {} {noun}, {} over the limit",
+        bytes(sums.bytes),
+        count(sums.messages),
+        count(sums.refused)
+    )
+}
+
+fn rates(bytes: f64, messages: f64) -> String {
+    format!("{}, {} msg/s", byte_rate(bytes), message_rate(messages))
+}
+
+fn joined<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
+    Vec::from_iter(texts.into_iter().map(String::as_str)).join(", ")
+}

@@ -1,0 +1,46 @@
+//! The text behind `?`.
+
+use super::sheet::Sheet;
+use crate::tools::shared::report::FullReport;
+use crate::tools::shared::text::age;
+use crate::tools::top::columns::{ON_SCREEN, legend};
+
+pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
+    sheet.title("KEYS");
+    for (keys, effect) in KEYS {
+        sheet.field(keys, effect);
+    }
+    sheet.title("LEGEND");
+    let own = ON_SCREEN.map(|(heading, meaning)| (heading.name.to_uppercase(), meaning));
+    for (term, meaning) in own.into_iter().chain(legend()) {
+        sheet.field(&term, meaning);
+    }
+    sheet.field(
+        "!, ▲",
+        "below a bar: messages over their limit, and the selected slot",
+    );
+    if !full.sources.is_empty() {
+        sheet.title("SNAPSHOTS");
+    }
+    for it in &full.sources {
+        let watched = age(it.watched_seconds);
+        let text = format!(
+            "{} in {}, watched for {watched} until {}, limits {}",
+            it.node, it.file, it.taken, it.digest
+        );
+        sheet.field(&format!("{} ago", age(it.age_seconds)), &text);
+    }
+}
+
+#[rustfmt::skip]
+const KEYS: [(&str, &str); 9] = [
+    ("1 to 8, Tab", "choose a view"),
+    ("arrows", "select a row; → shows more columns and long names"),
+    ("Enter, Esc", "show all about the selected row, and go back"),
+    ("/", "filter by user, client id, vhost, IP address or address"),
+    ("n", "sort by bytes now or by messages now; the timeline follows"),
+    ("s, r", "show sent or received messages, and sort by their bytes"),
+    ("l, %, x, m, f", "sort by LARGEST, OF LIMIT, OVER, MESSAGES or MSG/S"),
+    ("h, d", "show the last hour or the last day"),
+    ("p, q", "pause or resume, and quit"),
+];

@@ -1,0 +1,413 @@
+use std::time::{Duration, UNIX_EPOCH};
+
+use gate::Direction::{ToBroker, ToClient};
+use ratatui::crossterm::event::KeyCode;
+use ratatui::layout::Rect;
+use ratatui::style::Color;
+use unicode_width::UnicodeWidthStr;
+
+use super::*;
+use crate::tools::shared::marks::with_marks;
+use crate::tools::test_site::{TestSite, on_paused_clock};
+use crate::tools::top::once::everything;
+use crate::traffic::ProblemKind;
+
+/// A screen in a terminal of some size.
+pub(crate) struct Desk {
+    screen: Screen,
+    size: (u16, u16),
+    buffer: Buffer,
+}
+
+impl Desk {
+    pub(crate) fn new(report: FullReport) -> Self {
+        let mut desk = Self {
+            screen: Screen::new(report, "", UNIX_EPOCH),
+            size: (80, 24),
+            buffer: Buffer::default(),
+        };
+        desk.draw();
+        desk
+    }
+
+    /// Returns the screen after the last key.
+    pub(crate) fn press(&mut self, keys: &str) -> String {
+        let screens = keys.chars().map(|key| {
+            let code = match key {
+                '\n' => KeyCode::Enter,
+                '\t' => KeyCode::Tab,
+                '\x1b' => KeyCode::Esc,
+                '⌫' => KeyCode::Backspace,
+                '↓' => KeyCode::Down,
+                '←' => KeyCode::Left,
+                '→' => KeyCode::Right,
+                '⇟' => KeyCode::PageDown,
+                '⇲' => KeyCode::End,
+                key => KeyCode::Char(key),
+            };
+            assert!(self.screen.press(code.into()).is_continue());
+            self.draw()
+        });
+        Vec::from_iter(screens).pop().unwrap_or_else(|| self.draw())
+    }
+
+    fn draw(&mut self) -> String {
+        let (width, height) = self.size;
+        self.buffer = Buffer::empty(Rect::new(0, 0, width, height));
+        self.screen
+            .draw(&mut self.buffer, UNIX_EPOCH + Duration::from_secs(7));
+        let mut text = String::new();
+        for y in 0..height {
+            let mut x = 0;
+            while x < width {
+                let symbol = self.buffer[(x, y)].symbol();
+                assert!(!symbol.contains(char::is_control), "{symbol:?}");
+                text += symbol;
+                x += symbol.width().max(1) as u16;
+            }
+            assert_eq!(x, width);
+            text.push('\n');
+        }
+        text
+    }
+
+    /// After these keys, the screen has each part, apart from spacing. A part that begins with `!` is absent.
+    #[track_caller]
+    fn expect(&mut self, keys: &str, parts: &[&str]) {
+        expect(&self.press(keys), parts);
+    }
+}
+
+#[track_caller]
+fn expect(screen: &str, parts: &[&str]) {
+    let words = Vec::from_iter(screen.split_whitespace()).join(" ");
+    for part in parts {
+        let is_right = part
+            .strip_prefix('!')
+            .map_or(words.contains(part), |it| !words.contains(it));
+        assert!(is_right, "{part:?}:\n{screen}");
+    }
+}
+
+/// A site whose broker was busy ten minutes ago.
+fn shop() -> FullReport {
+    on_paused_clock(async {
+        let mut site = TestSite::new(
+            "--max-message-size 1Mi\n--limit vhost:shop=20MB\n--limit user:uploader=8Mi",
+        );
+        site.pass(
+            ["shop", "search", "search-reindex"],
+            ToBroker,
+            "index",
+            &[6 << 20; 40],
+        );
+        for _ in 0..10 {
+            site.skip(60).await;
+        }
+        site.pass(["media", "uploader", "web"], ToBroker, "videos", &[7 << 20]);
+        for id in ["sensor-0776", "sensor-0777"] {
+            site.pass(["iot", "sensor", id], ToBroker, "dump", &[2 << 20]);
+        }
+        for _ in 0..20 {
+            site.pass(["iot", "camera", "Tür-1"], ToBroker, "images", &[600 << 10]);
+            site.pass(
+                ["iot", "sensor", "sensor-0001"],
+                ToBroker,
+                "state",
+                &[10; 50],
+            );
+            site.pass(["shop", "archive", "a"], ToClient, "all", &[2_048]);
+            site.skip(1).await;
+        }
+        site.report()
+    })
+}
+
+/// A site with this many users, and with `text` wherever a peer chooses it.
+fn crowd(users: u64, text: &str) -> FullReport {
+    let mut site = TestSite::new("--max-message-size 89960");
+    for at in 0..users {
+        let name = format!("n{at:03}{text}");
+        site.pass([&name; 3], ToBroker, &name, &[90_000 - at]);
+        site.add_problem(ProblemKind::ClientRejected, &name, text);
+    }
+    site.report()
+}
+
+#[test]
+fn the_overview_has_the_state_the_peak_what_needs_attention_and_who_is_busy_now() {
+    let mut desk = Desk::new(shop());
+    desk.expect(
+        "",
+        &[
+            "limits enforced",
+            "8 timeline",
+            "All sent 600.5Ki/s, 51 msg/s",
+            "peak 4Mi/s, 10m ago, by search search-reindex",
+            "█",
+            "─!",
+            "sensor 2 refused 20s up to 2Mi; the default is 1Mi",
+            "uploader near its limit",
+            "OVER camera iot 600Ki/s 1 ",
+            "q quit",
+        ],
+    );
+    for (start, colour) in [
+        ("> sensor", Color::Red),
+        ("  uploader", Color::Yellow),
+        ("  camera", Color::Reset),
+    ] {
+        let y = desk
+            .draw()
+            .lines()
+            .position(|it| it.starts_with(start))
+            .unwrap();
+        assert_eq!(desk.buffer[(3, y as u16)].fg, colour);
+    }
+    Desk::new(TestSite::new("").report()).expect(
+        "\n",
+        &["no limits", "Nothing needs attention", "no message yet"],
+    );
+}
+
+#[test]
+fn each_order_puts_its_leader_first_and_shows_its_column() {
+    let mut desk = Desk::new(shop());
+    for (keys, parts) in [
+        ("u", ["> camera", " NOW▾"]),
+        ("n", ["> sensor", "MSG NOW▾"]),
+        ("s", ["> search", "SENT▾"]),
+        ("m", ["> sensor", "MESSAGES▾"]),
+        ("l", ["> uploader", "LARGEST▾"]),
+        ("f", ["> sensor", "MSG/S▾"]),
+        ("r", ["> archive", "RECEIVED▾"]),
+        ("n", ["> archive shop 2Ki/s", "received now"]),
+        ("x", ["> sensor", "OVER▾"]),
+        ("%d↓", ["> uploader", "last day"]),
+    ] {
+        desk.expect(keys, &parts);
+    }
+}
+
+#[test]
+fn the_timeline_names_who_was_busy_in_each_slot() {
+    let mut desk = Desk::new(shop());
+    desk.expect("8", &["> 20s", "camera Tür-1", "sensor sensor-0001", "─▲"]);
+    desk.expect(
+        &"←".repeat(10),
+        &[
+            "> 10m",
+            "BUSIEST CLIENTS, 10m ago",
+            "search 4Mi/s",
+            "!camera",
+        ],
+    );
+    desk.expect(
+        "\n",
+        &[
+            "SENT: 240Mi in 40 messages",
+            "search search-reindex: 4Mi/s, 0.7 msg/s, in shop, from 10.0.0.1",
+        ],
+    );
+    desk.expect("8dr", &["24h ago", "archive a", "!camera"]);
+}
+
+#[test]
+fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
+    let mut desk = Desk::new(shop());
+    for filter in ["UPLOAD", "wEb", "Mediq⌫a", "VIDEOS"] {
+        desk.press(&format!("/{filter}\n"));
+        for _ in 0..8 {
+            desk.expect(
+                "\t",
+                &[
+                    "uploader",
+                    "!camera",
+                    "!sensor",
+                    "!shop",
+                    "!Nothing matches",
+                ],
+            );
+        }
+    }
+    desk.expect("3/TÜR", &["> camera", "!sensor"]);
+    desk.expect("\x1b", &["camera", "sensor", "!Filter"]);
+    desk.expect("/10.0.0.1\n", &["camera", "sensor"]);
+    desk.expect(
+        "/10.0.0.2\n",
+        &[
+            "Nothing matches \"10.0.0.2\"",
+            "--no-advertise",
+            "!--debug-for",
+        ],
+    );
+    desk.expect("/shop\n6", &["--limit vhost:shop=20MB 20MB", "!uploader"]);
+    desk.expect(
+        "2",
+        &[
+            "2 hidden by the filter",
+            "Other views have matches: 1 overview, 3 users",
+        ],
+    );
+    expect(
+        &everything(&shop(), "MEDIA").join("\n"),
+        &[
+            "uploader web",
+            "videos",
+            "none for this filter",
+            "!camera",
+            "!sensor",
+            "!search",
+            "!Nothing matches",
+        ],
+    );
+}
+
+#[test]
+fn a_client_id_finds_its_addresses_and_the_rates_of_its_user() {
+    let mut site = TestSite::new("--rate user:one=9msg/s\n--rate user:two=9msg/s");
+    site.send("one", "pump", "large", 900);
+    site.send("one", "pump", "small", 100);
+    site.send("two", "valve", "flow", 100);
+    site.send("two", "meter", "power", 100);
+    let mut desk = Desk::new(site.report());
+    desk.expect("/pump\n4", &["> large", "small", "!flow"]);
+    desk.expect("6", &["--rate user:one", "!user:two"]);
+    desk.expect("/valve\n4", &["flow", "!power"]);
+}
+
+#[test]
+fn the_details_of_a_client_explain_its_vanished_message() {
+    let mut desk = Desk::new(shop());
+    desk.expect("/0777\n", &["> sensor 2 refused", "sensor sensor-0777"]);
+    desk.expect(
+        "↓\n",
+        &[
+            "Client id sensor-0777",
+            "SENT: limit 1Mi, set by --max-message-size",
+            "2Mi, 200% of the limit, 20s ago, to dump",
+            "may hold back",
+            "2 refused: 2Mi to dump",
+            "PROBLEMS: none",
+        ],
+    );
+    desk.expect("\x1b", &["Filter: 0777"]);
+    desk.expect("/0001\n", &["!refused"]);
+    desk.expect("\n", &["Client id sensor-0001", "last hour: none listed"]);
+}
+
+#[test]
+fn each_view_shows_full_tables_with_wide_and_control_characters() {
+    let report = crowd(540, "工場\x1b[2J\r\n\u{9b}e\u{301}");
+    let notes = [
+        "Nothing matches",
+        "clients, addresses and refusals are full",
+        "--debug-for",
+    ];
+    expect(&everything(&report, "nobody").join("\n"), &notes);
+    let mut desk = Desk::new(report);
+    for size in [(80, 24), (160, 50)] {
+        desk.size = size;
+        for view in ["1", "2", "3", "4", "5", "6\n", "7", "8"] {
+            desk.expect(view, &["n000工場�[2J��<U+009B>e\u{301}", "q quit"]);
+            desk.press("\n⇲\x1b⇲→\n");
+        }
+        desk.expect("5/?\n", &notes);
+        desk.press("\x1b");
+    }
+}
+
+#[test]
+fn the_longest_names_fit_a_screen_of_any_size() {
+    let mut desk = Desk::new(crowd(3, &"場👩‍🔧".repeat(30)));
+    for size in [(1, 1), (3, 30), (9, 9), (31, 5), (80, 24), (301, 70)] {
+        desk.size = size;
+        for _ in 0..8 {
+            assert_eq!(
+                desk.press("\t→\n⇲\x1b⇲\n?").lines().count(),
+                usize::from(size.1)
+            );
+        }
+    }
+}
+
+#[test]
+fn a_narrow_screen_drops_columns_before_it_cuts_a_name() {
+    Desk::new(shop()).expect("3→→→→", &["> camera", "--limit user:uploader=8Mi"]);
+    for length in [10, 40, 60, 74] {
+        let text = "x".repeat(length);
+        let mut desk = Desk::new(crowd(2, &text));
+        for view in ["1", "2", "3", "4", "5", "7"] {
+            desk.expect(view, &[&format!("n001{text}")]);
+        }
+    }
+}
+
+#[test]
+fn keys_reach_each_row_and_the_whole_of_a_long_name() {
+    let text = format!("{0}middle{0}end", "x".repeat(45));
+    let mut desk = Desk::new(crowd(40, &text));
+    desk.expect("u", &["> n000", "x…x", "xend 87.9Ki/s", "!middle"]);
+    desk.expect("↓j", &["> n002"]);
+    desk.expect("⇟k", &["> n019"]);
+    desk.expect("⇲", &["> n039", "(23-40 of 40)"]);
+    desk.expect("→→", &[&text[40..]]);
+    desk.expect(&"→".repeat(20), &["--max-message-size"]);
+    assert!(
+        String::from_iter(desk.press("\n").split_whitespace()).contains(&format!("Usern039{text}"))
+    );
+    desk.expect("⇲", &["client rejected"]);
+}
+
+#[test]
+fn the_selection_follows_its_row_through_a_pause_and_a_restart() {
+    let mut site = TestSite::new("");
+    site.send("first", "c", "t", 900);
+    site.send("second", "c", "t", 800);
+    let mut desk = Desk::new(site.report());
+    desk.press("3↓p");
+    site.send("newcomer", "c", "t", 5_000);
+    desk.screen.update(Some(site.report()), UNIX_EPOCH);
+    desk.expect("", &["PAUSED for 7s", "!newcomer"]);
+    desk.expect("p", &["newcomer", "> second", "!PAUSED"]);
+    desk.screen.update(None, UNIX_EPOCH);
+    desk.expect("\n", &["figures are 7s old", "User second"]);
+    desk.screen.update(Some(shop()), UNIX_EPOCH);
+    desk.expect("", &["no longer listed", "!7s old"]);
+}
+
+#[test]
+fn the_new_parts_are_unavailable_from_an_older_sizegate() {
+    let mut json = shop().json();
+    for key in [
+        "now",
+        "timeline",
+        "bytes_per_second",
+        "messages_per_second",
+        "attention",
+    ] {
+        json = json.replace(&format!("\"{key}\":"), "\"unknown\":");
+    }
+    let mut desk = Desk::new(with_marks(serde_json::from_str(&json).unwrap()));
+    desk.expect("", &["timeline are unavailable", "sensor 2 refused"]);
+    desk.expect("3", &["rates are unavailable", "> search", "!NOW"]);
+    desk.expect("\n", &["Now unavailable"]);
+    desk.expect("8", &["TIMELINE: unavailable"]);
+}
+
+#[test]
+fn the_help_explains_each_column_of_numbers() {
+    let mut desk = Desk::new(shop());
+    desk.size = (160, 50);
+    let help = desk.press("?");
+    let names = "WHO WHAT DETAIL USER USERS CLIENT VHOST ADDRESS RULE RULES RESULT SIZE DIRECTION NEEDS ATTENTION PEAK";
+    for _ in 0..8 {
+        let screen = desk.press("\t");
+        let headings = screen
+            .lines()
+            .filter(|it| !it.contains(|c: char| c.is_lowercase() || c.is_numeric()));
+        for word in headings.flat_map(|it| it.split(|c: char| !c.is_ascii_uppercase())) {
+            assert!(help.contains(word) || names.contains(word), "{word}");
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! The parts of each view, and their places.
+
+use ratatui::buffer::Buffer;
+use ratatui::layout::Constraint::{Fill, Length};
+use ratatui::layout::{Layout, Rect};
+use ratatui::widgets::Widget;
+
+use super::chart;
+use super::cursor::Cursor;
+use super::details::details;
+use super::grid::{Grid, HEAD_LINES};
+use super::help::help;
+use super::sheet::Sheet;
+use crate::tools::shared::marks::WITHHELD;
+use crate::tools::shared::timeline::SlotReport;
+use crate::tools::top::tables::{Listing, Scope, Subject, limits, problems, timeline, traffic};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum View {
+    Overview,
+    Problems,
+    Users,
+    Addresses,
+    Clients,
+    Rules,
+    Sizes,
+    Timeline,
+}
+
+impl View {
+    /// The view that is this many tabs further.
+    pub(super) fn after(self, steps: usize) -> Self {
+        let views = VIEWS.iter().map(|(view, ..)| *view).cycle();
+        views
+            .skip_while(|it| *it != self)
+            .nth(steps)
+            .unwrap_or(self)
+    }
+}
+
+/// A text that covers the view.
+#[derive(Debug)]
+pub(super) struct Overlay {
+    pub(super) topic: Topic,
+    pub(super) first_line: usize,
+    /// The lines that were visible.
+    pub(super) page: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topic {
+    Details,
+    Help,
+}
+
+impl Overlay {
+    pub(super) fn new(topic: Topic) -> Self {
+        Self {
+            topic,
+            first_line: 0,
+            page: 0,
+        }
+    }
+}
+
+pub(super) fn draw(
+    scope: &Scope<'_>,
+    view: View,
+    cursor: &mut Cursor,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
+    let mut listings = listings(scope, view);
+    if let (View::Overview, Some(attention)) = (view, listings.first_mut()) {
+        let (all, most) = (attention.rows.len(), usize::from(area.height / 5).max(1));
+        if all > most {
+            attention.title += &format!(" ({most} of {all}; press 2 for all)");
+            attention.rows.truncate(most);
+        }
+    }
+    let slot = match cursor.follow(&listings).map(|it| it.subject) {
+        Some(Subject::Slot(slot)) => Some(slot),
+        _ => None,
+    };
+    let mut notes = Sheet::new(area.width);
+    for note in self::notes(scope, view, cursor) {
+        notes.text(&note);
+    }
+    let has_chart = view == View::Overview || slot.is_some();
+    let [top, tables, busiest, bottom] = Layout::vertical([
+        Length(if has_chart {
+            chart::height(scope, area.height)
+        } else {
+            0
+        }),
+        // Without rows, the notes are the answer, so they follow the titles.
+        if cursor.is_on_row() {
+            Fill(1)
+        } else {
+            Length(2 * listings.len() as u16)
+        },
+        Length(if slot.is_some() && area.height >= MIN_FOR_BUSIEST {
+            (timeline::RANKED + HEAD_LINES) as u16
+        } else {
+            0
+        }),
+        Length(notes.height()),
+    ])
+    .areas(area);
+    chart::draw(scope, slot, top, buffer);
+    cursor.draw(&listings, tables, buffer);
+    if let Some(slot) = slot {
+        draw_busiest(scope, slot, busiest, buffer);
+    }
+    notes.draw(&mut 0, bottom, buffer);
+}
+
+pub(super) fn draw_overlay(
+    scope: &Scope<'_>,
+    view: View,
+    overlay: &mut Overlay,
+    cursor: &Cursor,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
+    let mut sheet = Sheet::new(area.width);
+    match overlay.topic {
+        Topic::Help => help(&mut sheet, scope.full),
+        Topic::Details => match cursor.find(&listings(scope, view)) {
+            Some((_, row)) => details(&mut sheet, scope, row),
+            None => sheet.text("This row is no longer listed."),
+        },
+    }
+    overlay.page = area.height.saturating_sub(1).into();
+    sheet.draw(&mut overlay.first_line, area, buffer);
+}
+
+fn listings<'a>(scope: &Scope<'a>, view: View) -> Vec<Listing<'a>> {
+    match view {
+        View::Overview => {
+            let mut all = vec![problems::attention(scope)];
+            // A search for a client id must not end at the figures of its user.
+            let lists_users = scope.full.has_users && !scope.filter.names_only_clients();
+            all.push(if lists_users {
+                traffic::users(scope)
+            } else {
+                traffic::clients(scope)
+            });
+            all
+        }
+        View::Problems => {
+            let lists = [problems::oversized(scope), problems::problems(scope)].into_iter();
+            [problems::attention(scope)]
+                .into_iter()
+                .chain(lists.filter(|it| !it.rows.is_empty()))
+                .collect()
+        }
+        View::Users => vec![traffic::users(scope)],
+        View::Addresses => vec![traffic::addresses(scope)],
+        View::Clients => vec![traffic::clients(scope)],
+        View::Rules => vec![limits::rules(scope)],
+        View::Sizes => vec![limits::largest(scope), limits::other_limits(scope)],
+        View::Timeline => vec![timeline::slots(scope)],
+    }
+}
+
+/// The sentences below the tables.
+fn notes(scope: &Scope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
+    let full = scope.full;
+    match view {
+        View::Timeline if full.timeline.is_none() => Vec::new(),
+        _ if !cursor.is_on_row() && !scope.filter.is_empty() => {
+            let has_rows = |view| listings(scope, view).iter().any(|it| !it.rows.is_empty());
+            let others = VIEWS.iter().filter(|(view, ..)| has_rows(*view));
+            let others = Vec::from_iter(others.map(|(_, keys, name)| format!("{keys:.1} {name}")));
+            let mut notes = scope.no_match();
+            if !others.is_empty() {
+                notes.insert(
+                    1,
+                    format!("Other views have matches: {}.", others.join(", ")),
+                );
+            }
+            notes
+        }
+        View::Problems => Vec::from_iter(full.advertises_limits.then(|| WITHHELD.to_owned())),
+        _ if full.by_client.is_empty() => vec!["sizegate has seen no message yet.".to_owned()],
+        View::Users | View::Clients if full.now.is_none() => {
+            vec![format!("Current rates are {}.", scope.unavailable())]
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn draw_busiest(scope: &Scope<'_>, slot: &SlotReport, area: Rect, buffer: &mut Buffer) {
+    let listings = timeline::busiest(scope, slot);
+    let mut grids = Vec::from_iter(listings.iter().map(|it| Grid::new(it, area.height)));
+    // The name of a client includes its user, so the users make room for long names.
+    if grids.len() > 1
+        && grids
+            .iter()
+            .map(|it| it.essential_width() + 2)
+            .sum::<usize>()
+            > area.width.into()
+    {
+        grids.remove(0);
+    }
+    let widths = grids.iter().map(|it| Fill(it.essential_width() as u16));
+    let areas = Layout::horizontal(widths).spacing(2).split(area);
+    for (grid, area) in grids.into_iter().zip(&*areas) {
+        grid.render(*area, buffer);
+    }
+}
+
+/// Each view with its keys and its name.
+pub(super) const VIEWS: [(View, &str, &str); 8] = [
+    (View::Overview, "1o", "overview"),
+    (View::Problems, "2", "problems"),
+    (View::Users, "3u", "users"),
+    (View::Addresses, "4a", "addresses"),
+    (View::Clients, "5c", "clients"),
+    (View::Rules, "6", "rules"),
+    (View::Sizes, "7", "sizes"),
+    (View::Timeline, "8t", "timeline"),
+];
+/// With fewer lines, the busiest of a slot would leave no room for the slots.
+const MIN_FOR_BUSIEST: u16 = 18;

@@ -1,0 +1,190 @@
+//! The tables that help to choose limits: the rules, the largest messages, and the effect of another default.
+
+use gate::Direction;
+
+use super::{Listing, Row, Scope, Subject, Tone, dated};
+use crate::cli::counted;
+use crate::tools::shared::report::RuleReport;
+use crate::tools::shared::text::{age, bytes, count};
+use crate::tools::top::columns::*;
+use crate::tools::top::query::Span;
+
+pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let full = scope.full;
+    let kept = full
+        .rules
+        .iter()
+        .filter(|it| !it.is_duplicate && scope.filter.keeps_rule(it));
+    let rows = kept.map(|it| {
+        let tone = match it.refused.messages + it.would_refuse.messages {
+            0 if it.mark.is_some() || !it.throttled.is_empty() => Tone::Warning,
+            over_limit => Tone::of(over_limit),
+        };
+        let largest = match it.largest {
+            0 => "-".to_owned(),
+            size => dated(size, it.largest_age_seconds),
+        };
+        let cells = [
+            (RULE, it.rule.clone()),
+            (
+                LIMIT,
+                it.amount.clone().unwrap_or_else(|| (scope.limit)(it.limit)),
+            ),
+            (LARGEST, largest),
+            (APPLIED, it.applied.clone()),
+            (OVER_IN_WORDS, over(it)),
+        ];
+        Row::new((&it.rule, &it.kind), Subject::Rule(it), tone, cells)
+    });
+    let mut title = "RULES".to_owned();
+    if !full.sources.is_empty() {
+        title += &format!(", {}", scope.covered_entirely());
+    }
+    if full.unlisted_rules > 0 {
+        title += &format!(", {} not listed", counted(full.unlisted_rules, "more rule"));
+    }
+    Listing {
+        title,
+        printed: vec![LARGEST, APPLIED, LIMIT, RULE, OVER_IN_WORDS],
+        shown: vec![
+            (RULE, 0),
+            (LIMIT, 1),
+            (LARGEST, 1),
+            (APPLIED, 2),
+            (OVER_IN_WORDS, 3),
+        ],
+        sorted_by: None,
+        rows: rows.collect(),
+    }
+}
+
+fn over(rule: &RuleReport) -> String {
+    let volumes = [(rule.refused, "refused"), (rule.would_refuse, "in dry run")].into_iter();
+    let volumes = volumes.filter(|(it, _)| it.messages > 0);
+    let volumes = volumes.map(|(it, what)| {
+        format!(
+            "{} {what} ({} in total)",
+            count(it.messages),
+            bytes(it.bytes)
+        )
+    });
+    let events = rule
+        .throttled
+        .iter()
+        .map(|(what, &it)| format!("{} {what}", count(it)));
+    let over = volumes.chain(events).reduce(|a, b| format!("{a}, {b}"));
+    match (over, rule.mark) {
+        (Some(over), Some(mark)) => format!("{over}, {mark}"),
+        (None, Some(mark)) => format!("0, but {mark}"),
+        (over, None) => over.unwrap_or_else(|| "0".to_owned()),
+    }
+}
+
+pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let kept = scope
+        .full
+        .report
+        .largest
+        .iter()
+        .filter(|it| scope.filter.keeps_message(it));
+    let rows = kept.map(|it| {
+        let cells = [
+            (CLIENT, scope.name(&it.client)),
+            (FROM, it.client.peer.to_string()),
+            (ADDRESS, it.address.clone()),
+            (DIRECTION, it.direction.clone()),
+            (SIZE, bytes(it.size)),
+            (LIMIT, (scope.limit)(it.limit)),
+            (RULE, it.rule.clone()),
+            (AGO, age(it.age_seconds)),
+        ];
+        let cells = cells.into_iter().chain(scope.vhosts(&it.client.vhost));
+        let sender = it.client.user.as_ref().unwrap_or(&it.client.name);
+        Row::new(
+            (sender, &it.client.vhost, &it.address, &it.rule),
+            Subject::Message(it),
+            Tone::Plain,
+            cells,
+        )
+    });
+    Listing {
+        title: format!("LARGEST MESSAGES, {}", scope.covered(Span::Day)),
+        printed: vec![SIZE, LIMIT, AGO, VHOST, CLIENT, FROM, DIRECTION, ADDRESS],
+        shown: vec![
+            (CLIENT, 0),
+            (ADDRESS, 2),
+            (VHOST, 5),
+            (FROM, 6),
+            (DIRECTION, 4),
+            (SIZE, 1),
+            (LIMIT, 3),
+            (AGO, 3),
+        ],
+        sorted_by: Some(SIZE),
+        rows: rows.collect(),
+    }
+}
+
+pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let full = scope.full;
+    let [sent, received] = full.exact_from;
+    let (traffic, exact_from, flag) = match scope.query.direction {
+        Direction::ToBroker => (&full.report.sent, sent, "--max-message-size"),
+        Direction::ToClient => (&full.report.received, received, "--max-receive-size"),
+    };
+    // Limits that would refuse as many messages as the next larger one say nothing new.
+    let mut before = 0;
+    let limits = traffic.other_limits.iter().rev().filter(|other| {
+        let messages = other.refused.day.messages;
+        std::mem::replace(&mut before, messages) != messages
+    });
+    let rows = limits.filter_map(|other| {
+        let clients = other
+            .refused
+            .day
+            .clients
+            .iter()
+            .filter(|it| scope.filter.keeps_name(&it.name));
+        let clients =
+            Vec::from_iter(clients.map(|it| format!("{} ({})", it.name, count(it.messages))));
+        let bound = if other.limit < exact_from {
+            "at most "
+        } else {
+            ""
+        };
+        let cells = [
+            (LIMIT, bytes(other.limit)),
+            (
+                HOUR,
+                format!("{bound}{}", count(other.refused.hour.messages)),
+            ),
+            (DAY, format!("{bound}{}", count(other.refused.day.messages))),
+            (MOST_FROM, clients.join(", ")),
+        ];
+        (scope.filter.is_empty() || !clients.is_empty())
+            .then(|| Row::new(other.limit, Subject::Cells, Tone::Plain, cells))
+    });
+    let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
+    if !full.sources.is_empty() {
+        title += ", before each snapshot";
+    }
+    // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
+    let covered = full.report.covered_seconds.day;
+    if let Some(seconds) = full.reload_age_seconds.filter(|&it| it <= covered)
+        && exact_from > 0
+        && traffic.limit > 0
+    {
+        title += &format!(
+            ", over {} since reload {} ago",
+            bytes(traffic.limit),
+            age(seconds)
+        );
+    }
+    Listing {
+        title,
+        printed: vec![LIMIT, HOUR, DAY, MOST_FROM],
+        shown: vec![(LIMIT, 0), (HOUR, 1), (DAY, 1), (MOST_FROM, 2)],
+        sorted_by: None,
+        rows: rows.collect(),
+    }
+}

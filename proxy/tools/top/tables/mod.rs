@@ -1,0 +1,249 @@
+//! The facts as tables, filtered and sorted. The screen and `--once` each choose their columns from the same rows.
+//!
+//! Counters include the messages of a dry run, so their heading is `OVER`: over the limit.
+
+pub(super) mod limits;
+pub(super) mod problems;
+pub(super) mod timeline;
+pub(super) mod traffic;
+
+use std::collections::HashSet;
+use std::time::SystemTime;
+
+use super::columns::VHOST;
+use super::filter::Filter;
+use super::query::{Query, Span};
+use crate::cli::counted;
+use crate::tools::shared::attention::Attention;
+use crate::tools::shared::marks::NO_USER;
+use crate::tools::shared::report::{
+    AddressReport, ClientName, FullReport, GroupReport, MessageReport, RuleReport,
+};
+use crate::tools::shared::text::{Heading, age, bytes, count, notable_age, printable};
+use crate::tools::shared::timeline::SlotReport;
+
+#[derive(Debug, Default)]
+pub(crate) struct Listing<'a> {
+    pub(super) title: String,
+    /// The columns of `--once`. Scripts read them, so they do not change.
+    pub(super) printed: Vec<Heading>,
+    /// The columns of the screen, each with its rank. A narrow screen drops the highest ranks, and 0 is the row's name.
+    pub(super) shown: Vec<(Heading, u8)>,
+    pub(super) sorted_by: Option<Heading>,
+    pub(super) rows: Vec<Row<'a>>,
+}
+
+impl Listing<'_> {
+    /// Only some sites have a column such as that of vhosts.
+    pub(super) fn has(&self, heading: Heading) -> bool {
+        self.rows
+            .first()
+            .is_some_and(|row| row.cells.iter().any(|(it, _)| *it == heading))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Row<'a> {
+    /// Finds the row again in the next report.
+    pub(super) key: String,
+    pub(super) subject: Subject<'a>,
+    pub(super) tone: Tone,
+    /// Their texts are printable.
+    cells: Vec<(Heading, String)>,
+}
+
+impl<'a> Row<'a> {
+    fn new(
+        key: impl std::fmt::Debug,
+        subject: Subject<'a>,
+        tone: Tone,
+        cells: impl IntoIterator<Item = (Heading, String)>,
+    ) -> Self {
+        let cells = cells
+            .into_iter()
+            .map(|(heading, text)| (heading, printable(&text)));
+        Self {
+            key: format!("{key:?}"),
+            subject,
+            tone,
+            cells: cells.collect(),
+        }
+    }
+
+    pub(super) fn cells(&self) -> &[(Heading, String)] {
+        &self.cells
+    }
+
+    pub(super) fn cell(&self, heading: Heading) -> &str {
+        let found = self.cells.iter().find(|(it, _)| *it == heading);
+        found.map_or("", |(_, text)| text)
+    }
+}
+
+/// What the details of a row describe.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Subject<'a> {
+    User(&'a GroupReport),
+    Client(&'a GroupReport),
+    Address(&'a AddressReport),
+    Message(&'a MessageReport),
+    Rule(&'a RuleReport),
+    Attention(&'a Attention),
+    Slot(&'a SlotReport),
+    /// The cells are all that is known.
+    Cells,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tone {
+    Plain,
+    /// Close to a limit.
+    Warning,
+    /// Over a limit, or another problem.
+    Alarm,
+}
+
+impl Tone {
+    fn of(over_limit: u64) -> Self {
+        if over_limit > 0 {
+            Self::Alarm
+        } else {
+            Self::Plain
+        }
+    }
+}
+
+/// A report with the operator's choices.
+#[derive(Debug)]
+pub(crate) struct Scope<'a> {
+    pub(super) full: &'a FullReport,
+    pub(super) query: &'a Query,
+    pub(super) filter: Filter<'a>,
+    /// When the report was made.
+    pub(super) taken: SystemTime,
+    /// Writes a limit. `--once` has no decimal units.
+    pub(super) limit: fn(u64) -> String,
+}
+
+impl Scope<'_> {
+    /// What to say if the filter leaves no row.
+    pub(super) fn no_match(&self) -> Vec<String> {
+        let first = format!("Nothing matches \"{}\".", printable(&self.query.filter));
+        [&[first], &self.full.no_match_notes[..]].concat()
+    }
+
+    /// Why there are neither rates nor a timeline.
+    pub(super) fn unavailable(&self) -> String {
+        match self.full.sources.is_empty() {
+            true => format!(
+                "unavailable, because sizegate {} is too old",
+                printable(&self.full.report.version)
+            ),
+            false => "unavailable in a snapshot".to_owned(),
+        }
+    }
+
+    /// The time that a table covers. For a snapshot, it ends when that was taken.
+    pub(super) fn covered(&self, span: Span) -> String {
+        let span = if span == Span::Hour { "hour" } else { "day" };
+        match self.full.sources.len() {
+            0 => format!("last {span}"),
+            1 => format!("the {span} before the snapshot"),
+            _ => format!("the {span} before each snapshot"),
+        }
+    }
+
+    /// The time that a table covers if it forgets nothing.
+    fn covered_entirely(&self) -> &'static str {
+        match self.full.sources.len() {
+            0 => "since the start",
+            1 => "from the start to the snapshot",
+            _ => "from each start to its snapshot",
+        }
+    }
+
+    fn name(&self, client: &ClientName) -> String {
+        match client.user {
+            Some(_) => client.name.clone(),
+            None => self.anonymous(&client.name),
+        }
+    }
+
+    /// The name of a client without a user, which must not look like that of a user.
+    fn anonymous(&self, name: &str) -> String {
+        match self.full.has_users {
+            true => format!("{NO_USER} {name}"),
+            false => name.to_owned(),
+        }
+    }
+
+    /// The cell with the vhosts of a row, on a site that has several.
+    fn vhosts<'b>(&self, names: impl IntoIterator<Item = &'b String>) -> Option<(Heading, String)> {
+        self.full.has_vhosts.then(|| (VHOST, listed(names)))
+    }
+}
+
+pub(super) fn headline(full: &FullReport) -> String {
+    let report = &full.report;
+    let mode = if report.dry_run { ", dry run" } else { "" };
+    if let (Some(oldest), Some(newest)) = (full.sources.first(), full.sources.last()) {
+        let mut ages = vec![age(newest.age_seconds), age(oldest.age_seconds)];
+        ages.dedup();
+        let nodes = HashSet::<&str>::from_iter(full.sources.iter().map(|it| &*it.node));
+        let [snapshots, nodes] =
+            [(full.sources.len(), "snapshot"), (nodes.len(), "node")].map(|(n, it)| counted(n, it));
+        return format!(
+            "{snapshots} of {nodes}, taken {} ago{mode}",
+            ages.join(" to ")
+        );
+    }
+    let clients = if report.connections == 1 {
+        "client"
+    } else {
+        "clients"
+    };
+    format!(
+        "sizegate {} on {}, up {}, {} {clients}{mode}",
+        report.version,
+        report.listen.join(" "),
+        age(report.uptime_seconds),
+        count(report.connections),
+    )
+}
+
+fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    match &Vec::from_iter(names.into_iter().map(String::as_str))[..] {
+        [first, others @ ..] if others.len() > 2 => format!("{first} and {} more", others.len()),
+        names => names.join(", "),
+    }
+}
+
+/// A size with its age, as in `28.7Mi (90d)`.
+fn dated(size: u64, age_seconds: Option<u64>) -> String {
+    match age_seconds.and_then(notable_age) {
+        Some(age) => format!("{} ({age})", bytes(size)),
+        None => bytes(size),
+    }
+}
+
+pub(super) fn byte_rate(per_second: f64) -> String {
+    match per_second.ceil() as u64 {
+        0 => "0".to_owned(),
+        few @ 1..1024 => format!("{few}B/s"),
+        many => format!("{}/s", bytes(many)),
+    }
+}
+
+/// Messages a second. Many devices send less than one.
+pub(super) fn message_rate(per_second: f64) -> String {
+    match per_second {
+        0.0 => "0".to_owned(),
+        ..0.095 => "<0.1".to_owned(),
+        ..10.0 => ((per_second * 10.0).round() / 10.0).to_string(),
+        _ => count(per_second.round() as u64),
+    }
+}
+
+pub(super) fn share(percent: Option<u64>) -> String {
+    percent.map_or("-".to_owned(), |it| format!("{it}%"))
+}

@@ -1,0 +1,194 @@
+//! The tables of what needs attention, of the messages over their limit, and of other problems.
+
+use super::{Listing, Row, Scope, Subject, Tone};
+use crate::tools::shared::attention::{Concern, Severity};
+use crate::tools::shared::report::OversizedReport;
+use crate::tools::shared::text::{age, bytes, count};
+use crate::tools::top::columns::*;
+use crate::tools::top::query::Span;
+
+pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let all = &scope.full.attention;
+    let rows = Vec::from_iter(
+        all.iter()
+            .filter(|it| scope.filter.keeps_attention(it))
+            .map(|it| {
+                let name = if it.name.is_empty() {
+                    "(site)"
+                } else {
+                    &it.name
+                };
+                let cells = [
+                    (WHO, name.to_owned()),
+                    (WHAT, it.summary.clone()),
+                    (AGO, it.age_seconds.map_or("-".into(), age)),
+                    (DETAIL, it.detail.clone()),
+                ];
+                let tone = match it.severity {
+                    Severity::Alarm => Tone::Alarm,
+                    Severity::Warning => Tone::Warning,
+                };
+                let lasting = if it.kind == Concern::Problem {
+                    &it.summary
+                } else {
+                    &it.name
+                };
+                Row::new((it.kind, lasting), Subject::Attention(it), tone, cells)
+            }),
+    );
+    let title = match all.len() - rows.len() {
+        _ if all.is_empty() => "Nothing needs attention.".to_owned(),
+        0 => "NEEDS ATTENTION".to_owned(),
+        hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
+    };
+    Listing {
+        title,
+        shown: vec![(WHO, 0), (WHAT, 1), (AGO, 2), (DETAIL, 3)],
+        rows,
+        ..Listing::default()
+    }
+}
+
+pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let all = scope.full.problems.iter().enumerate();
+    let kept = all
+        .filter(|(at, _)| scope.filter.keeps_problem(*at))
+        .map(|(_, it)| it);
+    let oversized = kept_oversized(scope).map(|it| match it.dry_run {
+        true => "messages over their limit",
+        false => "messages refused",
+    });
+    let mut kinds = Vec::new();
+    for kind in kept.clone().map(|it| &*it.kind).chain(oversized) {
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
+        }
+    }
+    if kinds.is_empty() {
+        kinds.push(if scope.filter.is_empty() {
+            "none"
+        } else {
+            "none for this filter"
+        });
+    }
+    let rows = kept.map(|it| {
+        let peer = it.peer.map(|it| it.to_string());
+        let client = Vec::from_iter(it.client.iter().cloned().chain(peer));
+        let cells = [
+            (CLIENT, client.join(" ")),
+            (PROBLEM, it.kind.clone()),
+            (DETAIL, it.text.clone()),
+            (COUNT, count(it.count)),
+            (AGO, age(it.age_seconds)),
+        ];
+        let cells = cells
+            .into_iter()
+            .chain(it.node.clone().map(|it| (NODE, it)));
+        Row::new(
+            (&it.kind, client.first(), &it.text),
+            Subject::Cells,
+            Tone::Plain,
+            cells,
+        )
+    });
+    let time = if scope.full.sources.is_empty() {
+        ""
+    } else {
+        " at the time"
+    };
+    Listing {
+        title: format!("PROBLEMS{time}: {}", kinds.join(", ")),
+        printed: vec![AGO, COUNT, NODE, PROBLEM, CLIENT, DETAIL],
+        shown: vec![
+            (CLIENT, 0),
+            (PROBLEM, 1),
+            (NODE, 3),
+            (COUNT, 2),
+            (AGO, 2),
+            (DETAIL, 4),
+        ],
+        sorted_by: None,
+        rows: rows.collect(),
+    }
+}
+
+pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let rows = kept_oversized(scope).map(|it| {
+        let (message, client) = (&it.message, &it.message.client);
+        // The IP address is also the name of a client that has no other.
+        let with_address = match client.peer.to_string() {
+            address if address == client.name => address,
+            address => format!("{} {address}", scope.name(client)),
+        };
+        let cells = [
+            (WHO, scope.name(client)),
+            (CLIENT, with_address),
+            (FROM, client.peer.to_string()),
+            (ADDRESS, message.address.clone()),
+            (DIRECTION, message.direction.clone()),
+            (SIZE, bytes(message.size)),
+            (LIMIT, (scope.limit)(message.limit)),
+            (RULE, message.rule.clone()),
+            (RESULT, result(it).to_owned()),
+            (COUNT, count(message.messages)),
+            (AGO, age(message.age_seconds)),
+        ];
+        let cells = cells
+            .into_iter()
+            .chain(scope.vhosts(&client.vhost))
+            .chain(it.node.clone().map(|it| (NODE, it)));
+        let sender = client.user.as_ref().unwrap_or(&client.name);
+        let key = (
+            sender,
+            &client.vhost,
+            &message.address,
+            &message.rule,
+            it.dry_run,
+        );
+        let tone = if it.dry_run {
+            Tone::Warning
+        } else {
+            Tone::Alarm
+        };
+        Row::new(key, Subject::Message(message), tone, cells)
+    });
+    let mut title = format!("OVER THE LIMIT, {}", scope.covered(Span::Hour));
+    if scope.full.unlisted_oversized > 0 {
+        title += &format!(", {} more not listed", count(scope.full.unlisted_oversized));
+    }
+    Listing {
+        title,
+        printed: vec![
+            AGO, COUNT, SIZE, LIMIT, NODE, VHOST, CLIENT, ADDRESS, RULE, RESULT,
+        ],
+        shown: vec![
+            (WHO, 0),
+            (ADDRESS, 2),
+            (VHOST, 8),
+            (FROM, 9),
+            (NODE, 7),
+            (COUNT, 5),
+            (SIZE, 1),
+            (LIMIT, 3),
+            (AGO, 3),
+            (RULE, 6),
+            (RESULT, 4),
+        ],
+        sorted_by: None,
+        rows: rows.collect(),
+    }
+}
+
+fn kept_oversized<'a>(scope: &Scope<'a>) -> impl Iterator<Item = &'a OversizedReport> {
+    let all = scope.full.oversized.iter().enumerate();
+    all.filter(|(at, _)| scope.filter.keeps_refusal(*at))
+        .map(|(_, it)| it)
+}
+
+pub(crate) fn result(entry: &OversizedReport) -> &'static str {
+    match (entry.dry_run, entry.message.is_repeated) {
+        (true, _) => "dry run",
+        (false, true) => "refused; same message again?",
+        (false, false) => "refused",
+    }
+}

@@ -1,0 +1,217 @@
+//! The tables of users, clients and addresses.
+
+use std::cmp::Reverse;
+
+use gate::Direction;
+
+use super::{Listing, Row, Scope, Subject, Tone, byte_rate, dated, listed, message_rate, share};
+use crate::tools::shared::report::GroupReport;
+use crate::tools::shared::text::{Heading, bytes, count};
+use crate::tools::top::columns::*;
+use crate::tools::top::query::Sort;
+
+pub(crate) fn users<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let kept = scope
+        .full
+        .by_user
+        .iter()
+        .filter(|it| scope.filter.keeps_user(it));
+    groups(scope, USER, kept)
+}
+
+pub(crate) fn clients<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let kept = scope
+        .full
+        .by_client
+        .iter()
+        .filter(|it| scope.filter.keeps_client(it));
+    groups(scope, CLIENT, kept)
+}
+
+fn groups<'a>(
+    scope: &Scope<'a>,
+    heading: Heading,
+    groups: impl Iterator<Item = &'a GroupReport>,
+) -> Listing<'a> {
+    let query = scope.query;
+    let sort = match query.sort {
+        Sort::Now(measure) if scope.full.now.is_none() => measure.pick(Sort::Bytes, Sort::Messages),
+        sort => sort,
+    };
+    let mut rows = Vec::from_iter(groups.map(|it| group(scope, heading, it, sort)));
+    rows.sort_by_key(|(order, _)| Reverse(*order));
+    let (volume, opposite) = match query.direction {
+        Direction::ToBroker => (SENT, RECEIVED),
+        Direction::ToClient => (RECEIVED, SENT),
+    };
+    let verb = query.verb();
+    let (sorted_by, order) = match sort {
+        Sort::Now(it) => (
+            it.pick(NOW, MESSAGES_NOW),
+            format!("{} {verb} now", it.pick("bytes", "messages")),
+        ),
+        Sort::Bytes => (volume, format!("bytes {verb}")),
+        Sort::Messages => (MESSAGES, "messages".to_owned()),
+        Sort::PerSecond => (PER_SECOND, "messages a second".to_owned()),
+        Sort::OverLimit => (OVER, "messages over their limit".to_owned()),
+        Sort::Largest => (LARGEST, "largest message".to_owned()),
+        Sort::Share => (SHARE, format!("share of the limit for messages {verb}")),
+    };
+    let sums = if matches!(sort, Sort::Now(_)) {
+        "; sums:"
+    } else {
+        ","
+    };
+    Listing {
+        title: format!(
+            "{}S by {order}{sums} {}",
+            heading.name.to_uppercase(),
+            scope.covered(query.span)
+        ),
+        printed: vec![
+            LARGEST, LIMIT, OVER, MESSAGES, PER_SECOND, SENT, RECEIVED, VHOST, heading, FROM,
+        ],
+        shown: vec![
+            (heading, 0),
+            (VHOST, 5),
+            (FROM, 9),
+            (NOW, 2),
+            (MESSAGES_NOW, 3),
+            (volume, 6),
+            (opposite, 8),
+            (MESSAGES, 8),
+            (PER_SECOND, 9),
+            (LARGEST, 4),
+            (LIMIT, 4),
+            (SHARE, 7),
+            (OVER, 2),
+            (RULE, 10),
+        ],
+        sorted_by: Some(sorted_by),
+        rows: rows.into_iter().map(|(_, row)| row).collect(),
+    }
+}
+
+/// A row, after the figures by which it is sorted.
+fn group<'a>(
+    scope: &Scope<'a>,
+    heading: Heading,
+    group: &'a GroupReport,
+    sort: Sort,
+) -> ([u64; 2], Row<'a>) {
+    let span = scope.query.span;
+    let way = group.way(scope.query.direction);
+    let [sent, received, own] =
+        [&group.sent, &group.received, way].map(|it| span.of(&it.traffic.latest));
+    let messages = sent.messages + received.messages;
+    let over_limit = sent.refused + received.refused;
+    let per_second = way.peak_messages_per_second.map(|it| *span.of(&it));
+    let is_earlier = way.largest_is_earlier.is_some_and(|it| *span.of(&it));
+    let percent = way.limit_percent.filter(|_| !is_earlier);
+    let order = match sort {
+        Sort::Now(measure) => {
+            let rate = way.now.map_or(0.0, |it| {
+                measure.pick(it.bytes_per_second, it.messages_per_second)
+            });
+            (rate * 100.0) as u64
+        }
+        Sort::Bytes => own.bytes,
+        Sort::Messages => messages,
+        Sort::PerSecond => per_second.unwrap_or(0),
+        Sort::OverLimit => over_limit,
+        Sort::Largest => way.largest,
+        Sort::Share => percent.unwrap_or(0),
+    };
+    let name = if group.is_anonymous {
+        scope.anonymous(&group.name)
+    } else {
+        group.name.clone()
+    };
+    let largest = if is_earlier {
+        "-".into()
+    } else {
+        dated(way.largest, way.largest_age_seconds)
+    };
+    let cells = [
+        (heading, name),
+        (FROM, group.from.clone()),
+        (LARGEST, largest),
+        (LIMIT, (scope.limit)(way.traffic.limit)),
+        (SHARE, share(percent)),
+        (RULE, way.traffic.rule.clone()),
+        (OVER, count(over_limit)),
+        (MESSAGES, count(messages)),
+        (PER_SECOND, per_second.map_or("-".into(), count)),
+        (SENT, bytes(sent.bytes)),
+        (RECEIVED, bytes(received.bytes)),
+    ];
+    let rates = way.now.into_iter().flat_map(|it| {
+        [
+            (NOW, byte_rate(it.bytes_per_second)),
+            (MESSAGES_NOW, message_rate(it.messages_per_second)),
+        ]
+    });
+    let cells = cells
+        .into_iter()
+        .chain(rates)
+        .chain(scope.vhosts(&group.vhosts));
+    let tone = match over_limit {
+        0 if way.standing.is_some() && !is_earlier => Tone::Warning,
+        _ => Tone::of(over_limit),
+    };
+    let row = match heading {
+        USER => Row::new(&group.name, Subject::User(group), tone, cells),
+        _ => Row::new(
+            (&group.name, &group.user, &group.vhosts),
+            Subject::Client(group),
+            tone,
+            cells,
+        ),
+    };
+    (
+        [order, scope.query.measure().pick(own.bytes, own.messages)],
+        row,
+    )
+}
+
+pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
+    let kept = scope
+        .full
+        .by_address
+        .iter()
+        .filter(|it| scope.filter.keeps_address(it));
+    let rows = kept.map(|it| {
+        let cells = [
+            (ADDRESS, it.address.clone()),
+            (USERS, listed(&it.users)),
+            (LARGEST, dated(it.largest, it.largest_age_seconds)),
+            (LIMIT, (scope.limit)(it.limit)),
+            (SHARE, share(it.limit_percent)),
+            (RULE, it.rule.clone()),
+            (OVER, count(it.over_limit)),
+        ];
+        let cells = cells.into_iter().chain(scope.vhosts(&it.vhosts));
+        Row::new(
+            &it.address,
+            Subject::Address(it),
+            Tone::of(it.over_limit),
+            cells,
+        )
+    });
+    Listing {
+        title: format!("ADDRESSES by largest message, {}", scope.covered_entirely()),
+        printed: vec![LARGEST, LIMIT, OVER, VHOST, ADDRESS, USERS],
+        shown: vec![
+            (ADDRESS, 0),
+            (USERS, 3),
+            (VHOST, 4),
+            (LARGEST, 1),
+            (LIMIT, 2),
+            (SHARE, 5),
+            (OVER, 2),
+            (RULE, 6),
+        ],
+        sorted_by: Some(LARGEST),
+        rows: rows.collect(),
+    }
+}
