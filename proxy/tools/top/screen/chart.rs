@@ -28,6 +28,10 @@ pub(super) fn draw(
     area: Rect,
     buffer: &mut Buffer,
 ) {
+    // ratatui draws a plain string even into an area without lines.
+    if area.is_empty() {
+        return;
+    }
     let Some(timeline) = &scope.full.timeline else {
         return format!("Rates and the timeline are {}.", scope.unavailable()).render(area, buffer);
     };

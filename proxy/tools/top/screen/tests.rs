@@ -390,7 +390,15 @@ fn the_new_parts_are_unavailable_from_an_older_sizegate() {
     }
     let mut desk = Desk::new(with_marks(serde_json::from_str(&json).unwrap()));
     desk.expect("", &["timeline are unavailable", "sensor 2 refused"]);
-    desk.expect("3", &["rates are unavailable", "> search", "!NOW"]);
+    desk.expect(
+        "3",
+        &[
+            "rates are unavailable",
+            "last hour USER",
+            "> search",
+            "!NOW",
+        ],
+    );
     desk.expect("\n", &["Now unavailable"]);
     desk.expect("8", &["TIMELINE: unavailable"]);
 }
