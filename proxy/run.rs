@@ -121,7 +121,7 @@ impl Sidecar {
             linger: config.linger,
             metrics: Arc::new(
                 metrics
-                    .with_budget(memory.budget().clone())
+                    .with_budgets(&memory)
                     .with_settings(&settings)
                     .with_listeners(listen.clone()),
             ),

@@ -48,6 +48,11 @@ impl Budget {
         self.0.is_lending.store(is_lending, Relaxed);
     }
 
+    #[inline]
+    pub(super) fn is_lending(&self) -> bool {
+        self.0.is_lending.load(Relaxed)
+    }
+
     /// The most that all loans together may take.
     pub(crate) fn size(&self) -> usize {
         self.0.size.load(Relaxed)
@@ -62,7 +67,7 @@ impl Budget {
     ///
     /// A loan takes at most half of what the other loans leave, so the next borrower gets something too.
     fn lend(&self, held: usize, wanted: usize, priority: Priority) -> usize {
-        if !self.0.is_lending.load(Relaxed) {
+        if !self.is_lending() {
             return held;
         }
         let size = self.size();

@@ -101,18 +101,27 @@ pub(crate) struct FirstBuffers {
 
 impl FirstBuffers {
     pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
-        let share = limit.map_or(usize::MAX, |limit| {
-            (limit / 16 / (connected + 1)).next_power_of_two()
-        });
         Self {
-            from_client: share.max(MIN_FROM_CLIENT),
-            from_broker: if share >= SHARE_IN_SMALL_FLEET {
+            from_client: share(limit, connected).max(MIN_FROM_CLIENT),
+            from_broker: if is_small_fleet(limit, connected) {
                 MAX_FROM_BROKER
             } else {
                 MIN_FROM_BROKER
             },
         }
     }
+}
+
+/// Whether the limit has memory to spare for so many clients.
+pub(super) fn is_small_fleet(limit: Option<usize>, connected: usize) -> bool {
+    share(limit, connected) >= SHARE_IN_SMALL_FLEET
+}
+
+/// The next client's share of the limit.
+fn share(limit: Option<usize>, connected: usize) -> usize {
+    limit.map_or(usize::MAX, |limit| {
+        (limit / 16 / (connected + 1)).next_power_of_two()
+    })
 }
 
 /// Memory that a client will need soon. It counts as used until this is dropped.
@@ -159,8 +168,8 @@ const SENDING_TLS: usize = 50 << 10;
 /// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
 /// connection ends the last one while that still sends.
 const MIN_FROM_CLIENT: usize = 64 << 10;
-/// While a client's share is this large, the fleet is small enough for [`MAX_FROM_BROKER`]. That holds for about two
-/// clients for each MiB of the limit.
+/// While a client's share is this large, the fleet is small enough for [`MAX_FROM_BROKER`], and for widening. That holds
+/// for about two clients for each MiB of the limit.
 const SHARE_IN_SMALL_FLEET: usize = 64 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
 /// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both

@@ -13,12 +13,12 @@
 use std::task::Context;
 
 use gate::internal::RelayGate;
-use gate::{PerSide, Reason, Side};
+use gate::{Histogram, Meter, PerSide, Reason, Side};
 use tokio::time::Instant;
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
-use crate::memory::{Budget, Memory};
+use crate::memory::{Budget, BufferSizes, Memory};
 use crate::transport::{Socket, SocketOption};
 
 /// Both directions. Each is named by the side that sends its bytes.
@@ -138,6 +138,21 @@ impl<S: Socket> Directions<S> {
         awaits_batch
     }
 
+    /// Lets the buffers follow the sizes of the messages that this turn has finished.
+    #[inline]
+    pub(super) fn record_messages(&mut self, meter: &Meter) {
+        let counts = meter.sizes.iter().zip(&meter.messages);
+        for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
+            // A message over its limit is counted at its head, so no receiver has taken it.
+            if sizes.sum > BufferSizes::MIN_READ as u64
+                && let [_allowed, 0, 0] = verdicts
+                && let Some(size) = largest(sizes).filter(|size| *size > BufferSizes::MIN_READ)
+            {
+                self.of(from).source().sizes().message_forwarded(size);
+            }
+        }
+    }
+
     /// See [`Forwarder::review_claim`].
     #[inline]
     pub(super) fn review_claim(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
@@ -245,6 +260,13 @@ impl<S: Socket> Directions<S> {
         };
         (self.forwarders.of_mut(from), Sockets { sender, receiver })
     }
+}
+
+/// The size of the largest message. It is exact for a single one, and otherwise within the right bucket.
+fn largest(sizes: &Histogram) -> Option<usize> {
+    let mut buckets = sizes.counts.iter().zip(&Histogram::BOUNDS);
+    let (count, bound) = buckets.rfind(|(count, _)| **count > 0)?;
+    usize::try_from((sizes.sum / u64::from(*count)).min(*bound)).ok()
 }
 
 pub(super) const SIDES: [Side; 2] = [Side::Client, Side::Broker];

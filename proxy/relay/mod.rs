@@ -134,7 +134,6 @@ impl RelayContext {
 /// The numbers of clients in each state, and the memory that they share.
 #[derive(Debug)]
 pub struct ClientCounts {
-    connected: Arc<AtomicUsize>,
     accepted_total: AtomicUsize,
     /// Connected clients that have no broker connection yet.
     without_broker: Arc<AtomicUsize>,
@@ -150,7 +149,6 @@ pub struct ClientCounts {
 impl Default for ClientCounts {
     fn default() -> Self {
         Self {
-            connected: Arc::default(),
             accepted_total: AtomicUsize::default(),
             without_broker: Arc::default(),
             unidentified: Arc::default(),
@@ -182,11 +180,11 @@ impl ClientCounts {
 
     /// The buffers of the next client.
     pub(crate) fn first_buffers(&self) -> FirstBuffers {
-        self.memory.first_buffers(self.connected())
+        self.memory.first_buffers()
     }
 
     pub(crate) fn connected(&self) -> usize {
-        self.connected.load(Relaxed)
+        self.memory.clients().load(Relaxed)
     }
 
     /// Clients without a broker connection: each will need another socket.
@@ -212,7 +210,7 @@ fn serve_behind(
     let record = shared.new_record(peer);
     record.reached(Milestone::Accepted, None);
     let (connection, _) = record.client();
-    let (slot, others) = Counted::new(&shared.client_counts.connected);
+    let (slot, others) = Counted::new(shared.memory().clients());
     let unidentified = &shared.client_counts.unidentified;
     if let Some(most) = shared.max_connections.filter(|most| others >= most.get())
         && let ceiling = Ceiling::new("--max-connections", most.get())

@@ -163,6 +163,7 @@ impl<S: Socket> Pump<S> {
         }
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
+        self.directions.record_messages(&meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.add_turn(&mut meter, carried, &mut *self.gate);
         self.record.log_notice(&mut *self.gate);

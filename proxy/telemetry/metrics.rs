@@ -23,7 +23,7 @@ use super::rules::{RuleMetrics, RuleVecs};
 use super::sizes::SizeHistograms;
 use super::{RefusalLog, labels, process};
 use crate::brokers::BrokerStates;
-use crate::memory::Budget;
+use crate::memory::{Budget, Memory};
 use crate::traffic::RuleSizes;
 use crate::traffic::{Sums, Traffic};
 
@@ -47,7 +47,9 @@ pub struct Metrics {
     pub(super) throttled: IntCounterVec,
     buffer_limit: IntGaugeVec,
     buffer_used: IntGaugeVec,
+    buffer_widened: IntGaugeVec,
     budget: Budget,
+    width_budget: Budget,
     pressure: IntGauge,
     fitting_clients: IntGauge,
     pub(super) evicted: IntCounter,
@@ -125,7 +127,9 @@ impl Metrics {
             throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
             buffer_used: BUFFER_USED.gauges(&registry)?,
+            buffer_widened: BUFFER_WIDENED.gauges(&registry)?,
             budget: Budget::default(),
+            width_budget: Budget::default(),
             pressure: PRESSURE.gauge_at(&registry, 0)?,
             fitting_clients: FITTING_CLIENTS.gauge_at(&registry, 0)?,
             evicted: EVICTED.counters(&registry)?.with_label_values::<&str>(&[]),
@@ -356,9 +360,13 @@ impl Metrics {
         }
     }
 
-    /// Returns the metrics, which then report on this budget.
-    pub(crate) fn with_budget(self, budget: Budget) -> Self {
-        Self { budget, ..self }
+    /// Returns the metrics, which then report on the budgets of this memory.
+    pub(crate) fn with_budgets(self, memory: &Memory) -> Self {
+        Self {
+            budget: memory.budget().clone(),
+            width_budget: memory.width_budget().clone(),
+            ..self
+        }
     }
 
     /// Sets the level of the shortage of memory, and the number of clients that fit.
@@ -373,6 +381,7 @@ impl Metrics {
         for (gauge, bytes) in [
             (&self.buffer_limit, self.budget.size()),
             (&self.buffer_used, self.budget.used()),
+            (&self.buffer_widened, self.width_budget.used()),
         ] {
             let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
             gauge.with_label_values::<&str>(&[]).set(bytes);
@@ -512,6 +521,8 @@ define_metrics! {
     BUFFER_LIMIT = "sizegate_buffer_memory_limit_bytes" [];
     /// The part of the memory budget that connections have borrowed.
     BUFFER_USED = "sizegate_buffer_memory_used_bytes" [];
+    /// The memory that connections may fill because they have widened for their messages.
+    BUFFER_WIDENED = "sizegate_buffer_memory_widened_bytes" [];
     /// 0 while the limits file is unusable, else 1.
     LIMITS_USABLE = "sizegate_limits_last_reload_successful" [];
     /// 0 while a TLS file is unusable, else 1.

@@ -232,6 +232,32 @@ fn connections_borrow_while_they_are_fast_and_repay_when_quiet_or_closed() {
     conversation.sidecar.metric_becomes(USED, &[], 0.0);
 }
 
+#[test]
+fn only_a_whole_permitted_message_that_did_not_fit_widens_a_connection() {
+    const WIDENED: &str = "sizegate_buffer_memory_widened_bytes";
+    for protocol in PROTOCOLS {
+        let conversation = Conversation::start(&["--max-message-size=50000", "--dry-run"]);
+        let widened = || conversation.sidecar.metrics().value(WIDENED, &[]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let mut ids = 0..;
+        let mut next = |size| message(protocol, ids.next().unwrap(), size);
+        let mut send = |bytes: &[u8]| pass(&mut client, &mut broker, bytes, protocol);
+        send(&[1_000; 100].map(&mut next).concat());
+        send(&next(60_000));
+        let picture = next(30_000);
+        for part in picture.chunks(10_000) {
+            assert_eq!(widened(), 0.0, "{protocol}");
+            send(part);
+        }
+        wait_for("the connection widens", || {
+            send(&next(30_000));
+            (widened() > 0.0).then_some(())
+        });
+        drop((client, broker));
+        conversation.sidecar.metric_becomes(WIDENED, &[], 0.0);
+    }
+}
+
 /// The bytes that wait in the sockets of sizegate.
 fn queued_bytes(conversation: &Conversation) -> usize {
     let [listener, broker] = [conversation.sidecar.listen(), conversation.broker.address]

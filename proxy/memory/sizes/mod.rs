@@ -16,11 +16,21 @@
 //!
 //! Empty buffers take no memory, and idle clients must not slow down all later ones. So a quiet direction keeps the
 //! usual sizes without a loan, and a distant sender's window too.
+//!
+//! Apart from its speed, a direction *widens* for the size of its messages: see `width`.
+
+mod borrowed;
+mod flight;
+mod width;
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::borrowed::BorrowedSize;
+use self::flight::RecentFlight;
+use self::width::{MAX_WIDTH, Width};
+use super::Memory;
 use super::budget::{Budget, Loan, Priority};
 use super::overflow::Arrivals;
 use crate::transport::{Socket, SocketOption};
@@ -42,6 +52,7 @@ struct Growth {
     batches: BorrowedSize,
     /// The length of the current batch, if that is an advance.
     advance: Loan,
+    width: Width,
     /// None if the kernel sizes the buffer.
     receive: Option<BorrowedSize>,
     /// None for a sender nearby.
@@ -52,25 +63,10 @@ struct Growth {
     arrivals: Arrivals,
 }
 
-/// A size that grows only as far as a loan covers it.
-#[derive(Debug)]
-struct BorrowedSize {
-    /// `first <= size`.
-    first: usize,
-    size: usize,
-    /// At most `size - first`.
-    loan: Loan,
-}
-
-/// The bytes of a distant sender in its last round trips.
-#[derive(Debug)]
-struct RecentFlight {
-    round_trip: Duration,
-    since: Instant,
-    bytes: usize,
-}
-
 impl BufferSizes {
+    /// Any read may take this much, so the end of a batch cuts no message of this size.
+    pub(crate) const MIN_READ: usize = MIN_BATCH / 2;
+
     pub(crate) fn to_broker() -> Self {
         Self {
             is_to_broker: true,
@@ -100,8 +96,66 @@ impl BufferSizes {
     pub(crate) fn left(&self) -> usize {
         match self.length().saturating_sub(self.read as usize) {
             0 => 0,
-            // Small messages are not cut at the end of a batch.
-            left => left.max(MIN_BATCH / 2),
+            left => left.max(Self::MIN_READ).max(self.width()),
+        }
+    }
+
+    #[inline]
+    fn width(&self) -> usize {
+        self.growth.as_ref().map_or(0, |it| it.width.bytes())
+    }
+
+    /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.
+    pub(crate) fn message_forwarded(&mut self, size: usize) {
+        let Some(growth) = &mut self.growth else {
+            return;
+        };
+        // A long download to a slow device would only fill a wider window, and make the broker enlarge its own buffer.
+        if size <= MAX_WIDTH || growth.recent.saturating_add(self.read as usize) >= MAX_WIDTH {
+            growth.width.request(size);
+        }
+    }
+
+    /// Widens if the receiver has taken a message that did not fit. Call this between two batches.
+    pub(crate) fn widen<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
+        let Some(growth) = &mut self.growth else {
+            return;
+        };
+        let Some(request) = growth.width.take_request() else {
+            return;
+        };
+        if !memory.allows_widening() || sink.status().unsent > 0 {
+            return;
+        }
+        // A client's first buffer is large enough, and the sizing rule counts on its size.
+        let receive = growth.receive.as_mut().filter(|_| !self.is_to_broker);
+        let more_window = receive
+            .as_ref()
+            .map_or(0, |it| request.receive_size().saturating_sub(it.first()));
+        if !growth
+            .width
+            .grant(request, more_window, memory.width_budget())
+        {
+            return;
+        }
+        if let Some(receive) = receive
+            && receive.raise_first(more_window)
+        {
+            source.set(SocketOption::ReceiveSize(receive.size()));
+        }
+        growth.limit_unsent(sink);
+    }
+
+    /// Returns to small reads if the fleet has grown or memory is short, because the sizing rule has no room for wide
+    /// ones. Call this before each read.
+    #[inline]
+    pub(crate) fn narrow_if_needed(&mut self, sink: &impl Socket, memory: &Memory) {
+        if let Some(growth) = &mut self.growth
+            && growth.width.bytes() > 0
+            && !memory.allows_widening()
+        {
+            growth.width.narrow();
+            growth.limit_unsent(sink);
         }
     }
 
@@ -121,12 +175,11 @@ impl BufferSizes {
             Box::new(Growth {
                 batches: BorrowedSize::new(2 * MIN_BATCH),
                 advance: Loan::default(),
+                width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
-                flight: source.distance().map(|round_trip| RecentFlight {
-                    round_trip,
-                    since: now,
-                    bytes: 0,
-                }),
+                flight: source
+                    .distance()
+                    .map(|round_trip| RecentFlight::new(round_trip, now)),
                 recent: 0,
                 halved: now,
                 arrivals: Arrivals::default(),
@@ -158,7 +211,7 @@ impl BufferSizes {
         if let Some(growth) = &mut self.growth
             && self.is_to_broker
             && growth.flight.is_none()
-            && rest > USUAL_BATCH.max(2 * growth.batch())
+            && rest > USUAL_BATCH.max(growth.max_unsent())
         {
             let wanted = (rest - MIN_BATCH).min(MAX_BATCH);
             growth.advance.raise(budget, wanted, Priority::Spare);
@@ -169,13 +222,13 @@ impl BufferSizes {
     pub(crate) fn relieve_overflow(&mut self, source: &impl Socket, budget: &Budget) {
         if let Some(growth) = &mut self.growth
             && let Some(receive) = &mut growth.receive
-            && receive.size < MAX_RELIEVED_SIZE
+            && receive.size() < MAX_RELIEVED_SIZE
             && growth.arrivals.overflow(source.status())
         {
             // A small step lets the sender's backlog close the window exactly, which ends the drops.
-            let wanted = receive.size + (receive.size / 4).max(MIN_RELIEF);
+            let wanted = receive.size() + (receive.size() / 4).max(MIN_RELIEF);
             if receive.enlarge(budget, wanted, Priority::Low) {
-                source.set(SocketOption::ReceiveSize(receive.size));
+                source.set(SocketOption::ReceiveSize(receive.size()));
                 source.set(SocketOption::AnnounceWindow);
             }
         }
@@ -184,15 +237,16 @@ impl BufferSizes {
     /// The most that the direction holds while its receiver does not read.
     pub(crate) fn held(&self) -> usize {
         let receive = self.growth.as_ref().and_then(|it| it.receive.as_ref());
-        self.batch() + self.length() + receive.map_or(USUAL_RECEIVE_SIZE, |it| it.size)
+        let wide = self.growth.as_ref().map_or(0, |it| it.width.held());
+        self.batch().max(wide) + self.length() + receive.map_or(USUAL_RECEIVE_SIZE, |it| it.size())
     }
 
     /// Whether [`BufferSizes::repay`] may have something to return.
     #[inline]
     pub(crate) fn has_loan(&self) -> bool {
         self.growth.as_ref().is_some_and(|growth| {
-            let lent = growth.receive.as_ref().map_or(0, |it| it.loan.bytes());
-            growth.batches.loan.bytes() + growth.advance.bytes() > 0 || lent > growth.lasting()
+            let lent = growth.receive.as_ref().map_or(0, |it| it.lent());
+            growth.batches.lent() + growth.advance.bytes() > 0 || lent > growth.lasting()
         })
     }
 
@@ -211,15 +265,15 @@ impl BufferSizes {
         // Small writes after large ones can overrun a receiver on loopback, which has sized its window by the latter.
         let needed = 2 * growth.wanted_batch().max(USUAL_BATCH);
         if growth.batches.shrink(needed) {
-            sink.set(SocketOption::MaxUnsent(needed));
+            growth.limit_unsent(sink);
         }
         if growth.recent < USUAL_BATCH && growth.flight.as_ref().is_none_or(|it| it.is_over(now)) {
             let lasting = growth.lasting();
-            growth.batches.loan.lower(0);
+            growth.batches.lower_loan(0);
             growth
                 .receive
                 .iter_mut()
-                .for_each(|it| it.loan.lower(lasting));
+                .for_each(|it| it.lower_loan(lasting));
         }
     }
 }
@@ -227,7 +281,15 @@ impl BufferSizes {
 impl Growth {
     #[inline]
     fn batch(&self) -> usize {
-        self.batches.size / 2
+        self.batches.size() / 2
+    }
+
+    fn max_unsent(&self) -> usize {
+        self.batches.size().max(self.width.bytes())
+    }
+
+    fn limit_unsent(&self, sink: &impl Socket) {
+        sink.set(SocketOption::MaxUnsent(self.max_unsent()));
     }
 
     fn wanted_batch(&self) -> usize {
@@ -238,7 +300,7 @@ impl Growth {
     fn lasting(&self) -> usize {
         let nearby = self.receive.as_ref().filter(|_| self.flight.is_none());
         nearby.map_or(0, |it| {
-            it.size.saturating_sub(USUAL_RECEIVE_SIZE.max(it.first))
+            it.size().saturating_sub(USUAL_RECEIVE_SIZE.max(it.first()))
         })
     }
 
@@ -253,7 +315,8 @@ impl Growth {
     }
 
     fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S, budget: &Budget) {
-        // An advance may have taken long, so its bytes count as if they had been read at its beginning.
+        // An advance may have taken long, and a pause may have followed a wide read. So their bytes count as if they had
+        // been read at the beginning of the batch.
         let early = if read > 2 * self.batch() { read } else { 0 };
         self.recent = self.recent.saturating_add(early);
         let now = self.decay();
@@ -264,8 +327,10 @@ impl Growth {
             _ => Priority::Low,
         };
         let wanted = 2 * self.wanted_batch();
-        if self.batches.enlarge(budget, wanted, priority) {
-            sink.set(SocketOption::MaxUnsent(self.batches.size));
+        // Batches within the width need no loan, and so no timer that repays one.
+        let exceeds_width = wanted.max(self.batches.size()) > self.width.bytes();
+        if exceeds_width && self.batches.enlarge(budget, wanted, priority) {
+            self.limit_unsent(sink);
         }
         let Some(receive) = &mut self.receive else {
             return;
@@ -275,68 +340,15 @@ impl Growth {
                 receive.enlarge(budget, flight.wanted_size(read, now), Priority::High)
             }
             (None, ..USUAL_RECEIVE_SIZE) => false,
-            (None, _) if 2 * receive.size <= USUAL_RECEIVE_SIZE => {
+            (None, _) if 2 * receive.size() <= USUAL_RECEIVE_SIZE => {
                 receive.enlarge(budget, wanted.min(USUAL_RECEIVE_SIZE), priority)
             }
             (None, ..VERY_FAST) => receive.enlarge(budget, wanted, Priority::Low),
             (None, _) => receive.enlarge(budget, 4 * MAX_BATCH, Priority::Low),
         };
         if has_grown {
-            source.set(SocketOption::ReceiveSize(receive.size));
+            source.set(SocketOption::ReceiveSize(receive.size()));
         }
-    }
-}
-
-impl BorrowedSize {
-    fn new(size: usize) -> Self {
-        Self {
-            first: size,
-            size,
-            loan: Loan::default(),
-        }
-    }
-
-    /// Also renews the loan for the present size. Returns whether the size has changed.
-    fn enlarge(&mut self, budget: &Budget, wanted: usize, priority: Priority) -> bool {
-        self.loan
-            .raise(budget, wanted.max(self.size) - self.first, priority);
-        let covered = self.first + self.loan.bytes();
-        let is_worthwhile = covered > self.size + self.size / 8;
-        if is_worthwhile {
-            self.size = covered;
-        }
-        debug_assert!(self.first <= self.size);
-        self.loan.lower(self.size - self.first);
-        is_worthwhile
-    }
-
-    /// Returns whether the size has changed.
-    fn shrink(&mut self, needed: usize) -> bool {
-        let is_worthwhile = needed < self.size;
-        if is_worthwhile {
-            self.size = needed;
-            self.loan.lower(needed - self.first);
-        }
-        is_worthwhile
-    }
-}
-
-impl RecentFlight {
-    fn is_over(&self, now: Instant) -> bool {
-        now >= self.since + 2 * self.round_trip
-    }
-
-    /// A sender may double its flight with each round trip, and half of a buffer may be the kernel's overhead. The
-    /// kernel opens a window only while bytes arrive, so a small buffer has to be two more round trips ahead.
-    fn wanted_size(&mut self, read: usize, now: Instant) -> usize {
-        if self.is_over(now) {
-            (self.since, self.bytes) = (now, 0);
-        }
-        self.bytes += read;
-        (16 * self.bytes)
-            .min(2 << 20)
-            .max(4 * self.bytes)
-            .min(MAX_RECEIVE_SIZE)
     }
 }
 
@@ -348,8 +360,6 @@ const USUAL_BATCH: usize = 32 << 10;
 const MAX_BATCH: usize = 1 << 20;
 /// Linux's default.
 const USUAL_RECEIVE_SIZE: usize = 128 << 10;
-/// Holds all that a Linux sender keeps in flight by default.
-const MAX_RECEIVE_SIZE: usize = 8 << 20;
 /// The kernel opens a window only for a whole segment, and an overflowing buffer is already a segment over its size.
 const MIN_RELIEF: usize = 8 << 10;
 /// A sender could feign drops, so they enlarge a buffer only this far. It then holds over ten thousand small messages.
@@ -363,3 +373,5 @@ const HALF_LIFE: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod width_tests;

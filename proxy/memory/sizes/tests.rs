@@ -74,11 +74,7 @@ impl Upload {
         // These two would depend on the kernel.
         let growth = sizes.growth.as_mut().unwrap();
         growth.receive = Some(BorrowedSize::new(USUAL_RECEIVE_SIZE));
-        growth.flight = distance.map(|round_trip| RecentFlight {
-            round_trip,
-            since: Instant::now(),
-            bytes: 0,
-        });
+        growth.flight = distance.map(|round_trip| RecentFlight::new(round_trip, Instant::now()));
         Self {
             sizes,
             socket,
@@ -97,6 +93,6 @@ impl Upload {
 
     fn receive_size(&self) -> usize {
         let growth = self.sizes.growth.as_ref().unwrap();
-        growth.receive.as_ref().unwrap().size
+        growth.receive.as_ref().unwrap().size()
     }
 }

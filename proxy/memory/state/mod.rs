@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::room::{IDLE_SOCKETS, PAGE};
+use super::room::{IDLE_SOCKETS, PAGE, is_small_fleet};
 use super::stalls::Stalls;
 use super::{
     Budget, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure, Reservation, Room, Stall,
@@ -22,6 +22,10 @@ use crate::lock::lock;
 #[derive(Debug)]
 pub(crate) struct Memory {
     budget: Budget,
+    /// For the directions that have widened; a fixed part of the size of `budget`, and in addition to it.
+    width_budget: Budget,
+    /// The number of connected clients.
+    clients: Arc<AtomicUsize>,
     /// `--buffer-memory`; none if the budget follows the limit.
     chosen_budget: Option<usize>,
     /// None if the process could never have a limit.
@@ -64,8 +68,11 @@ impl Default for Memory {
 impl Memory {
     /// The memory of a process without a limit. `budget` is `--buffer-memory`.
     pub(crate) fn unlimited(budget: Option<usize>) -> Self {
+        let size = budget.unwrap_or(Budget::within(None));
         Self {
-            budget: budget.map(Budget::new).unwrap_or_default(),
+            budget: Budget::new(size),
+            width_budget: Budget::new(size / WIDTH_DIVISOR),
+            clients: Arc::default(),
             chosen_budget: budget,
             limited: None,
             permits: Permits::default(),
@@ -109,6 +116,7 @@ impl Memory {
             *limited.shortage() = ShortageTimes::default();
             let budget = self.chosen_budget.unwrap_or(Budget::within(limit));
             self.budget.resize(budget);
+            self.width_budget.resize(budget / WIDTH_DIVISOR);
             self.permits.resize(bytes);
             // Under a limit, the next measurement decides this.
             self.budget.set_lending(true);
@@ -125,6 +133,24 @@ impl Memory {
     #[inline]
     pub(crate) fn budget(&self) -> &Budget {
         &self.budget
+    }
+
+    pub(crate) fn width_budget(&self) -> &Budget {
+        &self.width_budget
+    }
+
+    /// Whether directions may be wide. A large fleet needs its whole limit for the first buffers.
+    #[inline]
+    pub(crate) fn allows_widening(&self) -> bool {
+        self.under_limit().is_none_or(|limited| {
+            self.budget.is_lending()
+                && is_small_fleet(Some(limited.limit()), self.clients.load(Relaxed))
+        })
+    }
+
+    /// The counter of the connected clients, which the relay keeps current.
+    pub(crate) fn clients(&self) -> &Arc<AtomicUsize> {
+        &self.clients
     }
 
     pub(crate) fn permits(&self) -> &Permits {
@@ -175,8 +201,9 @@ impl Memory {
         Reservation::new(&self.reserved, bytes)
     }
 
-    /// The buffers of a client that connects beside these.
-    pub(crate) fn first_buffers(&self, connected: usize) -> FirstBuffers {
+    /// The buffers of the next client.
+    pub(crate) fn first_buffers(&self) -> FirstBuffers {
+        let connected = self.clients.load(Relaxed);
         FirstBuffers::new(self.under_limit().map(Limited::limit), connected)
     }
 
@@ -321,6 +348,8 @@ fn microseconds(duration: Duration) -> u64 {
 }
 
 const NO_LIMIT: usize = usize::MAX;
+/// By default, widening then takes at most an eighth of a memory limit.
+const WIDTH_DIVISOR: usize = 2;
 /// 10 GB/s is more than peers can send. A measurement is valid until they could have filled the rest of the limit.
 const BYTES_PER_MICROSECOND: u64 = 10_000;
 /// In microseconds. Measuring takes about a tenth of the shortest time.

@@ -261,10 +261,15 @@ impl Source {
             self.expects_wake_up = coop::has_budget_remaining();
             return Poll::Pending;
         }
+        let shared = memory.shared();
+        if let Some(receiver) = receiver.as_deref() {
+            self.sizes.narrow_if_needed(receiver, shared);
+        }
         if self.sizes.left() == 0 {
             if let Some(receiver) = receiver.as_deref_mut() {
                 self.sizes.limit(socket, receiver);
                 ready!(sink.poll_room(cx, receiver));
+                self.sizes.widen(socket, receiver, shared);
             }
             self.sizes
                 .next_batch(socket, receiver.as_deref(), memory.budget());
@@ -272,7 +277,6 @@ impl Source {
                 self.sizes.prepare_for(at_most(rest), memory.budget());
             }
         }
-        let shared = memory.shared();
         let frees_memory = || {
             // A client with a permit does not rest, because that would also delay the waiting clients.
             self.claim.has_permit(cx) && shared.pressure() < Pressure::Critical

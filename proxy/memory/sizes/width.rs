@@ -1,0 +1,110 @@
+//! How far a direction has widened for the size of its messages.
+//!
+//! A few pictures each second earn no larger buffers by speed, and moving them in batches of 4 KiB costs several times
+//! the CPU. So once a receiver has taken a whole message that did not fit, the next one may pass in one read.
+//!
+//! A window cannot be taken back, so this memory stays lent. It has a budget of its own, because fast and distant
+//! clients would otherwise find theirs used up.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{MIN_BATCH, USUAL_RECEIVE_SIZE};
+use crate::memory::budget::{Budget, Loan, Priority};
+
+/// The width of one direction.
+#[derive(Debug, Default)]
+pub(super) struct Width {
+    /// What one read may take; at most [`MAX_WIDTH`], and 0 while the direction is narrow.
+    bytes: usize,
+    /// What widening has added to the receive buffer.
+    window: usize,
+    /// `window + held(bytes)`.
+    loan: Loan,
+    request: Option<WidthRequest>,
+    requested_at: Option<Instant>,
+}
+
+/// The width for a message that did not fit. It waits until the receiver has taken that message.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WidthRequest {
+    bytes: usize,
+    priority: Priority,
+}
+
+impl Width {
+    #[inline]
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// The most that waits for a stalled receiver because of the width, without the receive buffer.
+    pub(super) fn held(&self) -> usize {
+        held(self.bytes)
+    }
+
+    /// Asks for the width that a message of this size needs.
+    pub(super) fn request(&mut self, size: usize) {
+        let size = size.min(MAX_WIDTH);
+        // The size of an AMQP message leaves out its address and the headers of its frames.
+        let on_the_wire = size + size / 64 + USUAL_HEAD;
+        let bytes = on_the_wire.next_multiple_of(MIN_BATCH).min(MAX_WIDTH);
+        if bytes <= self.bytes {
+            return;
+        }
+        let now = Instant::now();
+        // A fleet that fetches one file after connecting must leave something for the busy clients.
+        let priority = match self.requested_at.replace(now) {
+            Some(earlier) if now - earlier < MAX_BUSY_PAUSE => Priority::High,
+            _ => Priority::Normal,
+        };
+        self.request = Some(WidthRequest { bytes, priority });
+    }
+
+    pub(super) fn take_request(&mut self) -> Option<WidthRequest> {
+        self.request.take()
+    }
+
+    /// Widens, and adds `more_window` to the receive buffer's share, if the budget covers both. Returns whether it does.
+    pub(super) fn grant(
+        &mut self,
+        request: WidthRequest,
+        more_window: usize,
+        budget: &Budget,
+    ) -> bool {
+        let needed = self.window + more_window + held(request.bytes);
+        self.loan.raise(budget, needed, request.priority);
+        let is_covered = self.loan.bytes() == needed;
+        if is_covered {
+            self.bytes = request.bytes;
+            self.window += more_window;
+        }
+        self.loan.lower(self.window + self.held());
+        is_covered
+    }
+
+    /// Returns all but the window.
+    pub(super) fn narrow(&mut self) {
+        self.bytes = 0;
+        self.loan.lower(self.window);
+    }
+}
+
+impl WidthRequest {
+    /// Half of a buffer may be the kernel's overhead, and a sender fills at most half of a window with one segment.
+    pub(super) fn receive_size(self) -> usize {
+        (4 * self.bytes).min(USUAL_RECEIVE_SIZE)
+    }
+}
+
+/// A batch begins when less than half of the width is unsent, and its last read may take the whole width.
+fn held(width: usize) -> usize {
+    width + width / 2
+}
+
+/// Larger messages earn their buffers by speed.
+pub(super) const MAX_WIDTH: usize = 128 << 10;
+const USUAL_HEAD: usize = 512;
+/// A client whose large messages are rarer costs little CPU even in small batches.
+const MAX_BUSY_PAUSE: Duration = Duration::from_secs(10);
