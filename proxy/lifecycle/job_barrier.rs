@@ -126,8 +126,13 @@ impl BarrierMember {
             });
             return true;
         }
-        if self.spares && self.is_waiting() {
-            self.sparing.get_or_insert_with(|| barrier.sparing.token());
+        if self.spares
+            && self.sparing.is_none()
+            && let Some(stops) = self.stops.take()
+        {
+            self.sparing = Some(barrier.sparing.token());
+            let briefly = async move { _ = timeout(MAX_SPARED_WAIT, stops).await };
+            self.stops = Some(Box::pin(unconstrained(briefly)));
         }
         self.sparing
             .take_if(|_| self.stops.is_none() && !gate.may_get_jobs());
@@ -147,5 +152,8 @@ impl BarrierMember {
     }
 }
 
+/// Until its close, a spared consumer's jobs cannot return. Its client has already reconnected to another node, and
+/// gets later jobs before them. A broker that reads has received the cancels of the others in this time.
+const MAX_SPARED_WAIT: Duration = Duration::from_millis(50);
 /// The answer to a spared consumer's close can be stuck behind deliveries that a busy worker does not read.
 const MAX_SPARED_CLOSE: Duration = Duration::from_millis(300);

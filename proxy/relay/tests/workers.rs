@@ -67,6 +67,19 @@ async fn a_close_waits_briefly_for_that_of_a_spared_consumer_but_not_for_its_upl
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_spared_consumer_waits_only_a_moment_for_a_worker_that_does_not_stop() {
+    let shared = Setting::default().shared();
+    let (_spared, mut its_broker) =
+        connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+    let (_busy, mut broker) = connect(&shared, consume(1, "c", false, true), heartbeat()).await;
+    let begin = Instant::now();
+    shared.lifecycle.begin_drain(10 * LINGER);
+    expect(&mut broker, &cancel(1, "c", false)).await;
+    expect(&mut its_broker, &close(200, "sizegate is shutting down")).await;
+    assert_eq!(begin.elapsed().as_millis(), 50);
+}
+
 /// A client with an open channel that has made this request and got this answer, and the broker's end.
 async fn connect(
     shared: &Arc<RelayContext>,
