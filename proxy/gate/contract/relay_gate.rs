@@ -191,8 +191,8 @@ pub trait Termination: Facts {
     /// Sends the close that has waited. The broker then takes all open jobs back.
     fn return_jobs(&mut self) {}
 
-    /// The client has no open job, and [`Termination::drain`] follows in a moment. Where the protocol allows it, the
-    /// client is sent no further job, because that would run twice. The broker takes such jobs back at the close.
+    /// The client has no open job, and [`Termination::drain`] follows in a moment. Where the protocol allows it, a
+    /// worker is sent no further job, because that would run twice. The broker takes such jobs back at the close.
     fn skip_further_jobs(&mut self) {}
 
     /// The client's stream has ended, or the client cannot be reached any more. All its complete frames

@@ -80,6 +80,25 @@ async fn a_spared_consumer_waits_only_a_moment_for_a_worker_that_does_not_stop()
     assert_eq!(begin.elapsed().as_millis(), 50);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_subscriber_of_an_exclusive_queue_gets_events_after_its_last_acknowledgement() {
+    let shared = Setting::default().shared();
+    let exclusive = method(1, (50, 10), &[b"\0\0\x03own\x14\0\0\0\0"]);
+    let subscribe = method(1, (60, 20), &[b"\0\0\x03own\x01c\x08\0\0\0\0"]);
+    let (mut bench, mut broker) = connect(
+        &shared,
+        [exclusive, subscribe].concat(),
+        deliver(10, "c", 1),
+    )
+    .await;
+    shared.lifecycle.begin_drain(10 * LINGER);
+    assert!(timeout(LINGER, bench.client.read_u8()).await.is_err());
+    for tag in 1..39 {
+        let (done, event) = (ack(1, tag, false), deliver(10, "c", tag + 1));
+        log_in(&mut bench.client, async { &mut broker }, &done, &event).await;
+    }
+}
+
 /// A client with an open channel that has made this request and got this answer, and the broker's end.
 async fn connect(
     shared: &Arc<RelayContext>,

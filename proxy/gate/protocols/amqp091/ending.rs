@@ -84,8 +84,14 @@ impl Termination for Connection {
     }
 
     fn skip_further_jobs(&mut self) {
-        // Otherwise a delivery without acknowledgements would pass for a job, and be lost.
-        self.skips_jobs = self.follows_consumers();
+        // A mere subscriber would lose its skipped events. A worker's are skipped with its jobs, because they would
+        // keep it connected while it holds those jobs back.
+        let works = self.channels.iter().any(|(_, state)| {
+            state.queues.has_lasting() || state.has_published && self.temporary.may_be_shared()
+        });
+        // Without its consumers, a delivery without acknowledgements would pass for a job, and be lost.
+        self.skips_jobs |=
+            self.follows_consumers() && (works || self.job_supply == JobSupply::Withheld);
     }
 
     fn client_left(&mut self) -> bool {

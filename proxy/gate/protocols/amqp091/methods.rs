@@ -123,8 +123,8 @@ impl Connection {
                 }
             }
             (Side::Client, M::Other(QUEUE_DECLARE), _) => {
-                let name = input.get(..len).and_then(temporary_queue);
-                self.temporary.declare(&mut state.queues, name);
+                let queue = input.get(..len).and_then(temporary_queue);
+                self.temporary.declare(&mut state.queues, queue);
             }
             (Side::Broker, M::Other(QUEUE_DECLARE_OK), _) => {
                 let name = input.get(..len).and_then(declared_queue);

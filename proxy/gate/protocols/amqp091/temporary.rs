@@ -5,9 +5,15 @@
 
 use std::hash::{DefaultHasher, Hasher};
 
-/// Hashes of the names; at most [`MAX_QUEUES`], the latest last.
+use parsers::internal::TemporaryQueue;
+
+/// The temporary queues of one connection.
 #[derive(Debug, Default)]
-pub(super) struct TemporaryQueues(Vec<u64>);
+pub(super) struct TemporaryQueues {
+    /// Hashes of the names; at most [`MAX_QUEUES`], the latest last.
+    hashes: Vec<u64>,
+    may_be_shared: bool,
+}
 
 /// The queues from which one channel consumes.
 #[derive(Debug, Default)]
@@ -21,9 +27,16 @@ pub(super) struct ChannelQueues {
 }
 
 impl TemporaryQueues {
-    /// Records a queue.declare, with the queue's name if that is temporary.
+    /// Records a queue.declare, with its queue if that is temporary.
     #[cold]
-    pub(super) fn declare(&mut self, channel: &mut ChannelQueues, temporary: Option<&[u8]>) {
+    pub(super) fn declare(
+        &mut self,
+        channel: &mut ChannelQueues,
+        queue: Option<TemporaryQueue<'_>>,
+    ) {
+        self.may_be_shared |=
+            queue.is_some_and(|queue| !queue.is_exclusive && !queue.name.is_empty());
+        let temporary = queue.map(|queue| queue.name);
         channel.is_latest_temporary = temporary.is_some();
         channel.awaits_name = temporary == Some(b"");
         if let Some(name @ [_, ..]) = temporary {
@@ -44,7 +57,7 @@ impl TemporaryQueues {
     pub(super) fn contains(&self, channel: &ChannelQueues, queue: &[u8]) -> bool {
         match queue {
             b"" => channel.is_latest_temporary,
-            name => !self.0.is_empty() && self.0.contains(&hash(name)),
+            name => !self.hashes.is_empty() && self.hashes.contains(&hash(name)),
         }
     }
 
@@ -55,11 +68,16 @@ impl TemporaryQueues {
         }
     }
 
+    /// Whether other connections may consume from one of them too. Its jobs can then return, until the last one ends.
+    pub(super) fn may_be_shared(&self) -> bool {
+        self.may_be_shared
+    }
+
     fn add(&mut self, name: &[u8]) {
-        if self.0.len() == MAX_QUEUES {
-            self.0.remove(0);
+        if self.hashes.len() == MAX_QUEUES {
+            self.hashes.remove(0);
         }
-        self.0.push(hash(name));
+        self.hashes.push(hash(name));
     }
 }
 
@@ -67,6 +85,11 @@ impl ChannelQueues {
     /// Whether the channel's open deliveries may outlast the connection.
     pub(super) fn may_last(&self) -> bool {
         self.are_temporary != Some(true)
+    }
+
+    /// Whether the channel has consumed or polled a queue that is not known to be temporary.
+    pub(super) fn has_lasting(&self) -> bool {
+        self.are_temporary == Some(false)
     }
 }
 

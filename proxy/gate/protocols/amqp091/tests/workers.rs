@@ -292,6 +292,29 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
 }
 
 #[test]
+fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
+    let (exclusive, auto_delete) = (0x04, 0x08);
+    for (bits, other_work, is_skipped) in [
+        (exclusive, heartbeat(), false),
+        (exclusive, publish(10), false),
+        (exclusive, worker("c"), true),
+        (exclusive, get(1, false), true),
+        (auto_delete, heartbeat(), false),
+        (auto_delete, publish(10), true),
+    ] {
+        let mut gate = opened(Terms::DEFAULT);
+        gate.forwards(Client, channel_open(7));
+        gate.forwards(Broker, channel_open_ok(7));
+        let declare = method(7, (50, 10), &[b"\0\0\x03own", &[bits], &[0; 4]]);
+        let subscribe = method(7, (60, 20), &[b"\0\0\x03own\x01e\x08\0\0\0\0"]);
+        gate.forwards(Client, [other_work, declare, subscribe].concat());
+        gate.gate.skip_further_jobs();
+        gate.feed(Broker, &Message::on(7, 10).delivered("e", 1));
+        assert_eq!(gate.sent_to(Client).is_empty(), is_skipped, "{bits}");
+    }
+}
+
+#[test]
 fn only_a_delivery_from_a_temporary_queue_is_no_lasting_job() {
     let short = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     #[rustfmt::skip]
