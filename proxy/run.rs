@@ -283,7 +283,7 @@ impl Sidecar {
         on_ready();
         select! {
             served = serve(sockets, shared, self.tcp_keepalive) => served?,
-            () = signals.stop() => {}
+            () = signals.stop_within(Some(self.drain_times)) => {}
         }
         let second_signal = signals.stop();
         let outcome = drain(

@@ -34,6 +34,26 @@ fn a_second_signal_cuts_all_connections_and_changes_the_exit_code() {
 }
 
 #[test]
+fn the_first_signal_logs_how_long_the_ports_stay_closed() {
+    for signal in ["TERM", "INT"] {
+        let conversation = Conversation::start(&["--drain-timeout=20s", "--linger=3s"]);
+        conversation.sidecar.signal(signal);
+        let hint = field(
+            &conversation.sidecar.nth_line("shutdown requested", 1),
+            "hint",
+        );
+        assert!(
+            hint.starts_with("the ports stay closed for up to 23s"),
+            "{hint}"
+        );
+        assert!(
+            hint.ends_with("a second signal stops sizegate at once"),
+            "{hint}"
+        );
+    }
+}
+
+#[test]
 fn a_hangup_signal_ends_no_connection() {
     let conversation = Conversation::start(&[]);
     let (mut client, mut broker) = conversation.client(Version::V5, "c");

@@ -47,6 +47,45 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
     check(page, "mqtt", &limits);
 }
 
+#[test]
+fn each_recipe_for_the_service_keeps_a_restart_short() {
+    for (page, start) in [
+        (
+            include_str!("../../docs/integrations/artemis.md"),
+            "sizegate --listen",
+        ),
+        (
+            include_str!("../../docs/integrations/emqx.md"),
+            "sizegate --listen",
+        ),
+        (
+            include_str!("../../docs/integrations/mosquitto.md"),
+            "sizegate --listen",
+        ),
+        (
+            include_str!("../../docs/guide/protect-a-broker.md"),
+            "FLAGS=",
+        ),
+        (include_str!("../../docs/reference/listeners.md"), "FLAGS="),
+        (include_str!("../../proxy/deploy/debian/default"), "#FLAGS="),
+    ] {
+        let page = page.replace("\\\n", "");
+        let recipes = Vec::from_iter(
+            page.lines()
+                .filter(|line| line.trim_start().starts_with(start)),
+        );
+        assert!(!recipes.is_empty(), "{page}");
+        for recipe in recipes {
+            assert!(
+                recipe
+                    .replace('=', " ")
+                    .contains("--drain-timeout 0s --linger 1s"),
+                "{recipe}"
+            );
+        }
+    }
+}
+
 /// Checks the first file on a page, and the limit that it sets for each message.
 fn check(page: &str, protocol: &str, limits: &[(&str, u64)]) {
     let (_, recipe) = page.split_once("```text\n").unwrap();
