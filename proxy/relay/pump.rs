@@ -166,7 +166,7 @@ impl<S: Socket> Pump<S> {
         self.directions.record_messages(&meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.add_turn(&mut meter, carried, &mut *self.gate);
-        self.record.log_notice(&mut *self.gate);
+        self.record.log_notices(&mut *self.gate);
         if self.record.is_followed() {
             self.follow(cx);
         }
@@ -205,7 +205,7 @@ impl<S: Socket> Pump<S> {
             self.shared.lifecycle.record_cut();
         }
         self.gate.ended(ending);
-        self.record.log_notice(&mut *self.gate);
+        self.record.log_notices(&mut *self.gate);
         let mut meter = self.record.meter();
         self.gate
             .finish(&mut Recorder::new(&mut meter, &mut self.record));

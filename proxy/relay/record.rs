@@ -240,10 +240,10 @@ impl ConnectionRecord {
         }
     }
 
-    /// Logs the gate's notice.
+    /// Logs the gate's notices.
     #[inline(always)]
-    pub(super) fn log_notice(&self, gate: &mut dyn Facts) {
-        if let Some(notice) = gate.take_notice() {
+    pub(super) fn log_notices(&self, gate: &mut dyn Facts) {
+        while let Some(notice) = gate.take_notice() {
             telemetry::report_notice(&notice, &self.metrics, &self.details.fields(Some(gate)));
         }
     }

@@ -55,6 +55,7 @@ mod snapshot;
 mod terminal;
 mod tls;
 mod tokens;
+mod traces;
 mod unread_log;
 #[cfg(target_os = "linux")]
 mod verify;

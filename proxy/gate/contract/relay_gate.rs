@@ -276,7 +276,7 @@ pub trait Facts {
         Vec::new()
     }
 
-    /// Removes and returns the latest notice.
+    /// Removes and returns the oldest notice.
     fn take_notice(&mut self) -> Option<Box<Notice>> {
         None
     }

@@ -22,6 +22,7 @@ mod names;
 mod open_numbers;
 pub(crate) mod token;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use self::admission::Admission;
@@ -75,8 +76,8 @@ pub(crate) struct Guard {
     exceeded: Option<Box<Ceiling>>,
     /// The first close that a peer has sent.
     closed_by: Option<Box<PeerClose>>,
-    /// The latest notice that the relay has not taken.
-    notice: Option<Box<Notice>>,
+    /// The notices that the relay has not taken, the oldest first; at most [`MAX_NOTICES`].
+    notices: VecDeque<Notice>,
     /// Those that the relay has not taken; at most [`MAX_BROKER_LIMITS`].
     broker_limits: Vec<BrokerLimit>,
 }
@@ -134,7 +135,7 @@ impl Guard {
             reading: Reading::Frames,
             exceeded: None,
             closed_by: None,
-            notice: None,
+            notices: VecDeque::new(),
             broker_limits: Vec::new(),
         }
     }
@@ -435,13 +436,20 @@ impl Guard {
     /// Records a notice for the operator.
     #[cold]
     pub(crate) fn notify(&mut self, notice: Notice) {
-        self.notice = Some(Box::new(notice));
+        if self.notices.len() == MAX_NOTICES {
+            self.notices.pop_front();
+        }
+        self.notices.push_back(notice);
     }
 
     /// See [`Facts::take_notice`](crate::contract::Facts::take_notice).
     #[inline]
     pub(crate) fn take_notice(&mut self) -> Option<Box<Notice>> {
-        self.notice.take()
+        let notice = self.notices.pop_front()?;
+        if self.notices.is_empty() {
+            self.notices = VecDeque::new();
+        }
+        Some(Box::new(notice))
     }
 
     /// Records what the broker has shown about its own limit.
@@ -470,3 +478,5 @@ impl Guard {
 
 /// Enough for the links that a client attaches at once.
 const MAX_BROKER_LIMITS: usize = 16;
+/// One for each channel that RabbitMQ allows a connection by default. The relay takes them after each turn.
+const MAX_NOTICES: usize = 2_048;

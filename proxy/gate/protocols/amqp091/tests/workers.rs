@@ -166,6 +166,41 @@ fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nac
 }
 
 #[test]
+fn notices_wait_for_the_relay_up_to_a_ceiling() {
+    let mut gate = opened(Terms::DEFAULT);
+    for channel in 10..2_100 {
+        let requests = [
+            channel_open(channel),
+            confirm_select(channel, true),
+            qos(channel, 1),
+            consume(channel, "c", false, true),
+        ];
+        gate.forwards(Client, requests.concat());
+        gate.forwards(
+            Broker,
+            [
+                channel_open_ok(channel),
+                Message::on(channel, 10).delivered("c", 1),
+            ]
+            .concat(),
+        );
+        // Refusals in a row would look like a loop.
+        gate.forwards(Client, Message::on(channel, 10).published());
+        gate.forwards(Broker, ack(channel, 1, false));
+        let result = Message::on(channel, 101).published();
+        gate.feed(Client, &[result, ack(channel, 1, false)].concat());
+        for side in [Broker, Client] {
+            gate.feed(side, &channel_close_ok(channel));
+            gate.sent_to(side.other());
+        }
+    }
+    assert_eq!(
+        std::iter::from_fn(|| gate.gate.take_notice()).count(),
+        2_048
+    );
+}
+
+#[test]
 fn a_channel_that_may_have_several_jobs_is_nacked_at_once_and_stays_open() {
     for (requests, jobs) in [
         (vec![worker("c")], 1),
