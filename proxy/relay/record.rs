@@ -18,8 +18,9 @@ use super::closing::Closing;
 use super::follower::{Follower, InFlight};
 use super::largest_sent::LargestSent;
 use crate::telemetry::{
-    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    MessageLine, Metrics, Milestone, ProtocolMetrics, QuotaEvent, RefusalRemarks,
+    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic,
+    DroppedMessages, Incident, MessageLine, Metrics, Milestone, ProtocolMetrics, QuotaEvent,
+    RefusalRemarks,
 };
 use crate::traffic::ProblemKind;
 use crate::transport::{self, Hop};
@@ -63,6 +64,7 @@ pub(super) struct ConnectionRecord {
 #[derive(Debug)]
 enum Unlogged {
     OverLimit(Refusal, Hints),
+    Dropped(DroppedMessages),
     /// Only a followed client has these.
     Permitted(MessageLine),
 }
@@ -501,6 +503,12 @@ impl ConnectionRecord {
         for message in std::mem::take(&mut self.unlogged) {
             match message {
                 Unlogged::OverLimit(refusal, hints) => self.log_refusal(refusal, hints, gate),
+                Unlogged::Dropped(messages) => {
+                    let fields = self.details.fields(Some(gate));
+                    self.metrics
+                        .refusals()
+                        .dropped(Instant::now(), &fields, messages);
+                }
                 Unlogged::Permitted(line) => line.log(&self.details.fields(Some(gate))),
             }
         }
@@ -587,6 +595,21 @@ impl Observer for ConnectionRecord {
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, _: &mut Meter) {
         // The line needs the client's names, which the gate can only be asked for after its step.
         self.unlogged.push(Unlogged::OverLimit(refusal, hints));
+    }
+
+    fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
+        match self.unlogged.last_mut() {
+            Some(Unlogged::Dropped(earlier))
+                if (earlier.direction, earlier.address.as_deref()) == (direction, address) =>
+            {
+                earlier.messages += 1;
+            }
+            _ => self.unlogged.push(Unlogged::Dropped(DroppedMessages {
+                direction,
+                address: address.map(str::to_owned),
+                messages: 1,
+            })),
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! the first event as an increase; only a large configuration leaves some out. For an allowed message,
 //! counting neither locks nor allocates.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -68,7 +69,7 @@ pub struct Metrics {
 impl Metrics {
     /// Metrics for these protocols, and for the configured vhosts and groups as label values.
     ///
-    /// Fails if two metrics have the same name, which would be a programming error.
+    /// Fails if two different metrics have the same name, which would be a programming error.
     pub fn new(protocols: &[Protocol], vhosts: &[&str], groups: &[&str]) -> Result<Self, Error> {
         let registry = Registry::new();
         let mut vecs = MetricVecs {
@@ -82,9 +83,16 @@ impl Metrics {
         };
         let unknown = (UNKNOWN, &[][..]);
         let known = protocols.iter().map(|it| (it.name, it.metrics));
+        let mut series = HashMap::new();
         let protocols = known.chain([unknown]).map(|(name, own)| {
-            let own = own.iter().map(|metric| OwnSeries::new(metric, &registry));
-            let own = own.collect::<Result<_, _>>()?;
+            let own = own.iter().map(|metric| {
+                let shared = match series.entry((metric.name, metric.help)) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => new.insert(OwnSeries::new(metric, &registry)?),
+                };
+                Ok(shared.clone())
+            });
+            let own = own.collect::<Result<_, Error>>()?;
             Ok((name, Arc::new(ProtocolMetrics::new(name, &mut vecs, own))))
         });
         let protocols = protocols.collect::<Result<_, Error>>()?;

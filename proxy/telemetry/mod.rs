@@ -37,7 +37,7 @@ pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
-pub(crate) use refusals::RefusalRemarks;
+pub(crate) use refusals::{DroppedMessages, RefusalRemarks};
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionSummary, closed, panicked};

@@ -28,8 +28,8 @@ pub struct ProtocolMetrics {
     own: Vec<OwnSeries>,
 }
 
-/// A metric that only one protocol has.
-#[derive(Debug)]
+/// A metric that not all protocols have. A clone is the same series.
+#[derive(Clone, Debug)]
 pub(super) enum OwnSeries {
     Counter(IntCounter),
     Gauge {

@@ -5,6 +5,9 @@
 //! pre-settled messages that the broker did not accept. A client that reconnects counts as the same
 //! client.
 //!
+//! Messages that are dropped on a closed channel or link come in bursts, and their number is the news. So their second
+//! line follows after a second, and the pause then doubles up to that minute.
+//!
 //! The table has a maximum size. A client with many addresses shares one entry for the further ones.
 //! When the table is full, each refusal is logged on its own, within the rate limit for all lines.
 
@@ -39,10 +42,11 @@ struct RefusalTable {
 struct RefusalKey {
     /// None for messages without an address, and for the shared entry of a client with many addresses.
     address: Option<String>,
-    /// The direction and the rule of a refused message, and what sizegate did with it.
-    refusal: Option<(Direction, Arc<str>, VerdictKind, Action)>,
+    /// The rule of a refused message, and what sizegate did with it.
+    refusal: Option<(Arc<str>, VerdictKind, Action)>,
     /// The outcome of a pre-settled message.
     outcome: Option<&'static str>,
+    direction: Direction,
 }
 
 /// The refusals since the last line.
@@ -50,6 +54,8 @@ struct RefusalKey {
 struct RepeatedRefusals {
     /// When the last line was written.
     since: Instant,
+    /// The time from then until the next line; at most [`INTERVAL`].
+    pause: Duration,
     /// The next line, if there were further refusals.
     next: Option<RefusalLine>,
 }
@@ -72,6 +78,15 @@ struct RefusalLine {
 enum RefusalEvent {
     Refused(Refusal, RefusalRemarks<String>),
     NotAccepted(NotAccepted),
+    Dropped(DroppedMessages),
+}
+
+/// Messages that have arrived on a channel or link that sizegate had closed.
+#[derive(Debug)]
+pub(crate) struct DroppedMessages {
+    pub(crate) direction: Direction,
+    pub(crate) address: Option<String>,
+    pub(crate) messages: u64,
 }
 
 /// What a gate knows about a refusal, beyond its [`Refusal`].
@@ -112,6 +127,16 @@ impl RefusalLog {
         self.count_or_log(now, fields, RefusalEvent::NotAccepted(messages));
     }
 
+    /// Logs messages that were dropped on a closed channel or link, or counts them for a later line.
+    pub(crate) fn dropped(
+        &self,
+        now: Instant,
+        fields: &ConnectionFields<'_>,
+        messages: DroppedMessages,
+    ) {
+        self.count_or_log(now, fields, RefusalEvent::Dropped(messages));
+    }
+
     /// Logs the counted refusals that `due` selects.
     pub fn flush(&self, now: Instant, due: Flush) {
         let lines = lock(&self.0).take(now, due);
@@ -143,7 +168,7 @@ impl RefusalLog {
 /// Selects the counted refusals to log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flush {
-    /// Those whose last line is at least a minute old.
+    /// Those whose last line is old enough, which usually means a minute.
     Due,
     /// All counted refusals.
     All,
@@ -172,8 +197,12 @@ impl RefusalTable {
             return None;
         }
         if !is_full {
-            let (since, next) = (now, None);
-            addresses.insert(key, RepeatedRefusals { since, next });
+            let repeats = RepeatedRefusals {
+                since: now,
+                pause: line.first_pause(),
+                next: None,
+            };
+            addresses.insert(key, repeats);
             self.entries += 1;
         }
         Some(line)
@@ -182,16 +211,18 @@ impl RefusalTable {
     /// Removes and returns the lines that are due, and removes entries without new refusals.
     fn take(&mut self, now: Instant, due: Flush) -> Vec<RefusalLine> {
         let mut lines = Vec::new();
-        let is_due = |since| due == Flush::All || now.saturating_duration_since(since) >= INTERVAL;
         self.clients.retain(|_, addresses| {
             addresses.retain(|_, repeats| {
-                if !is_due(repeats.since) {
+                // An entry without repeats stays for the whole interval, so that a slow sender's pause grows too.
+                let pause = repeats.next.as_ref().map_or(INTERVAL, |_| repeats.pause);
+                if due == Flush::Due && now.saturating_duration_since(repeats.since) < pause {
                     return true;
                 }
                 let line = repeats.next.take();
                 let has_repeated = line.is_some();
                 lines.extend(line);
                 repeats.since = now;
+                repeats.pause = INTERVAL.min(2 * repeats.pause);
                 has_repeated
             });
             !addresses.is_empty()
@@ -220,6 +251,7 @@ impl RefusalLine {
         let (address, messages) = match &mut event {
             RefusalEvent::Refused(refusal, _) => (refusal.address.take(), 1),
             RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
+            RefusalEvent::Dropped(several) => (several.address.take(), several.messages),
         };
         Self {
             connection: fields.connection,
@@ -236,8 +268,28 @@ impl RefusalLine {
         let (refusal, outcome) = self.parts();
         RefusalKey {
             address: self.address.clone(),
-            refusal: refusal.map(|it| (it.direction, Arc::clone(&it.rule), it.verdict, it.action)),
+            refusal: refusal.map(|it| (Arc::clone(&it.rule), it.verdict, it.action)),
             outcome,
+            direction: self.direction(),
+        }
+    }
+
+    fn direction(&self) -> Direction {
+        match &self.event {
+            RefusalEvent::Refused(refusal, _) => refusal.direction,
+            RefusalEvent::NotAccepted(_) => Direction::ToBroker,
+            RefusalEvent::Dropped(dropped) => dropped.direction,
+        }
+    }
+
+    /// The time between this line and the next one of its kind.
+    fn first_pause(&self) -> Duration {
+        match &self.event {
+            RefusalEvent::Dropped(_)
+            | RefusalEvent::NotAccepted(NotAccepted {
+                outcome: "dropped", ..
+            }) => FIRST_PAUSE_OF_DROPS,
+            RefusalEvent::Refused(..) | RefusalEvent::NotAccepted(_) => INTERVAL,
         }
     }
 
@@ -250,6 +302,7 @@ impl RefusalLine {
         match &self.event {
             RefusalEvent::Refused(it, _) => (Some(it), None),
             RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
+            RefusalEvent::Dropped(_) => (None, None),
         }
     }
 
@@ -260,11 +313,16 @@ impl RefusalLine {
         let remarks = match &self.event {
             RefusalEvent::Refused(_, remarks) => remarks,
             RefusalEvent::NotAccepted(_) => &RefusalRemarks::default(),
+            RefusalEvent::Dropped(_) => &RefusalRemarks {
+                hint: Some(DROPPED_HINT.to_owned()),
+                ..RefusalRemarks::default()
+            },
         };
         let message = match refusal.map(|it| it.verdict) {
             Some(VerdictKind::WouldDeny) => "message would be refused",
             Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",
-            None => "pre-settled messages not accepted",
+            None if outcome.is_some() => "pre-settled messages not accepted",
+            None => "messages dropped after detach",
         };
         warn!(
             connection = self.connection,
@@ -277,7 +335,7 @@ impl RefusalLine {
             claimed_name,
             library = remarks.library.as_deref(),
             address = self.address.as_deref(),
-            direction = refusal.map_or(Direction::ToBroker, |it| it.direction).as_str(),
+            direction = self.direction().as_str(),
             messages = self.messages,
             size = refusal.map(|it| it.size),
             size_is_lower_bound = remarks.is_lower_bound.then_some(true),
@@ -292,6 +350,9 @@ impl RefusalLine {
     }
 }
 
+const DROPPED_HINT: &str = "sizegate has closed this channel or link after a refusal; \
+    if this repeats, the client has not noticed that, so restart it";
+const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 /// The time over which the refusals for one client and address are counted.
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of addresses with an entry of their own, for each client.

@@ -2,7 +2,64 @@
 
 use peers::amqp091::words::*;
 
-use crate::support::{Conversation, pass};
+use crate::support::{Conversation, LINK, amqp10, amqp091, field, message, pass, wait_for};
+
+#[test]
+fn messages_on_a_closed_channel_or_link_are_counted_and_logged_while_their_sender_stays() {
+    type Encode = fn(u32, usize) -> Vec<u8>;
+    let settled = |id, size| amqp10::transfer(LINK, id, true, &amqp10::message(size));
+    let senders: [(_, Encode, _); 3] = [
+        (
+            "amqp091",
+            |id, size| message("amqp091", id, size),
+            DROPPED_LINE,
+        ),
+        (
+            "amqp10",
+            |id, size| message("amqp10", id, size),
+            DROPPED_LINE,
+        ),
+        ("amqp10", settled, "pre-settled messages not accepted"),
+    ];
+    for (protocol, message, kind) in senders {
+        let conversation = Conversation::start(&["--max-message-size=100", "--on-oversize=detach"]);
+        let (mut client, _broker) = conversation.greeted(protocol);
+        client.send(message(0, 200));
+        for id in 1..=300 {
+            client.send(message(id, 50));
+            if id % 150 == 0 {
+                conversation.sidecar.metric_becomes(DROPPED, &[], id.into());
+            }
+        }
+        wait_for("all 300 are logged", || {
+            let lines = conversation.sidecar.log_lines().into_iter();
+            let lines = lines.filter(|line| field(line, "message") == kind);
+            let logged: u64 = lines.filter_map(|line| line["messages"].as_u64()).sum();
+            (logged == 300).then_some(())
+        });
+    }
+}
+
+#[test]
+fn a_publish_that_has_begun_when_a_delivery_closes_its_channel_is_counted() {
+    let conversation = Conversation::start(&[
+        "--max-message-size=100",
+        "--max-receive-size=100",
+        "--on-oversize=detach",
+    ]);
+    let (mut client, mut broker) = conversation.greeted("amqp091");
+    let result = Message::on(1, 10);
+    client.send([heartbeat(), result.publish()].concat());
+    broker.expect(heartbeat(), "what has come with the method");
+    broker.send(deliver(101, "c", 1));
+    amqp091::Frame::expect(&mut broker, CHANNEL_CLOSE);
+    client.send(result.content());
+    assert_eq!(
+        conversation.sidecar.nth_line(DROPPED_LINE, 1)["messages"],
+        1
+    );
+    conversation.sidecar.metric_becomes(DROPPED, &[], 1.0);
+}
 
 #[test]
 fn each_worker_whose_channel_is_closed_within_one_segment_is_logged() {
@@ -30,3 +87,7 @@ fn each_worker_whose_channel_is_closed_within_one_segment_is_logged() {
     client.send(results.concat());
     conversation.sidecar.nth_line("worker's channel closed", 3);
 }
+
+const DROPPED: &str = "sizegate_messages_dropped_after_detach_total";
+const DROPPED_LINE: &str = "messages dropped after detach";
+const CHANNEL_CLOSE: (u16, u16) = (20, 40);

@@ -24,6 +24,9 @@ pub trait Observer {
 
     /// Takes the report of a message over its limit, for the log.
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter);
+
+    /// Learns of a message of any size that is dropped because sizegate has closed its channel or link.
+    fn dropped_after_detach(&mut self, _direction: Direction, _address: Option<&str>) {}
 }
 
 impl<'a> Recorder<'a> {
@@ -103,6 +106,12 @@ impl<'a> Recorder<'a> {
             });
         }
         self.observer.over_limit(refusal, hints, self.meter);
+    }
+
+    /// See [`Observer::dropped_after_detach`].
+    #[cold]
+    pub(crate) fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
+        self.observer.dropped_after_detach(direction, address);
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {

@@ -11,7 +11,7 @@ mod opaque;
 mod tests;
 
 pub use self::opaque::Opaque;
-use crate::contract::{Gate, OwnMetric, RelayGate, adapt};
+use crate::contract::{Gate, OwnMetric, OwnMetricKind, RelayGate, adapt};
 pub use crate::settings::{Advertise, OnUnknown, Opening, Settings, SettingsVersion};
 
 /// Every protocol, in the order of detection.
@@ -26,7 +26,7 @@ pub static PROTOCOLS: &[Protocol] = &[
         name: "amqp091",
         recognise: amqp091::recognise,
         open: |opening| adapt(amqp091::open(opening)),
-        metrics: &[],
+        metrics: amqp091::METRICS,
     },
     Protocol {
         name: "mqtt",
@@ -46,6 +46,13 @@ pub(crate) fn open(protocol: &Protocol, opening: &Opening<'_>) -> Box<dyn RelayG
     }
 }
 
+/// Both kinds of AMQP add to this counter.
+const DROPPED_AFTER_DETACH: OwnMetric = OwnMetric {
+    name: "sizegate_messages_dropped_after_detach_total",
+    help: "AMQP messages of any size that arrived on a channel or link that sizegate had closed.",
+    kind: OwnMetricKind::Counter,
+};
+
 /// One protocol.
 #[derive(Debug)]
 pub struct Protocol {
@@ -55,7 +62,7 @@ pub struct Protocol {
     pub recognise: fn(&[u8]) -> Recognition,
     /// Makes the gate of a connection.
     pub open: fn(&Opening<'_>) -> Box<dyn Gate>,
-    /// The metrics that only this protocol has.
+    /// The metrics that not all protocols have. Those with the same name are one series.
     pub metrics: &'static [OwnMetric],
 }
 

@@ -1,13 +1,13 @@
 use std::time::Duration;
 
 use gate::policy::Identity;
-use gate::{Refusal, VerdictKind};
+use gate::{Direction, Refusal, VerdictKind};
 use tokio::time::Instant;
 use tracing::Level;
 
 use super::lines::{fields, not_accepted, refusal, written};
 use crate::telemetry::refusals::{INTERVAL, MOST_ADDRESSES, MOST_ENTRIES};
-use crate::telemetry::{ConnectionFields, Flush, LogFormat, RefusalLog};
+use crate::telemetry::{ConnectionFields, DroppedMessages, Flush, LogFormat, RefusalLog};
 
 /// The log lines of `events`.
 fn lines(events: impl FnOnce()) -> Vec<String> {
@@ -182,4 +182,26 @@ fn only_a_lower_bound_is_marked_as_one() {
     });
     assert!(written[0].contains("size=7 size_is_lower_bound=true"));
     assert!(!written[1].contains("size_is_lower_bound"));
+}
+
+#[test]
+fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
+    let (log, start) = (RefusalLog::default(), Instant::now());
+    let has_line = |second: &u64| {
+        let now = start + Duration::from_secs(*second);
+        let one = DroppedMessages {
+            direction: Direction::ToBroker,
+            address: None,
+            messages: 1,
+        };
+        let written = lines(|| {
+            log.dropped(now, &fields("a"), one);
+            log.flush(now, Flush::Due);
+        });
+        !written.is_empty()
+    };
+    assert_eq!(
+        Vec::from_iter((0..200).filter(has_line)),
+        [0, 1, 3, 7, 15, 31, 63, 123, 183]
+    );
 }

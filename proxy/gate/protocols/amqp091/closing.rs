@@ -1,14 +1,16 @@
 //! Opens and closes channels, for the peers or after a refusal. `channel/close.rs` has the states.
 
-use parsers::amqp091::{Channel, Method, encode};
+use parsers::amqp091::{Channel, Method, Publish, encode, frame_header, method};
 
-use super::Halt;
-use super::channel::{ChannelMode, CloseOk, CloseState, Confirms, Refused};
+use super::channel::{ChannelMode, CloseOk, CloseState, Confirms, Content, Refused};
 use super::channels::Channels;
 use super::connection::Connection;
+use super::incoming::write_address;
 use super::texts::{PRECONDITION_FAILED, close};
-use crate::contract::{Ceiling, Side};
+use super::{DROPPED, Halt};
+use crate::contract::{Ceiling, Direction, Recorder, Side};
 use crate::quirks::libraries::NackHandling;
+use crate::walk::arrived;
 
 impl Connection {
     /// The client opens a channel. If its number is in use, the broker refuses it.
@@ -133,6 +135,48 @@ impl Connection {
         for channel in self.channels.waiting() {
             self.release_close(channel);
         }
+    }
+
+    /// Counts a dropped publish if sizegate has closed its channel. A client that never reads does not learn of that
+    /// close, and keeps sending.
+    pub(super) fn record_dropped(
+        &mut self,
+        channel: Channel,
+        publish: &Publish<'_>,
+        recorder: &mut Recorder<'_>,
+    ) {
+        if self
+            .channels
+            .get(channel)
+            .is_some_and(|state| state.discards(Side::Client))
+        {
+            write_address(publish.exchange, publish.routing_key, &mut self.address);
+            let address = String::from_utf8_lossy(&self.address);
+            recorder.own[DROPPED] += 1;
+            recorder.dropped_after_detach(Direction::ToBroker, Some(&address));
+        }
+    }
+
+    /// Counts the publish whose method was waiting for its content header when the channel was closed.
+    pub(super) fn discard_held_publish(
+        &mut self,
+        channel: Channel,
+        recorder: &mut Recorder<'_>,
+    ) -> Result<(), Halt> {
+        if let Some(state) = self.channels.get_mut(channel)
+            && let Content::Held {
+                frame,
+                passes: false,
+            } = &mut state.contents.client
+        {
+            let frame = std::mem::take(frame);
+            state.contents.client = Content::None;
+            let header = arrived(frame_header(&frame)?)?;
+            if let Method::BasicPublish(publish) = method(self.version, &header, &frame)? {
+                self.record_dropped(channel, &publish, recorder);
+            }
+        }
+        Ok(())
     }
 
     /// Handles a client's method on a channel that is closed towards the broker. Returns whether it is forwarded.

@@ -112,7 +112,7 @@ impl Connection {
         let is_closing = from == Side::Client && self.sides.client.layer == Layer::Closing;
         let channel = self.channels.get(header.channel);
         if is_closing || channel.is_some_and(|channel| channel.discards(from)) {
-            return self.discard(from, header, input);
+            return self.discard(from, header, input, recorder);
         }
         match header.frame_type {
             FrameType::Method => {
@@ -266,8 +266,17 @@ impl Connection {
     }
 
     /// Drops a frame after its channel or the connection was closed, unless it belongs to the closing.
-    fn discard(&mut self, from: Side, header: &FrameHeader, input: &[u8]) -> Result<usize, Halt> {
+    fn discard(
+        &mut self,
+        from: Side,
+        header: &FrameHeader,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
         let len = header.frame_len();
+        if (from, header.frame_type) == (Side::Client, FrameType::Header) {
+            self.discard_held_publish(header.channel, recorder)?;
+        }
         if header.frame_type != FrameType::Method || len > self.guard.max_control_size() {
             return self.drop_frame(from, header, input);
         }
@@ -275,6 +284,10 @@ impl Connection {
         match (header.channel, from, &method) {
             (Channel(0), _, Method::ConnectionCloseOk) => {
                 self.sides.of_mut(from).layer = Layer::Closed
+            }
+            (channel, Side::Client, Method::BasicPublish(publish)) => {
+                self.record_dropped(channel, publish, recorder);
+                return Err(Halt::drop(len));
             }
             (channel, Side::Client, _) if self.discarded_method(channel, &method)? => {}
             _ => return Err(Halt::drop(len)),

@@ -141,7 +141,7 @@ impl<'a> ContentMethod<'a> {
 }
 
 /// Writes an address: `exchange/routing-key`, or `/queue` for the default exchange.
-fn write_address(exchange: &[u8], routing_key: &[u8], address: &mut Vec<u8>) {
+pub(super) fn write_address(exchange: &[u8], routing_key: &[u8], address: &mut Vec<u8>) {
     address.clear();
     address.extend_from_slice(exchange);
     address.push(b'/');

@@ -39,8 +39,8 @@ use std::convert::Infallible;
 use parsers::Parsed;
 use parsers::amqp091::{Malformed, protocol_header};
 
-use super::{Opening, Recognition};
-use crate::contract::RelayGate;
+use super::{DROPPED_AFTER_DETACH, Opening, Recognition};
+use crate::contract::{OwnMetric, RelayGate};
 use crate::walk;
 
 /// Whether a client's first bytes are a protocol header of AMQP 0-9-1, 0-9, 0-8 or an unknown version.
@@ -66,6 +66,10 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 pub(super) fn open(opening: &Opening<'_>) -> Box<dyn RelayGate> {
     Box::new(connection::Connection::new(opening))
 }
+
+pub(super) static METRICS: &[OwnMetric] = &[DROPPED_AFTER_DETACH];
+/// The index of [`DROPPED_AFTER_DETACH`] in [`METRICS`].
+const DROPPED: usize = 0;
 
 /// Where a method frame has its class and its method.
 const METHOD_ID: std::ops::Range<usize> = 7..11;

@@ -1,6 +1,7 @@
 //! The metrics of pre-settled deliveries that are sent to the broker unsettled, and of detached links.
 
 use crate::contract::{Meter, OwnMetric, OwnMetricKind};
+use crate::protocols::DROPPED_AFTER_DETACH;
 
 /// The metrics, in the order of [`UNSETTLED`], [`PresettledOutcome`], [`RESTORED`] and [`DROPPED`].
 pub(crate) static METRICS: &[OwnMetric] = &[
@@ -35,10 +36,7 @@ pub(crate) static METRICS: &[OwnMetric] = &[
         "sizegate_presettled_restored_total",
         "Messages that were settled again on the way to a client.",
     ),
-    counter(
-        "sizegate_messages_dropped_after_detach_total",
-        "AMQP 1.0 messages of any size that arrived on a link that sizegate had detached.",
-    ),
+    DROPPED_AFTER_DETACH,
 ];
 
 const fn counter(name: &'static str, help: &'static str) -> OwnMetric {

@@ -15,7 +15,7 @@ use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{Meter, NotAccepted, Recorder, Report, Side};
+use crate::contract::{NotAccepted, Recorder, Report, Side};
 use crate::guard::Escalation;
 use crate::policy::{Action, OnOversize};
 
@@ -207,7 +207,7 @@ impl Session {
         &mut self,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (from, transfer) = (incoming.from, incoming.transfer);
         let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
@@ -240,7 +240,7 @@ impl Session {
         if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
             // Further frames of a delivery may repeat its id.
             if deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
-                record_dropped(incoming, address, meter);
+                record_dropped(incoming, address, recorder);
             }
             deliveries.number_from(id).refuse(id);
         }
@@ -252,15 +252,23 @@ impl Session {
     }
 }
 
-/// Counts a delivery on a detached link. A client's pre-settled one is also logged, because the client
-/// misses no outcome and does not send it again.
-fn record_dropped(incoming: &IncomingTransfer<'_>, address: Option<&str>, meter: &mut Meter) {
-    meter.own[DROPPED] += 1;
-    if incoming.from == Side::Client && incoming.transfer.settled == Some(true) {
-        meter.reports.push(Report::NotAccepted(NotAccepted {
+/// Counts and logs a delivery on a detached link.
+fn record_dropped(
+    incoming: &IncomingTransfer<'_>,
+    address: Option<&str>,
+    recorder: &mut Recorder<'_>,
+) {
+    recorder.own[DROPPED] += 1;
+    let is_settled = incoming.transfer.settled == Some(true);
+    match incoming.from {
+        // The client misses no outcome, and does not send it again. All such losses share one kind of line.
+        Side::Client if is_settled => recorder.reports.push(Report::NotAccepted(NotAccepted {
             outcome: "dropped",
             messages: 1,
             address: address.map(str::to_owned),
-        }));
+        })),
+        // The broker keeps this message.
+        Side::Broker if !is_settled => {}
+        from => recorder.dropped_after_detach(from.direction(), address),
     }
 }
