@@ -65,6 +65,12 @@ fn a_refusal_names_the_library_and_has_a_hint_if_the_sender_may_miss_it() {
             !hint.is_empty(),
             "{line}"
         );
+        if let Some((cure, risk)) = logged.split_once("=detach") {
+            assert!(
+                cure.contains("confirms") && risk.ends_with("loses all later messages"),
+                "{line}"
+            );
+        }
         assert_eq!(hints.concat(), logged);
     }
 }
@@ -115,7 +121,11 @@ fn a_worker_whose_job_cannot_be_kept_has_a_hint() {
         Box::new((client, broker))
     });
     let hint = field(&line, "hint");
-    assert!(hint.contains("a prefetch of 1 keeps it"), "{line}");
+    assert!(
+        hint.contains("an open job") && hint.ends_with("=detach"),
+        "{line}"
+    );
+    assert!(!hint.contains("prefetch"), "{line}");
     assert_eq!(hints, [hint]);
 }
 

@@ -12,7 +12,7 @@ pub struct Hints {
     pub remedy: Option<Remedy>,
     /// Why the sender may not notice the refusal.
     pub missed_answer: Option<MissedAnswer>,
-    /// Whether the sender's channel has an open job that sizegate cannot keep.
+    /// Whether the sender's channel has an open job that it may acknowledge in spite of the refusal.
     pub is_job_at_risk: bool,
     /// Whether its channel or session is closed only by default, so that the broker keeps its job.
     pub returns_job: bool,
@@ -55,9 +55,9 @@ impl Hints {
 
     /// The warning about a refusal that may go unnoticed, for the log and for `sizegate top`. `selector` matches the
     /// sender.
-    pub fn warning(self, selector: impl FnOnce() -> String) -> Option<String> {
+    pub fn warning(self, selector: impl Fn() -> String) -> Option<String> {
         let missed = self.missed_answer.map(|answer| answer.hint(&selector()));
-        let job = self.is_job_at_risk.then(|| JOB_AT_RISK.to_owned());
+        let job = self.is_job_at_risk.then(|| job_at_risk(&selector()));
         let parts = Vec::from_iter(missed.into_iter().chain(job));
         (!parts.is_empty()).then(|| parts.join("; "))
     }
@@ -82,14 +82,25 @@ impl Remedy {
 impl MissedAnswer {
     /// The advice for the log. `selector` matches the sender.
     pub fn hint(self, selector: &str) -> String {
-        let why = match self {
-            Self::Returned => "without confirms, most applications miss the returned message",
-            Self::Nacked => "its library ignores a nack unless the application sets a handler",
-            Self::Settled => "a settled message gets no outcome",
+        let cure = match self {
+            Self::Returned => {
+                "without confirms, most applications miss the returned message, so turn on confirms"
+            }
+            Self::Nacked => {
+                "its library ignores a nack, so let it wait for confirms with a handler"
+            }
+            Self::Settled => "a settled message gets no outcome, so let it send unsettled",
         };
-        format!("--on-oversize-for {selector}=detach would give this sender an error; {why}")
+        format!(
+            "{cure}; --on-oversize-for {selector}=detach gives an error too, but a sender that never reads its socket then loses all later messages"
+        )
     }
 }
 
-const JOB_AT_RISK: &str = "this channel has an open job; a worker that does not wait for confirms loses that job, \
-    and a prefetch of 1 keeps it (with several consumers or basic.get, only the mode detach does)";
+/// A prefetch of 1 is no general cure: it does not help a worker that waits for the nack and then acknowledges its job.
+fn job_at_risk(selector: &str) -> String {
+    format!(
+        "this channel has an open job, which can be lost if the worker acknowledges it although its result was refused; \
+        let the worker reject the job after a nack, or add --on-oversize-for {selector}=detach"
+    )
+}

@@ -162,7 +162,7 @@ impl Connection {
                 let ignores_nacks =
                     self.guard.library_quirks().nack_handling == NackHandling::Ignores;
                 hints.missed_answer = ignores_nacks.then_some(MissedAnswer::Nacked);
-                hints.is_job_at_risk = !state.jobs.is_empty() && state.only_job().is_none();
+                hints.is_job_at_risk = !state.jobs.is_empty();
             }
         }
         if (incoming.from, action, self.guard.on_oversize())

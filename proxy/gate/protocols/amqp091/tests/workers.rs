@@ -156,7 +156,8 @@ fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nac
         for acknowledgement in [ack(1, 1, false), ack(1, 0, true)] {
             let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &requests, 1);
             gate.sends_nothing();
-            assert_eq!(warnings(&gate), (None, false));
+            // At the refusal, nobody knows yet whether the worker will wait for the nack, and acknowledge then.
+            assert_eq!(warnings(&gate), (None, true));
             gate.converts(Client, acknowledgement, refused_for_broker(101));
             gate.sends(Client, nack(1, 1, false));
             gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
