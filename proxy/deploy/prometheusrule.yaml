@@ -122,7 +122,7 @@ spec:
             description: >-
               {{ $value | humanize }} connections were closed in five minutes, because there are too
               many clients, or too many that have not finished their handshake. The log shows their
-              addresses.
+              addresses. If sizegate_memory_evictions_total has risen too, raise the memory limit instead.
 
         - alert: SizegateClientsThrottled
           expr: increase(sizegate_throttled_total{event=~"delayed|held"}[5m]) > 0
