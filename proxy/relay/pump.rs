@@ -213,6 +213,9 @@ impl<S: Socket> Pump<S> {
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_answer(&PerSide { client, broker }, ending, &*self.gate);
+        if self.gate.may_be_closed_for_size() {
+            self.record.record_cut(ending, Some(&*self.gate), lost);
+        }
         self.record
             .close(ending, Some(&*self.gate), [lost, lost_received]);
     }
@@ -227,7 +230,7 @@ impl<S: Socket> Pump<S> {
         {
             self.shared.metrics.brokers().report_sign_of_outage();
             // A restart can be over before the client has left.
-            if first.is_none() {
+            if self.gate.may_be_closed_for_size() {
                 self.record
                     .doubt_cut(self.closing.ending().reason, Some(&*self.gate), 0);
             }

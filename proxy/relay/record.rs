@@ -292,13 +292,10 @@ impl ConnectionRecord {
         }
     }
 
-    /// Records it if the broker has ended the connection within a message, and has given no reason.
-    fn record_cut(&mut self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
+    /// Records it if the broker has ended the connection within a message.
+    pub(super) fn record_cut(&mut self, ending: Ending, gate: Option<&dyn Facts>, lost: u64) {
         if ending.side == Some(Side::Broker)
             && matches!(ending.reason, Reason::Closed | Reason::Reset)
-            && gate
-                .and_then(Facts::closed_by)
-                .is_none_or(|it| it.side == Side::Client)
             && let BrokerAnswer::Accepted(broker) = &self.answer
             && let Some(message) = self.largest_sent.cut(ending.reason, self.carried, lost)
         {
@@ -458,8 +455,6 @@ impl ConnectionRecord {
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
     pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn Facts>, lost: [u64; 2]) {
         self.metrics.lost(lost);
-        let [lost_sent, _] = lost;
-        self.record_cut(ending, gate, lost_sent);
         self.exceeded(gate.and_then(Facts::exceeded), gate);
         let closing = gate.and_then(Facts::closed_by);
         // In the bytes of another protocol, the gate may have found something that looks like a close.

@@ -1,8 +1,8 @@
-//! What follows a refusal is in the log and the metrics too.
+//! Each loss is in the log and the metrics, and no message is blamed without a cause.
 
 use peers::amqp091::words::*;
 
-use crate::support::{Conversation, LINK, amqp10, amqp091, field, message, pass, wait_for};
+use crate::support::{Conversation, LINK, amqp10, amqp091, field, message, mqtt, pass, wait_for};
 
 #[test]
 fn messages_on_a_closed_channel_or_link_are_counted_and_logged_while_their_sender_stays() {
@@ -86,6 +86,36 @@ fn each_worker_whose_channel_is_closed_within_one_segment_is_logged() {
     });
     client.send(results.concat());
     conversation.sidecar.nth_line("worker's channel closed", 3);
+}
+
+#[test]
+fn only_an_unexplained_reset_in_mqtt_is_blamed_on_a_whole_message() {
+    let small = message("mqtt", 1, 50);
+    for (protocol, afterwards, warnings) in [
+        ("mqtt", &[][..], 1),
+        ("mqtt", &small, 1),
+        ("mqtt", &mqtt::PINGREQ, 1),
+        ("mqtt", &mqtt::DISCONNECT, 0),
+        ("mqtt", &[0xFF; 6], 0),
+        ("mqtt", &[0x00, 0], 0),
+        ("mqtt", &[0xC7, 0], 0),
+        ("amqp091", &[], 0),
+        ("amqp10", &[], 0),
+    ] {
+        let conversation = Conversation::start(&["--max-message-size=1Mi", "--dry-run"]);
+        let bytes = [&message(protocol, 0, 20_000), afterwards].concat();
+        for closed in 1..=3 {
+            let (mut client, mut broker) = conversation.greeted(protocol);
+            pass(&mut client, &mut broker, &bytes, "the message");
+            broker.reset();
+            client.read_to_the_end();
+            drop(client);
+            conversation.sidecar.nth_line("connection closed", closed);
+        }
+        let lines = conversation.sidecar.log_lines().into_iter();
+        let cuts = lines.filter(|line| field(line, "message") == "broker cut permitted message");
+        assert_eq!(cuts.count(), warnings, "{protocol}, {afterwards:?}");
+    }
 }
 
 const DROPPED: &str = "sizegate_messages_dropped_after_detach_total";

@@ -211,6 +211,12 @@ pub trait Termination: Facts {
         false
     }
 
+    /// Whether a broker that ends the connection now, without a word, may do so for the size of a message. An AMQP
+    /// broker would name that reason.
+    fn may_be_closed_for_size(&self) -> bool {
+        false
+    }
+
     /// The connection has ended in this way.
     fn ended(&mut self, _ending: Ending) {}
 }

@@ -52,6 +52,8 @@ pub(super) struct Connection {
     pub(super) long_delivery: Option<Box<LongDelivery>>,
     /// The length of the longest SUBSCRIBE, UNSUBSCRIBE or AUTH that the broker was sent.
     pub(super) longest_request: u32,
+    /// Whether the client has sent a control packet for which a broker may end the connection.
+    pub(super) has_odd_packet: bool,
     /// Set if the client seems to be Paho Java 3.
     pub(super) paho_java: Option<Box<PahoJava>>,
 }
@@ -91,6 +93,7 @@ impl Connection {
             watched_from: u32::MAX,
             long_delivery: None,
             longest_request: 0,
+            has_odd_packet: false,
             paho_java: None,
         }
     }

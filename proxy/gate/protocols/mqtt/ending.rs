@@ -13,6 +13,13 @@ impl Termination for Connection {
         self.end(Ending::ours(Reason::Drain), None);
     }
 
+    /// A DISCONNECT or a malformed packet explains the end better.
+    fn may_be_closed_for_size(&self) -> bool {
+        matches!(self.stage, Stage::Connected { .. })
+            && self.pending_close.is_none()
+            && !self.has_odd_packet
+    }
+
     fn ended(&mut self, ending: Ending) {
         let has_left = ending.side == Some(Side::Client)
             && matches!(ending.reason, Reason::Closed | Reason::Reset);

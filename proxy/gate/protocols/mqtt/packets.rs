@@ -151,6 +151,7 @@ impl Connection {
         self.guard.admit(Side::Client, len)?;
         let limit = self.guard.streamed_ceiling(len);
         self.guard.control(Side::Client, len, limit, meter)?;
+        self.has_odd_packet |= !packet.first().copied().is_some_and(begins_usual_packet);
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
         }
@@ -274,6 +275,12 @@ fn two_bytes(header: &FixedHeader, packet: &[u8]) -> Result<Option<[u8; 2]>, Hal
         Some(&[first, second]) => Ok(Some([first, second])),
         _ => Err(Halt::NeedMore(header.len + 2)),
     }
+}
+
+/// Whether this is the first byte of an acknowledgement, a SUBSCRIBE, an UNSUBSCRIBE or a PINGREQ, with the flags that
+/// MQTT 3.1.1 §2.2.2 requires.
+fn begins_usual_packet(first: u8) -> bool {
+    matches!(first, 0x40 | 0x50 | 0x62 | 0x70 | 0x82 | 0xA2 | 0xC0)
 }
 
 /// The reason code of a DISCONNECT; without one it is 0 (MQTT 5.0 §3.14.2.1).
