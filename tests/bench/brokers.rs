@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufReader, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
@@ -23,13 +23,15 @@ pub(crate) enum Broker {
 impl Broker {
     /// Starts the broker with a line of configuration. Also returns RabbitMQ's name service.
     pub(crate) fn start(self, setting: &str) -> (Proxy, Option<Proxy>) {
-        let names = (self == Self::RabbitMq).then(|| Proxy::spawn(|_, address| epmd(address)));
-        let broker = Proxy::spawn(|folder, address| match self {
-            Self::Mosquitto => mosquitto(folder, address, setting),
-            Self::RabbitMq => rabbitmq(folder, address, setting, names.as_ref().unwrap().address),
-            Self::Artemis => artemis(folder, address, setting),
+        let command = match self {
+            Self::Mosquitto => mosquitto,
+            Self::Artemis => artemis,
+            Self::RabbitMq => return start_rabbitmq("3", setting),
+        };
+        let broker = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |folder, address| {
+            command(folder, address, setting)
         });
-        (broker, names)
+        (broker, None)
     }
 
     /// A client that is ready to publish.
@@ -41,18 +43,7 @@ impl Broker {
                 socket.write_all(&Connect::new(V311, id).encode()).unwrap();
                 socket.read_exact(&mut [0; 4]).unwrap();
             }
-            Self::RabbitMq => {
-                for request in [
-                    amqp091::HEADER.to_vec(),
-                    amqp091::start_ok("guest", "guest", id),
-                    [amqp091::tune_ok(FRAME_MAX), amqp091::open("/")].concat(),
-                    amqp091::open_channel(),
-                ] {
-                    socket.write_all(&request).unwrap();
-                    Frame::read(&mut socket);
-                }
-                Frame::expect(&mut socket, CONFIRM_SELECT_OK);
-            }
+            Self::RabbitMq => open_amqp091(&mut socket, id),
             Self::Artemis => {
                 let greeting = [
                     amqp10::HEADER.to_vec(),
@@ -157,6 +148,29 @@ impl Publisher {
     }
 }
 
+/// Starts RabbitMQ 3 or 4, and returns it with its name service.
+pub(crate) fn start_rabbitmq(release: &str, setting: &str) -> (Proxy, Option<Proxy>) {
+    let names = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |_, address| epmd(address));
+    let broker = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |folder, address| {
+        rabbitmq(release, folder, address, setting, names.address)
+    });
+    (broker, Some(names))
+}
+
+/// Logs in, and opens a channel with confirms.
+pub(crate) fn open_amqp091(socket: &mut (impl Read + Write), id: &str) {
+    for request in [
+        amqp091::HEADER.to_vec(),
+        amqp091::start_ok("guest", "guest", id),
+        [amqp091::tune_ok(FRAME_MAX), amqp091::open("/")].concat(),
+        amqp091::open_channel(),
+    ] {
+        socket.write_all(&request).unwrap();
+        Frame::read(socket);
+    }
+    Frame::expect(socket, CONFIRM_SELECT_OK);
+}
+
 fn link(address: &'static str) -> Link {
     Link { handle: 0, address }
 }
@@ -183,23 +197,38 @@ fn mosquitto(folder: &Path, address: SocketAddr, setting: &str) -> Command {
     fs::write(&file, text).unwrap();
     let mut command = Command::new("/usr/sbin/mosquitto");
     command.arg("-c").arg(file);
+    // Otherwise it depends on chance whether glibc returns each large message to the system.
+    command.envs(
+        ["MALLOC_MMAP_THRESHOLD_", "MALLOC_TRIM_THRESHOLD_"]
+            .into_iter()
+            .zip(["4194304", "134217728"]),
+    );
     command
 }
 
-fn rabbitmq(folder: &Path, address: SocketAddr, setting: &str, names: SocketAddr) -> Command {
+fn rabbitmq(
+    release: &str,
+    folder: &Path,
+    address: SocketAddr,
+    setting: &str,
+    names: SocketAddr,
+) -> Command {
     let text = format!("listeners.tcp.default = {address}\n{setting}\n");
     fs::write(folder.join("rabbitmq.conf"), text).unwrap();
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../support/rabbitmq"));
-    command.arg("3").arg(folder).arg(names.port().to_string());
+    command
+        .arg(release)
+        .arg(folder)
+        .arg(names.port().to_string());
     // One node runs at a time, so it keeps RabbitMQ's default port for other nodes.
     command.args(["25672", "rabbitmq-server"]);
     command
 }
 
 /// The default of RabbitMQ and of Artemis.
-const FRAME_MAX: u32 = 128 << 10;
+pub(crate) const FRAME_MAX: u32 = 128 << 10;
 const CONFIRM_SELECT_OK: (u16, u16) = (85, 11);
 const QUEUE_DECLARE: (u16, u16) = (50, 10);
 const QUEUE_DECLARE_OK: (u16, u16) = (50, 11);
-const BASIC_ACK: (u16, u16) = (60, 80);
+pub(crate) const BASIC_ACK: (u16, u16) = (60, 80);
 const CLASS_BASIC: &[u8] = &[0, 60];

@@ -59,7 +59,7 @@ pub(crate) struct Client<'a> {
     acknowledged: u64,
 }
 
-trait Stream: Read + Write {}
+pub(crate) trait Stream: Read + Write {}
 
 impl<S: Read + Write> Stream for S {}
 
@@ -129,14 +129,7 @@ impl<'a> Load<'a> {
         stream
             .set_read_timeout(Some(Duration::from_secs(10)))
             .unwrap();
-        let mut stream: Box<dyn Stream> = match &self.tls {
-            None => Box::new(stream),
-            Some(config) => {
-                let name = ServerName::from(IpAddr::from([127, 0, 0, 1]));
-                let connection = ClientConnection::new(Arc::clone(config), name).unwrap();
-                Box::new(StreamOwned::new(connection, stream))
-            }
-        };
+        let mut stream = secure(stream, self.tls.as_ref());
         for [client, broker] in &self.traffic.greeting {
             stream
                 .write_all(client)
@@ -187,5 +180,17 @@ impl Client<'_> {
             }
         }
         count
+    }
+}
+
+/// Adds TLS to a socket if there is a configuration.
+pub(crate) fn secure(stream: TcpStream, tls: Option<&Arc<ClientConfig>>) -> Box<dyn Stream> {
+    match tls {
+        None => Box::new(stream),
+        Some(config) => {
+            let name = ServerName::from(IpAddr::from([127, 0, 0, 1]));
+            let connection = ClientConnection::new(Arc::clone(config), name).unwrap();
+            Box::new(StreamOwned::new(connection, stream))
+        }
     }
 }

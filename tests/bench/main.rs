@@ -4,6 +4,7 @@
 //! `EARLIER` names another build of sizegate, to which each row is compared too.
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench brokers` compares real brokers with and without sizegate.
+//! `sizegate-bench everyday [TEXT]` measures paced messages of 3 to 300 kB in front of real brokers.
 //! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
 //! `sizegate-bench instructions [--renew|--peers]` counts the instructions of the whole program.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
@@ -22,6 +23,7 @@ mod brokers;
 mod ceilings;
 mod cost;
 mod deliver;
+mod everyday;
 mod flood;
 mod floor;
 mod issuing;
@@ -45,6 +47,8 @@ fn main() {
         ["issuing"] => issuing::print(),
         ["storm"] => storm::print(""),
         ["storm", text] => storm::print(text),
+        ["everyday"] => everyday::print(""),
+        ["everyday", text] => everyday::print(text),
         ["brokers"] => overhead::print(),
         ["instructions"] => process::CEILINGS.compare(&process::counts()),
         ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts()),
@@ -56,7 +60,7 @@ fn main() {
         [] => table::print(""),
         [text] => table::print(text),
         _ => panic!(
-            "expected a text, `brokers`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
+            "expected a text, `brokers`, `everyday`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
         ),
     }
 }

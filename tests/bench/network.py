@@ -25,6 +25,7 @@ SUPPORT = Path(__file__).resolve().parents[1] / "support"
 NEAR, FAR = "198.18.0.2", "198.18.1.2"
 BROKER, SIZEGATE = 1883, 1884
 ROUND_TRIP = 0.2
+SLOW_DEVICES = 20
 CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -87,13 +88,7 @@ class Site:
 
     def stall(self, count: int, size: int, sender: str, window: int = 0) -> None:
         """Lets one side of many connections send a message, as far as the sockets take it."""
-        message = memoryview(publish(size))
-        left = {getattr(self.connect(NEAR, window), sender): message for _ in range(count)}
-        for _ in range(10):
-            for peer, rest in left.items():
-                with contextlib.suppress(BlockingIOError):
-                    left[peer] = rest[peer.send(rest, socket.MSG_DONTWAIT) :]
-            time.sleep(0.2)
+        offer([getattr(self.connect(NEAR, window), sender) for _ in range(count)], size)
 
     def memory(self, owner: str) -> int:
         """The bytes in the sockets of the broker or of sizegate, and sizegate's resident memory."""
@@ -114,6 +109,16 @@ class Site:
             self.process.wait()
 
 
+def offer(senders: list[socket.socket], size: int) -> None:
+    """Sends as much of a message as each socket takes within two seconds."""
+    left = dict.fromkeys(senders, memoryview(publish(size)))
+    for _ in range(10):
+        for peer, rest in left.items():
+            with contextlib.suppress(BlockingIOError):
+                left[peer] = rest[peer.send(rest, socket.MSG_DONTWAIT) :]
+        time.sleep(0.2)
+
+
 def transfer(sender: socket.socket, receiver: socket.socket, size: int, pause: float = 0) -> float:
     """The seconds that a message takes after a pause of its receiver."""
     message = publish(size)
@@ -127,6 +132,17 @@ def transfer(sender: socket.socket, receiver: socket.socket, size: int, pause: f
 def broker_sockets(site: Site, window: int) -> float:
     site.stall(200, 1_000_000, "broker", window)
     return site.memory("broker") / (1 << 20)
+
+
+def second_download(site: Site, first_size: int) -> float:
+    """The broker's memory while slow devices get 1 MB. A small window on a distant link makes them slow."""
+    pairs = [site.connect(FAR, 16_384) for _ in range(SLOW_DEVICES)]
+    with ThreadPoolExecutor(len(pairs)) as pool:
+        list(pool.map(lambda pair: transfer(pair.broker, pair.client, first_size), pairs))
+        readers = pool.map(lambda pair: read(pair.client, 60_000), pairs)
+        offer([pair.broker for pair in pairs], 1_000_000)
+        list(readers)
+    return site.memory("broker") / len(pairs) / 1_024
 
 
 def each_stalled(site: Site, sender: str) -> float:
@@ -161,6 +177,9 @@ def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
     each = "sizegate's memory for each further"
     yield "the broker's memory for 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
     yield "the same if they have receive windows of 4 KiB, MiB", lambda site: broker_sockets(site, 4_096)
+    for kilobytes in [10, 30, 100, 300]:
+        title = f"the broker's memory for a slow device's second download, after {kilobytes} kB, KiB"
+        yield title, lambda site, size=1_000 * kilobytes: second_download(site, size)
     yield f"{each} stalled subscriber, KiB", lambda site: each_stalled(site, "broker")
     yield f"{each} upload to a blocked broker, KiB", lambda site: each_stalled(site, "client")
     for streams, title in [(1, "a distant {} of 4 MB, s"), (8, "eight distant {}s at once, s")]:

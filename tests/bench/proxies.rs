@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -54,8 +54,16 @@ impl Proxy {
 
     /// Starts a server with a folder and a free address, and waits until it accepts clients.
     pub(crate) fn spawn(command: impl FnOnce(&Path, SocketAddr) -> Command) -> Self {
+        Self::spawn_on(crate::network::host(), command)
+    }
+
+    /// Starts a server on a free port of this address.
+    pub(crate) fn spawn_on(
+        host: Ipv4Addr,
+        command: impl FnOnce(&Path, SocketAddr) -> Command,
+    ) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let listener = TcpListener::bind((crate::network::host(), 0)).unwrap();
+        let listener = TcpListener::bind((host, 0)).unwrap();
         let address = listener.local_addr().unwrap();
         drop(listener);
         let mut command = command(folder.path(), address);

@@ -18,7 +18,7 @@ mod site;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use crate::site::Site;
+use crate::site::{Sender, Site};
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);
@@ -43,6 +43,8 @@ fn main() -> ExitCode {
         let result = match parts[0] {
             "idle" => site.idle(count),
             "fast" => site.formerly_fast(count),
+            "widened" => site.widened(Sender::Broker),
+            "widened-burst" => site.widened(Sender::Device),
             "upload" => site.uploads(count),
             "storm" => site.storm(count),
             "burst" => site.burst(chosen_count),

@@ -27,6 +27,26 @@ impl Site {
         format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
     }
 
+    /// A small fleet widens for the messages of one side, and then grows to the sizing rule. Then all stall in a
+    /// broadcast, or all publish at once.
+    pub(crate) fn widened(&mut self, sender: Sender) -> String {
+        let small_fleet = 3 * (self.number("memory.max") >> 20) / 2;
+        self.connect(small_fleet);
+        for _ in 0..4 {
+            self.send_to_readers(&publish(60_000), sender);
+            sleep(Duration::from_millis(500));
+        }
+        let result = match sender {
+            Sender::Device => self.burst(None),
+            Sender::Broker => format!(
+                "{}; all stall: {}",
+                self.connect(self.sizing_rule()),
+                self.stall(sender)
+            ),
+        };
+        format!("{small_fleet} have had messages of 60 kB; {result}")
+    }
+
     pub(crate) fn uploads(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
         format!(
@@ -52,8 +72,7 @@ impl Site {
     /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
     /// sizing rule of docs/guide/size-memory.md allows. More than that may be reset.
     pub(crate) fn burst(&mut self, count: Option<usize>) -> String {
-        let each = if self.tls.is_some() { 150 } else { 100 } << 10;
-        let allowed = (self.number("memory.max") - (4 << 20)) / each;
+        let allowed = self.sizing_rule();
         let count = count.unwrap_or(allowed);
         let admitted = self.connect(count);
         let messages = publish(1_000).repeat(200);
@@ -79,6 +98,12 @@ impl Site {
         let lowered = self.limit_for_a_use_of(75) >> 20;
         let stalled = self.stall(Sender::Broker);
         format!("{first}; doubled: {second}; a quarter stall at {lowered} MiB: {stalled}")
+    }
+
+    /// The devices that docs/guide/size-memory.md allows under the limit.
+    fn sizing_rule(&self) -> usize {
+        let each = if self.tls.is_some() { 150 } else { 100 } << 10;
+        (self.number("memory.max") - (4 << 20)) / each
     }
 
     /// The median delays of the last device's messages.
