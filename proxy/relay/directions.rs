@@ -148,7 +148,7 @@ impl<S: Socket> Directions<S> {
                 && let [_allowed, 0, 0] = verdicts
                 && let Some(size) = largest(sizes).filter(|size| *size > BufferSizes::MIN_READ)
             {
-                self.of(from).source().sizes().message_forwarded(size);
+                self.of(from).source().message_forwarded(size);
             }
         }
     }

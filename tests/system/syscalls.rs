@@ -5,6 +5,7 @@
 
 use std::process::Command;
 
+use crate::support::From::{self, Broker, Client};
 use crate::support::large_frames::{FRAME_MAX, greeted, large};
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
@@ -28,6 +29,25 @@ fn a_mebibyte_takes_few_system_calls() {
     let publish = sized_publish(Version::V5, 0, "t", 1 << 20);
     let each = calls_each([10, 110], &publish, &[]);
     assert!((4.0..=40.0).contains(&each), "{each:.3} calls for a MiB");
+}
+
+#[test]
+fn a_paced_message_of_30_kb_takes_few_socket_calls_in_each_direction() {
+    // A look for room, a peek, two splices, and a peek that finds nothing. The frame-end of AMQP 0-9-1 takes two more.
+    for (protocol, sender, usual) in [
+        ("mqtt", Broker, 5),
+        ("mqtt", Client, 5),
+        ("amqp10", Client, 5),
+        ("amqp091", Client, 7),
+    ] {
+        let calls = paced_calls(protocol, sender);
+        let each = calls.len() / PACED as usize;
+        assert!(
+            (3..=usual + 3).contains(&each),
+            "{protocol}: {}",
+            calls.join("\n")
+        );
+    }
 }
 
 #[test]
@@ -195,6 +215,43 @@ fn threads_accept_from_one_socket_where_a_port_cannot_be_shared() {
     });
     assert_eq!(calls.matches("(INJECTED)").count(), 1, "{calls}");
 }
+
+/// The calls on the two sockets of a connection for [`PACED`] messages of 30 kB, after as many others.
+fn paced_calls(protocol: &str, from: From) -> Vec<String> {
+    let mut admin = String::new();
+    let calls = trace(
+        &["-C", "-yy", "--trace=%network,splice,ppoll"],
+        |conversation| {
+            let sidecar = &conversation.sidecar;
+            admin = sidecar.admin().to_string();
+            let (client, broker) = greeted(conversation, protocol);
+            let (mut sender, mut receiver) = match from {
+                Client => (client, broker),
+                Broker => (broker, client),
+            };
+            for id in 0..2 * PACED {
+                if id == PACED {
+                    sidecar.signal("HUP");
+                }
+                // A connection without a loan is slow enough to earn nothing by its speed.
+                sidecar.metric_becomes("sizegate_buffer_memory_used_bytes", &[], 0.0);
+                pass(
+                    &mut sender,
+                    &mut receiver,
+                    &large(protocol, id, 30_000),
+                    "the message",
+                );
+            }
+        },
+    );
+    let measured = calls.lines().skip_while(|line| !line.contains("SIGHUP"));
+    measured
+        .filter(|line| line.contains("<TCP:") && !line.contains(&admin))
+        .map(String::from)
+        .collect()
+}
+
+const PACED: u32 = 8;
 
 /// The system calls for each message and its answer.
 fn calls_each([few, many]: [u32; 2], message: &[u8], answer: &[u8]) -> f64 {

@@ -100,6 +100,16 @@ impl BufferSizes {
         }
     }
 
+    /// The bytes that may join those that the sink has gathered for one write. The last frames of a message that fits
+    /// the width must not take a segment of their own.
+    #[inline]
+    pub(crate) fn left_beside(&self, gathered: usize) -> usize {
+        match self.left() {
+            0 if gathered > 0 => self.width().saturating_sub(gathered),
+            left => left,
+        }
+    }
+
     #[inline]
     fn width(&self) -> usize {
         self.growth.as_ref().map_or(0, |it| it.width.bytes())

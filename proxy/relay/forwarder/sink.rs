@@ -40,7 +40,13 @@ impl<S: Socket> Sink<S> {
     /// The bytes that wait for the socket.
     #[inline]
     pub(super) fn held(&self) -> usize {
-        self.gathered.len() + self.pipe.as_ref().map_or(0, |(_, len)| *len as usize)
+        self.gathered.len() + self.piped()
+    }
+
+    /// The part of those bytes that is in the pipe.
+    #[inline]
+    pub(super) fn piped(&self) -> usize {
+        self.pipe.as_ref().map_or(0, |(_, len)| *len as usize)
     }
 
     /// Whether the gathered bytes have to be written before the next step.

@@ -60,6 +60,8 @@ struct ReadMode {
     has_peeked: bool,
     /// Whether the peeked bytes were not enough for a step.
     must_read: bool,
+    /// Whether a large payload was spliced.
+    has_spliced: bool,
     /// Whether the system has refused to splice.
     must_copy: bool,
     /// Whether large frames were dropped. The next read then takes little more than a head.
@@ -218,6 +220,15 @@ impl Source {
             Step::Forward(_) => read_mode.drops = false,
             Step::Withhold(MIN_DISCARDED..) => read_mode.drops = true,
             _ => {}
+        }
+    }
+
+    /// Prepares for further messages like one that has just been forwarded.
+    pub(in crate::relay) fn message_forwarded(&mut self, size: usize) {
+        self.sizes.message_forwarded(size);
+        // A wide read would take the whole next message, and leave nothing to splice.
+        if self.read_mode.has_spliced && size as u64 >= MIN_SPLICED {
+            self.read_mode.peeks = self.read_mode.peeks.max(1);
         }
     }
 
@@ -385,11 +396,16 @@ impl Source {
         receiver: Option<&S>,
     ) -> Option<Poll<Arrival>> {
         let read_mode = &mut self.read_mode;
-        let most = self.sizes.left();
+        let most = self.sizes.left_beside(sink.piped());
         if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
             return None;
         }
-        let min_spliced = MIN_SPLICED / if read_mode.peeks > 0 { 8 } else { 1 };
+        let min_spliced = match read_mode.peeks {
+            0 => MIN_SPLICED,
+            // AMQP 0-9-1 ends each frame with a byte that has a step of its own.
+            _ if sink.piped() > 0 => 1,
+            _ => MIN_SPLICED_AFTER_PEEK,
+        };
         let passed = match need {
             Need::Input if read_mode.peeks > 0 && !read_mode.must_read => {
                 self.buffer.reserve(HEAD_LEN);
@@ -413,6 +429,7 @@ impl Source {
                 }
                 if left >= MIN_SPLICED {
                     read_mode.peeks = PEEKS;
+                    read_mode.has_spliced = true;
                 }
                 filled
             }
@@ -537,7 +554,9 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
 }
 
 /// The smallest payload that is worth splicing.
-const MIN_SPLICED: u64 = 32 << 10;
+const MIN_SPLICED: u64 = 20 << 10;
+/// A frame whose head was only peeked at needs a further call in any case.
+const MIN_SPLICED_AFTER_PEEK: u64 = 4 << 10;
 /// How many heads are peeked at after a large payload. A large message in several frames ends with a small frame.
 const PEEKS: u8 = 4;
 /// The heads of most messages are shorter.

@@ -108,6 +108,18 @@ async fn large_payloads_arrive_unchanged_and_are_mostly_spliced() {
     }
 }
 
+#[cfg(all(target_os = "linux", not(portable)))]
+#[tokio::test]
+async fn a_widened_connection_splices_again_after_small_messages() {
+    let mut sockets = RelaySockets::connected().await;
+    let mut before = 0;
+    for size in [[30_000; 6], [10; 6], [30_000; 6]].concat() {
+        before = moved();
+        cross(&mut sockets, &publish(size), usize::MAX).await;
+    }
+    assert!(moved() - before > 20_000);
+}
+
 #[tokio::test]
 async fn small_messages_are_not_spliced() {
     let mut sockets = RelaySockets::connected().await;
