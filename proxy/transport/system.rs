@@ -109,6 +109,17 @@ mod calls {
         Ok(setsockopt(socket, ReceiveLowMark, &bytes)?)
     }
 
+    /// Linux keeps linear timeouts for as long as the peer answers with a closed window. But they apply only after the
+    /// first slow start, which a loss does not end in BBR. Loopback has no congestion, and Reno is always available.
+    pub(crate) fn resend_steadily(socket: &TcpStream) -> io::Result<()> {
+        let socket = SockRef::from(socket);
+        socket.set_tcp_thin_linear_timeouts(true)?;
+        if socket.tcp_congestion()?.starts_with(b"bbr") {
+            socket.set_tcp_congestion(b"reno")?;
+        }
+        Ok(())
+    }
+
     /// Setting the idle time sends a keepalive probe at once. So many may be lost that a short outage ends nothing.
     pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
         let probes = socket2::TcpKeepalive::new().with_time(Duration::from_secs(1));
@@ -258,6 +269,10 @@ mod calls {
     }
 
     pub(crate) fn probe(socket: &TcpStream) -> io::Result<()> {
+        unsupported(socket, 0)
+    }
+
+    pub(crate) fn resend_steadily(socket: &TcpStream) -> io::Result<()> {
         unsupported(socket, 0)
     }
 

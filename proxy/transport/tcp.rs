@@ -148,6 +148,10 @@ impl Socket for SocketStream {
                 .map(drop),
             SocketOption::MaxUnsent(bytes) => system::limit_unsent(socket, bytes),
             SocketOption::WakeAfter(bytes) => system::wake_after(socket, bytes),
+            SocketOption::ResendSteadily if is_on_this_host(socket) => {
+                system::resend_steadily(socket)
+            }
+            SocketOption::ResendSteadily => Ok(()),
             SocketOption::KeepAlive => SockRef::from(socket).set_keepalive(true),
             SocketOption::Probe => system::probe(socket),
             SocketOption::Abort => SockRef::from(socket).set_linger(Some(Duration::ZERO)),
@@ -158,6 +162,15 @@ impl Socket for SocketStream {
             SocketOption::Disconnect => Ok(()),
         };
     }
+}
+
+fn is_on_this_host(socket: &TcpStream) -> bool {
+    socket.peer_addr().is_ok_and(|peer| {
+        peer.ip().to_canonical().is_loopback()
+            || socket
+                .local_addr()
+                .is_ok_and(|local| local.ip() == peer.ip())
+    })
 }
 
 /// The events that a socket has now, errors included.

@@ -181,6 +181,7 @@ impl BufferSizes {
     pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
         self.growth.get_or_insert_with(|| {
             sink.set(SocketOption::MaxUnsent(MIN_BATCH));
+            sink.set(SocketOption::ResendSteadily);
             let now = Instant::now();
             Box::new(Growth {
                 batches: BorrowedSize::new(2 * MIN_BATCH),

@@ -55,6 +55,18 @@ async fn only_a_very_fast_sender_gets_a_window_of_four_batches() {
     assert_eq!(upload.receive_size(), 4 * MAX_BATCH);
 }
 
+#[cfg(all(target_os = "linux", not(portable)))]
+#[tokio::test]
+async fn a_segment_that_a_local_receiver_drops_is_resent_without_a_growing_pause() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let sink = TcpStream::connect(listener.local_addr().unwrap()).await;
+    let sink = SocketStream::Plain(sink.unwrap());
+    BufferSizes::default().limit(&sink, &sink);
+    let options = socket2::SockRef::from(sink.socket());
+    assert!(options.tcp_thin_linear_timeouts().unwrap());
+    assert!(!options.tcp_congestion().unwrap().starts_with(b"bbr"));
+}
+
 /// The direction from a client to its broker.
 struct Upload {
     sizes: BufferSizes,

@@ -191,8 +191,8 @@ impl Socket for TestStream {
                     assert!(size >= end.window, "a window is taken back");
                     end.window = size;
                 }
-                // A simulated sender always knows the window.
-                SocketOption::AnnounceWindow => {}
+                // A simulated sender always knows the window, and no segment is dropped.
+                SocketOption::AnnounceWindow | SocketOption::ResendSteadily => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
                 SocketOption::WakeAfter(bytes) => {
                     end.low_mark = bytes;
