@@ -134,11 +134,11 @@ def broker_sockets(site: Site, window: int) -> float:
     return site.memory("broker") / (1 << 20)
 
 
-def second_download(site: Site, first_size: int) -> float:
+def second_download(site: Site, earlier: list[int]) -> float:
     """The broker's memory while slow devices get 1 MB. A small window on a distant link makes them slow."""
     pairs = [site.connect(FAR, 16_384) for _ in range(SLOW_DEVICES)]
     with ThreadPoolExecutor(len(pairs)) as pool:
-        list(pool.map(lambda pair: transfer(pair.broker, pair.client, first_size), pairs))
+        list(pool.map(lambda pair: [transfer(pair.broker, pair.client, size) for size in earlier], pairs))
         readers = pool.map(lambda pair: read(pair.client, 60_000), pairs)
         offer([pair.broker for pair in pairs], 1_000_000)
         list(readers)
@@ -177,9 +177,9 @@ def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
     each = "sizegate's memory for each further"
     yield "the broker's memory for 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
     yield "the same if they have receive windows of 4 KiB, MiB", lambda site: broker_sockets(site, 4_096)
-    for kilobytes in [10, 30, 100, 300]:
-        title = f"the broker's memory for a slow device's second download, after {kilobytes} kB, KiB"
-        yield title, lambda site, size=1_000 * kilobytes: second_download(site, size)
+    for count, kilobytes in [(1, 10), (1, 100), (1, 300), (3, 30)]:
+        title = f"the broker's memory for a slow download after {count} × {kilobytes} kB, KiB"
+        yield title, lambda site, sizes=[1_000 * kilobytes] * count: second_download(site, sizes)
     yield f"{each} stalled subscriber, KiB", lambda site: each_stalled(site, "broker")
     yield f"{each} upload to a blocked broker, KiB", lambda site: each_stalled(site, "client")
     for streams, title in [(1, "a distant {} of 4 MB, s"), (8, "eight distant {}s at once, s")]:

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 
 use self::borrowed::BorrowedSize;
 use self::flight::RecentFlight;
-use self::width::{MAX_WIDTH, Width};
+use self::width::Width;
 use super::Memory;
 use super::budget::{Budget, Loan, Priority};
 use super::overflow::Arrivals;
@@ -117,12 +117,9 @@ impl BufferSizes {
 
     /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.
     pub(crate) fn message_forwarded(&mut self, size: usize) {
-        let Some(growth) = &mut self.growth else {
-            return;
-        };
-        // A long download to a slow device would only fill a wider window, and make the broker enlarge its own buffer.
-        if size <= MAX_WIDTH || growth.recent.saturating_add(self.read as usize) >= MAX_WIDTH {
-            growth.width.request(size);
+        if let Some(growth) = &mut self.growth {
+            let taken = growth.recent.saturating_add(self.read as usize);
+            growth.width.request(size, taken);
         }
     }
 

@@ -23,6 +23,7 @@ pub(super) struct Width {
     /// `window + held(bytes)`.
     loan: Loan,
     request: Option<WidthRequest>,
+    /// The end of the last message that did not fit.
     requested_at: Option<Instant>,
 }
 
@@ -44,22 +45,30 @@ impl Width {
         held(self.bytes)
     }
 
-    /// Asks for the width that a message of this size needs.
-    pub(super) fn request(&mut self, size: usize) {
-        let size = size.min(MAX_WIDTH);
+    /// Asks for the width that a message of this size needs. `taken` is what its receiver has recently taken.
+    pub(super) fn request(&mut self, size: usize, taken: usize) {
+        let part = size.min(MAX_WIDTH);
         // The size of an AMQP message leaves out its address and the headers of its frames.
-        let on_the_wire = size + size / 64 + USUAL_HEAD;
+        let on_the_wire = part + part / 64 + USUAL_HEAD;
         let bytes = on_the_wire.next_multiple_of(MIN_BATCH).min(MAX_WIDTH);
         if bytes <= self.bytes {
             return;
         }
         let now = Instant::now();
-        // A fleet that fetches one file after connecting must leave something for the busy clients.
-        let priority = match self.requested_at.replace(now) {
-            Some(earlier) if now - earlier < MAX_BUSY_PAUSE => Priority::High,
-            _ => Priority::Normal,
-        };
-        self.request = Some(WidthRequest { bytes, priority });
+        let earlier = self.requested_at.replace(now);
+        let is_busy = earlier.is_some_and(|earlier| now - earlier < MAX_BUSY_PAUSE);
+        // A slow device fills a wider window in each long download, and the broker then enlarges its own buffer. That
+        // pays only for frequent messages that fit.
+        let is_fast = taken >= part;
+        if is_fast || is_busy && size <= MAX_WIDTH {
+            // A fleet that fetches one file after connecting must leave something for the busy clients.
+            let priority = if is_busy {
+                Priority::High
+            } else {
+                Priority::Normal
+            };
+            self.request = Some(WidthRequest { bytes, priority });
+        }
     }
 
     pub(super) fn take_request(&mut self) -> Option<WidthRequest> {
@@ -104,7 +113,7 @@ fn held(width: usize) -> usize {
 }
 
 /// Larger messages earn their buffers by speed.
-pub(super) const MAX_WIDTH: usize = 128 << 10;
+const MAX_WIDTH: usize = 128 << 10;
 const USUAL_HEAD: usize = 512;
 /// A client whose large messages are rarer costs little CPU even in small batches.
 const MAX_BUSY_PAUSE: Duration = Duration::from_secs(10);

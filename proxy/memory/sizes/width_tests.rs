@@ -42,11 +42,24 @@ async fn an_upload_keeps_its_first_window() {
 
 #[tokio::test(start_paused = true)]
 async fn a_long_download_widens_only_a_fast_device() {
-    for (pause, width) in [(Duration::ZERO, MAX_WIDTH), (HALF_LIFE, 0)] {
+    for (pause, width) in [(Duration::ZERO, 128 << 10), (HALF_LIFE, 0)] {
         let (memory, mut paced) = (Memory::default(), Paced::delivery().await);
         paced.pause = pause;
         paced.repeat(300_000, &memory).await;
         assert_eq!(paced.sizes.width(), width);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_device_widens_only_for_frequent_messages() {
+    for (seconds, kib) in [(60, NARROW), (1, [32, 128])] {
+        let (memory, mut paced) = (Memory::default(), Paced::delivery().await);
+        paced.pause = HALF_LIFE;
+        for _ in 0..3 {
+            paced.message(30_000, &memory).await;
+            advance(Duration::from_secs(seconds)).await;
+        }
+        assert_eq!(paced.kib(), kib);
     }
 }
 
