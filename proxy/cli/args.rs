@@ -361,8 +361,9 @@ pub struct Args {
     #[argh(option, arg_name = "N", default = "1", from_str_fn(values::count))]
     pub threads: usize,
 
-    /// the memory that fast connections may borrow for larger buffers; auto is a quarter of the container's
-    /// memory limit and at most 512Mi, or 128Mi without a limit [default: auto]
+    /// the memory that fast connections may borrow for larger buffers; half as much again fits buffers to
+    /// their messages; auto is a quarter of the container's memory limit and at most 512Mi, or 128Mi
+    /// without a limit [default: auto]
     #[argh(
         option,
         arg_name = "SIZE|auto",
