@@ -32,6 +32,8 @@ pub(crate) struct JobBarrier {
     sparing: TaskTracker,
     /// How often each queue has been reported.
     queues: Mutex<HashMap<QueueId, usize>>,
+    /// The consumers of each queue, including those that have had no job.
+    consumers: Mutex<HashMap<QueueId, usize>>,
 }
 
 /// The part of one connection in the barrier. A connection that has ended holds up no other.
@@ -40,6 +42,8 @@ pub(crate) struct BarrierMember {
     unstopped: Option<TaskTrackerToken>,
     /// Whether it has a consumer that only its close stops.
     spares: bool,
+    /// The queues of all its consumers at the beginning of the shutdown.
+    consumed: Box<[QueueId]>,
     /// None unless that close is due, and has no answer yet.
     sparing: Option<TaskTrackerToken>,
     /// None unless it is a worker that waits for the reports of the others.
@@ -62,6 +66,7 @@ impl Default for JobBarrier {
             unstopped,
             sparing,
             queues: Mutex::default(),
+            consumers: Mutex::default(),
         }
     }
 }
@@ -72,16 +77,28 @@ impl JobBarrier {
             unreported: Some(self.unreported.token()),
             unstopped: Some(self.unstopped.token()),
             spares: false,
+            consumed: Box::default(),
             sparing: None,
             reports: None,
             stops: None,
         }
+    }
+
+    fn is_any_shared(&self, queues: &[QueueId]) -> bool {
+        let consumers = lock(&self.consumers);
+        queues
+            .iter()
+            .any(|queue| consumers.get(queue).is_some_and(|count| *count > 1))
     }
 }
 
 impl BarrierMember {
     /// Tells the gate of the shutdown, and reports its queues.
     pub(crate) fn report(&mut self, barrier: &JobBarrier, gate: &mut dyn Termination) {
+        self.consumed = gate.consumed_queues().into();
+        for queue in &self.consumed {
+            *lock(&barrier.consumers).entry(*queue).or_default() += 1;
+        }
         for queue in gate.watch_for_workers() {
             *lock(&barrier.queues).entry(queue).or_default() += 1;
         }
@@ -126,13 +143,16 @@ impl BarrierMember {
             });
             return true;
         }
-        if self.spares
-            && self.sparing.is_none()
-            && let Some(stops) = self.stops.take()
-        {
+        if self.spares && self.is_waiting() && self.sparing.is_none() {
             self.sparing = Some(barrier.sparing.token());
-            let briefly = async move { _ = timeout(MAX_SPARED_WAIT, stops).await };
-            self.stops = Some(Box::pin(unconstrained(briefly)));
+            // The jobs of a shared queue would pass from worker to worker, which can lose them.
+            if let Some(stops) = self
+                .stops
+                .take_if(|_| !barrier.is_any_shared(&self.consumed))
+            {
+                let briefly = async move { _ = timeout(MAX_SPARED_WAIT, stops).await };
+                self.stops = Some(Box::pin(unconstrained(briefly)));
+            }
         }
         self.sparing
             .take_if(|_| self.stops.is_none() && !gate.may_get_jobs());

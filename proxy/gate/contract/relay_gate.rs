@@ -156,6 +156,11 @@ pub trait Termination: Facts {
         Vec::new()
     }
 
+    /// The lasting queue of each consumer, even of one that has had no job.
+    fn consumed_queues(&self) -> Vec<QueueId> {
+        Vec::new()
+    }
+
     /// Stops the spared consumers of the queues to which another consumer may return jobs.
     fn stop_sparing(&mut self, _is_shared: &mut dyn FnMut(QueueId) -> bool) {}
 

@@ -68,16 +68,23 @@ async fn a_close_waits_briefly_for_that_of_a_spared_consumer_but_not_for_its_upl
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_spared_consumer_waits_only_a_moment_for_a_worker_that_does_not_stop() {
-    let shared = Setting::default().shared();
-    let (_spared, mut its_broker) =
-        connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
-    let (_busy, mut broker) = connect(&shared, consume(1, "c", false, true), heartbeat()).await;
-    let begin = Instant::now();
-    shared.lifecycle.begin_drain(10 * LINGER);
-    expect(&mut broker, &cancel(1, "c", false)).await;
-    expect(&mut its_broker, &close(200, "sizegate is shutting down")).await;
-    assert_eq!(begin.elapsed().as_millis(), 50);
+async fn the_only_consumer_of_a_queue_waits_only_a_moment_for_a_worker_that_does_not_stop() {
+    let of_another_queue = method(1, (60, 20), &[b"\0\0\x05other\x01c\x08\0\0\0\0"]);
+    for (request, expected) in [
+        (of_another_queue, 50),
+        (consume(1, "c", false, true), 2_000),
+    ] {
+        let shared = Setting::default().shared();
+        let (_spared, mut its_broker) =
+            connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+        let (_busy, mut broker) = connect(&shared, request, heartbeat()).await;
+        let begin = Instant::now();
+        shared.lifecycle.begin_drain(10 * LINGER);
+        expect(&mut broker, &cancel(1, "c", false)).await;
+        expect(&mut its_broker, &close(200, "sizegate is shutting down")).await;
+        // A timer is rounded up to the next millisecond.
+        assert!((expected..=expected + 1).contains(&begin.elapsed().as_millis()));
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -97,6 +104,22 @@ async fn the_subscriber_of_an_exclusive_queue_gets_events_after_its_last_acknowl
         let (done, event) = (ack(1, tag, false), deliver(10, "c", tag + 1));
         log_in(&mut bench.client, async { &mut broker }, &done, &event).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spared_consumer_that_also_shares_a_queue_waits_for_the_other_workers() {
+    let shared = Setting::default().shared();
+    let private = method(1, (60, 20), &[b"\0\0\x03own\x01p\x08\0\0\0\0"]);
+    let consumers = [consume(1, "c", false, true), private].concat();
+    let jobs = [deliver(10, "c", 1), deliver(10, "p", 2)].concat();
+    let (_both, mut broker) = connect(&shared, consumers, jobs).await;
+    let _busy = connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+    let begin = Instant::now();
+    shared.lifecycle.begin_drain(10 * LINGER);
+    expect(&mut broker, &cancel(1, "c", false)).await;
+    broker.write_all(&cancel_ok(1, "c")).await.unwrap();
+    expect(&mut broker, &close(200, "sizegate is shutting down")).await;
+    assert_eq!(begin.elapsed().as_secs(), 2);
 }
 
 /// A client with an open channel that has made this request and got this answer, and the broker's end.

@@ -28,6 +28,13 @@ impl Termination for Connection {
         queues
     }
 
+    fn consumed_queues(&self) -> Vec<QueueId> {
+        self.channels
+            .iter()
+            .flat_map(|(_, state)| state.consumers.lasting_queues())
+            .collect()
+    }
+
     fn stop_sparing(&mut self, is_shared: &mut dyn FnMut(QueueId) -> bool) {
         for channel in self.change_consumers(|consumers| consumers.stop_sparing(is_shared)) {
             self.resume_stop(channel);

@@ -152,6 +152,15 @@ impl Consumers {
             .any(|it| it.supply != Supply::Other && it.stage != Stage::Spared)
     }
 
+    /// The lasting queue of each consumer, and the one that the channel polls.
+    pub(crate) fn lasting_queues(&self) -> impl Iterator<Item = QueueId> {
+        let consumed = self.running().filter_map(|consumer| match consumer.supply {
+            Supply::LastingJobs(queue) => Some(queue),
+            Supply::Other => None,
+        });
+        consumed.chain(self.polled_queue)
+    }
+
     /// Spares those that have had a job, and adds the queues to which this channel may return jobs.
     pub(crate) fn spare(&mut self, queues: &mut Vec<QueueId>) {
         queues.extend(self.polled_queue);
