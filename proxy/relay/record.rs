@@ -383,7 +383,7 @@ impl ConnectionRecord {
             if gate.has_met_rabbitmq() {
                 brokers.named_itself_rabbitmq(&broker);
             }
-            if outcome == LoginOutcome::AcceptedWithoutName && self.seems_local {
+            if self.seems_local && outcome == LoginOutcome::Accepted && gate.is_nameless() {
                 brokers.accepted_anonymous(&broker, self.details.peer.ip());
             }
             self.traffic.accepted_by(&broker);
@@ -395,9 +395,7 @@ impl ConnectionRecord {
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
                 self.metrics.traffic().problems().add_remote_guest(&fields);
             }
-            LoginOutcome::AcceptedAsGuest
-            | LoginOutcome::AcceptedWithoutName
-            | LoginOutcome::Accepted => {}
+            LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
         }
     }
 

@@ -7,8 +7,6 @@ pub enum LoginOutcome {
     Accepted,
     /// The broker accepted the client as `guest`.
     AcceptedAsGuest,
-    /// The broker accepted an MQTT client without a user name or a certificate. RabbitMQ makes it `guest`.
-    AcceptedWithoutName,
     /// sizegate did not forward the login.
     Refused(LoginRefusal),
 }

@@ -241,6 +241,11 @@ pub trait Facts {
         None
     }
 
+    /// Whether the client uses MQTT without a user name or a certificate. RabbitMQ logs it in as `guest`.
+    fn is_nameless(&self) -> bool {
+        false
+    }
+
     /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.
     fn has_met_rabbitmq(&self) -> bool {
         false

@@ -283,13 +283,20 @@ impl Guard {
             LoginState::Forwarded { is_guest: true, .. } if self.broker.may_keep_guest_local() => {
                 Some(LoginOutcome::AcceptedAsGuest)
             }
-            LoginState::Forwarded {
-                lacks_user: true, ..
-            } if self.grammar.addresses == AddressSyntax::Topic && self.names.subject.is_none() => {
-                Some(LoginOutcome::AcceptedWithoutName)
-            }
             _ => Some(LoginOutcome::Accepted),
         }
+    }
+
+    /// See [`Facts::is_nameless`](crate::contract::Facts::is_nameless).
+    pub(crate) fn is_nameless(&self) -> bool {
+        matches!(
+            self.login,
+            LoginState::Forwarded {
+                lacks_user: true,
+                ..
+            }
+        ) && self.grammar.addresses == AddressSyntax::Topic
+            && self.names.subject.is_none()
     }
 
     pub(crate) fn set_remote(&mut self) {

@@ -125,6 +125,10 @@ impl<P: FrameHandler> Facts for P {
         self.guard().login_outcome()
     }
 
+    fn is_nameless(&self) -> bool {
+        self.guard().is_nameless()
+    }
+
     fn has_met_rabbitmq(&self) -> bool {
         self.guard().has_met_rabbitmq()
     }

@@ -55,12 +55,13 @@ fn a_local_missing_or_unreadable_user_is_not_authorized_in_any_mode() {
 #[test]
 fn an_mqtt_login_has_no_name_only_without_a_user_and_a_certificate() {
     for (user, subject, expected) in [
-        ("", None, LoginOutcome::AcceptedWithoutName),
-        ("", Some("CN=alice"), LoginOutcome::Accepted),
-        ("alice", None, LoginOutcome::Accepted),
+        ("", None, true),
+        ("", Some("CN=alice"), false),
+        ("alice", None, false),
     ] {
         let gate = accepted(Terms::DEFAULT.subject(subject), "mqtt", user);
-        assert_eq!(gate.gate.login_outcome(), Some(expected));
+        assert_eq!(gate.gate.login_outcome(), Some(LoginOutcome::Accepted));
+        assert_eq!(gate.gate.is_nameless(), expected);
     }
 }
 
