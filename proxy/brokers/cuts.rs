@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -102,6 +103,15 @@ impl Cuts {
             .take(MAX_SHOWN)
             .cloned()
             .collect()
+    }
+
+    /// When a broker last cut a message of one of these sizes.
+    pub(super) fn latest_of(&self, broker: &str, sizes: RangeInclusive<u64>) -> Option<Instant> {
+        let cuts = self.current();
+        let latest = cuts
+            .iter()
+            .rfind(|it| *it.broker == *broker && sizes.contains(&it.message.size));
+        latest.map(|it| it.at)
     }
 
     /// Forgets the messages that new limits refuse.

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::cuts::Cuts;
 use super::limits::BrokerLimits;
 use crate::lock::lock;
+use crate::traffic::SizeClass;
 
 /// The state of all brokers, by their address as in the log.
 #[derive(Debug)]
@@ -70,6 +71,11 @@ impl BrokerStates {
 
     pub(crate) fn cuts(&self) -> &Cuts {
         &self.cuts
+    }
+
+    /// Completes the brokers' limits in these classes: see [`BrokerLimits::shared_with`].
+    pub(crate) fn share_limits(&self, classes: Vec<SizeClass>) -> Vec<SizeClass> {
+        self.limits().shared_with(classes, &self.cuts)
     }
 
     /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.

@@ -15,6 +15,7 @@ use gate::policy::{AddressSyntax, Limit, Mode, Policy};
 use gate::{Direction, Limits};
 use tracing::warn;
 
+use super::cuts::Cuts;
 use crate::lock::lock;
 use crate::names::{ConnectionFields, without_signatures};
 use crate::traffic::{Note, ProblemReport, SizeClass};
@@ -124,19 +125,28 @@ impl BrokerLimits {
     }
 
     /// Completes the limits of some classes. MQTT 3, for example, is named no limit, but has that of MQTT 5.0.
-    pub(crate) fn shared_with(&self, mut classes: Vec<SizeClass>) -> Vec<SizeClass> {
-        let mut highest = HashMap::<_, u64>::new();
+    pub(super) fn shared_with(&self, mut classes: Vec<SizeClass>, cuts: &Cuts) -> Vec<SizeClass> {
+        let mut highest = HashMap::new();
         for evidence in lock(&self.0).evidence.values().filter(|it| it.is_recent()) {
             if let Some(size) = evidence.size.filter(|it| *it > 0) {
+                let shown = (size, evidence.sender.at);
                 let known = highest
                     .entry((Arc::clone(&evidence.broker), evidence.sender.syntax))
-                    .or_default();
-                *known = size.max(*known);
+                    .or_insert(shown);
+                *known = shown.max(*known);
             }
         }
         for class in &mut classes {
-            let syntax = class.largest.syntax;
-            class.share_limit(|upstream| highest.get(&(Arc::clone(upstream), syntax)).copied());
+            let (syntax, size) = (class.largest.syntax, class.largest.size);
+            class.share_limit(|upstream| {
+                let &(limit, named_at) = highest.get(&(Arc::clone(upstream), syntax))?;
+                // In MQTT 3, only a cut shows the limit. That of a larger message says nothing about this one.
+                let may_be_cut = syntax == AddressSyntax::Topic && size > limit;
+                let cut_at = may_be_cut
+                    .then(|| cuts.latest_of(upstream, limit + 1..=size))
+                    .flatten();
+                Some((limit, cut_at.map_or(named_at, |at| at.max(named_at))))
+            });
         }
         classes
     }

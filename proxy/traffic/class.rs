@@ -66,15 +66,24 @@ impl SizeClass {
     }
 
     /// Gives it the limit that its upstreams have named to other clients of its protocol, unless it has its own.
-    pub(crate) fn share_limit(&mut self, named_by: impl Fn(&Arc<str>) -> Option<u64>) {
-        let shared = || {
-            let limits = self
-                .routes
-                .iter()
-                .map(|it| named_by(&it.upstream).filter(|_| !it.is_unlimited));
-            limits.collect::<Option<Vec<_>>>()?.into_iter().max()
-        };
-        self.broker_limit = self.broker_limit.or_else(shared);
+    /// `named_by` returns that limit, and when the upstream last showed it.
+    pub(crate) fn share_limit(&mut self, named_by: impl Fn(&Arc<str>) -> Option<(u64, Instant)>) {
+        let limits = self
+            .routes
+            .iter()
+            .map(|it| named_by(&it.upstream).filter(|_| !it.is_unlimited));
+        if self.broker_limit.is_none()
+            && let Some(limits) = limits.collect::<Option<Vec<_>>>()
+            && let Some((limit, shown_at)) = limits.into_iter().max()
+        {
+            self.broker_limit = Some(limit);
+            // The broker has not refused this later message, so its limit may have been raised.
+            let was_forwarded = self.largest.verdict != VerdictKind::Denied && !self.is_job_copy();
+            if was_forwarded && shown_at < self.last_seen && self.accepted_size() < self.seen_size()
+            {
+                self.broker_limit = None;
+            }
+        }
         // A broker ends the connection, channel or link at such a message, so no smaller one hides behind its sample.
         if self.largest.direction == Direction::ToBroker
             && self.is_over_broker_limit(self.smallest_sample)

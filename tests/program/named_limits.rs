@@ -130,6 +130,46 @@ fn a_client_that_was_named_no_limit_does_not_share_that_of_another() {
     assert!(printed(&conversation.sidecar, &["suggest"]).contains("\n--max-message-size 1Mi"));
 }
 
+#[test]
+fn a_later_message_above_a_shared_limit_counts_unless_the_broker_cuts_it() {
+    for (cut, expected) in [
+        (Some(90_000), "50000"),
+        (Some(600_000), "1Mi"),
+        (None, "1Mi"),
+    ] {
+        let (conversation, _file) = start();
+        let _named = conversation.play(&[
+            (Client, Connect::new(V5, "new").encode()),
+            (Broker, connack(50_000)),
+        ]);
+        let (mut client, mut broker) = conversation.client(V311, "old");
+        pass(
+            &mut client,
+            &mut broker,
+            &sized_publish(V311, 0, "t", 90_000),
+            "the message",
+        );
+        if let Some(size) = cut {
+            let (mut client, mut broker) = conversation.client(V311, "old");
+            pass(
+                &mut client,
+                &mut broker,
+                &sized_publish(V311, 0, "t", size),
+                "the next one",
+            );
+            broker.reset();
+            client.read_to_the_end();
+            drop(client);
+            conversation.sidecar.nth_line("connection closed", 1);
+        }
+        let file = printed(&conversation.sidecar, &["suggest"]);
+        assert!(
+            file.contains(&format!("\n--max-message-size {expected}")),
+            "{file}"
+        );
+    }
+}
+
 fn start() -> (Conversation, NamedTempFile) {
     let file = NamedTempFile::new().unwrap();
     fs::write(&file, "--max-message-size 8Mi").unwrap();

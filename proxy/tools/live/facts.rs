@@ -72,9 +72,9 @@ impl LiveFacts {
 
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
         let traffic = self.metrics.traffic();
-        let (limits, reloads) = (self.metrics.brokers().limits(), traffic.reloads());
-        let classes = limits.shared_with(traffic.size_classes());
-        let job_copies = limits.shared_with(traffic.job_copies());
+        let (brokers, reloads) = (self.metrics.brokers(), traffic.reloads());
+        let classes = brokers.share_limits(traffic.size_classes());
+        let job_copies = brokers.share_limits(traffic.job_copies());
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
@@ -103,7 +103,7 @@ impl LiveFacts {
             users: traffic.users(),
             classes,
             earlier_classes: Vec::new(),
-            deliveries: limits.shared_with(traffic.deliveries()),
+            deliveries: brokers.share_limits(traffic.deliveries()),
             window: None,
             has_only_peaks: false,
             job_copies,

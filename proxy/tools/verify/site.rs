@@ -69,8 +69,8 @@ impl Site {
             facts.metrics.traffic().problems().with_kinds(),
         );
         let traffic = facts.metrics.traffic();
-        let classes = brokers.limits().shared_with(traffic.size_classes());
-        let job_copies = brokers.limits().shared_with(traffic.job_copies());
+        let classes = brokers.share_limits(traffic.size_classes());
+        let job_copies = brokers.share_limits(traffic.job_copies());
         let rules = RuleUse::new(classes.iter().chain(&job_copies), policy);
         let mut checks = limits::checks(policy, &classes);
         checks.extend(self.files.check_limits(policy));
