@@ -16,7 +16,19 @@ pub(super) fn ceilings(
     sized_by: impl Fn(Target) -> Target,
 ) -> BTreeMap<Target, u64> {
     let mut by_target = BTreeMap::<_, Vec<_>>::new();
-    for class in classes {
+    // In a snapshot of 0.1.8, a mere consumer lacks the limit that the broker has named to its user's senders.
+    let is_known_from_senders = |copy: &SizeClass| {
+        copy.is_job_copy()
+            && copy.broker_limit.is_none()
+            && copy.routes.is_empty()
+            && classes.iter().any(|sent| {
+                sent.broker_limit.is_some()
+                    && sent.largest.syntax == copy.largest.syntax
+                    && sent.largest.user() == copy.largest.user()
+            })
+    };
+    let deciding = Vec::from_iter(classes.iter().filter(|class| !is_known_from_senders(class)));
+    for &class in &deciding {
         for target in trial.deciding(class) {
             by_target
                 .entry(target.map_or(Target::Default, &sized_by))
@@ -24,9 +36,7 @@ pub(super) fn ceilings(
                 .push(class);
         }
     }
-    by_target
-        .entry(Target::Default)
-        .or_insert_with(|| classes.iter().collect());
+    by_target.entry(Target::Default).or_insert(deciding);
     let ceiling = |own: Vec<&SizeClass>| {
         let named = own
             .iter()

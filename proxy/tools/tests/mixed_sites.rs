@@ -29,6 +29,16 @@ fn a_limit_for_mqtt_does_not_lower_that_of_an_amqp_worker() {
 }
 
 #[test]
+fn a_consumer_in_an_older_snapshot_has_the_limit_of_its_user_s_senders() {
+    let mut site = Site::new("");
+    (site.syntax, site.broker_limit) = (Node, Some(256 << 10));
+    site.send("worker", "jobs", 200_000);
+    site.broker_limit = None;
+    site.deliver("worker", "jobs", 200_000);
+    assert_eq!(flags(&site.suggest(None)), ["--max-message-size 256Ki"]);
+}
+
+#[test]
 fn a_message_over_the_named_limit_raises_no_rule_and_hides_no_accepted_one() {
     for (sizes, rules, at_1_mi) in [
         (&[9_000_000][..], &[][..], PASSES),
