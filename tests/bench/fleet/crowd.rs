@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{Shutdown, TcpStream};
+use std::net::Shutdown;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::sleep;
@@ -18,7 +18,9 @@ use rustix::process::Signal;
 use socket2::SockRef;
 use wire::mqtt::Version;
 
-use crate::site::{BACKLOG, LIMITS_FILE, PATIENCE, Pair, Sender, Site, Stream, publish, transfer};
+use crate::site::{
+    BACKLOG, LIMITS_FILE, PATIENCE, Pair, Sender, Site, Stream, metrics, publish, transfer,
+};
 
 /// Each device has a rate of its own, and all share one limit of connections, as behind a NAT gateway.
 pub(crate) const LIMITS: &str = "--max-message-size 1Mi\n--limit address:backup/#=8Mi\n\
@@ -157,9 +159,7 @@ fn reload(site: &mut Site) {
 }
 
 fn observe(site: &mut Site) {
-    let mut admin = TcpStream::connect("127.0.0.1:9090").unwrap();
-    admin.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
-    let metrics = std::io::read_to_string(admin).unwrap();
+    let metrics = metrics();
     let mut top = Command::new(&site.program);
     let top = top.args(["top", "--once"]).stdout(Stdio::null()).status();
     site.has_failed |= !metrics.contains("sizegate_connections") || !top.unwrap().success();

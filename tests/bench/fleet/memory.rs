@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::site::{Pair, Sender, Site, publish, transfer};
+use crate::site::{Pair, Sender, Site, metrics, publish, transfer};
 
 impl Site {
     /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
@@ -36,6 +36,12 @@ impl Site {
             self.send_to_readers(&publish(60_000), sender);
             sleep(Duration::from_millis(500));
         }
+        let metrics = metrics();
+        let widened = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("sizegate_buffer_memory_widened_bytes "));
+        let kib = widened.map_or(0, |bytes| bytes.parse::<usize>().unwrap() >> 10);
+        self.has_failed |= kib == 0;
         let result = match sender {
             Sender::Device => self.burst(None),
             Sender::Broker => format!(
@@ -44,7 +50,7 @@ impl Site {
                 self.stall(sender)
             ),
         };
-        format!("{small_fleet} have had messages of 60 kB; {result}")
+        format!("{small_fleet} widen by {kib} KiB; {result}")
     }
 
     pub(crate) fn uploads(&mut self, count: usize) -> String {

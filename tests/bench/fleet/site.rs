@@ -319,6 +319,12 @@ pub(crate) fn transfer(pairs: &mut [Pair], message: &[u8], sender: Sender) -> us
     reached
 }
 
+pub(crate) fn metrics() -> String {
+    let mut admin = TcpStream::connect("127.0.0.1:9090").unwrap();
+    admin.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    io::read_to_string(admin).unwrap()
+}
+
 pub(crate) fn publish(size: usize) -> Vec<u8> {
     sized_publish(Version::V311, 0, "t", size)
 }
