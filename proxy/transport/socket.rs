@@ -82,6 +82,11 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// The further bytes that the peer's host takes even if the peer does not read; none where the system does not tell.
     fn window(&self) -> Option<usize>;
 
+    /// The whole time in which written bytes were unacknowledged; none where the system does not tell.
+    fn busy_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// Roughly what the kernel charges for the bytes that wait in the socket, in both directions.
     fn memory(&self) -> usize;
 

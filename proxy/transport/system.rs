@@ -148,12 +148,20 @@ mod calls {
 
     /// The peer's window without the bytes that are on their way.
     pub(crate) fn window(socket: &TcpStream) -> Option<usize> {
-        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
-        let info = unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))?;
+        let info = long_info(socket)?;
         let done = u64_at(&info, TCPI_BYTES_RETRANS) + u64_at(&info, TCPI_BYTES_ACKED);
         let in_flight = u64_at(&info, TCPI_BYTES_SENT).saturating_sub(done);
         let on_their_way = in_flight + u64::from(u32_at(&info, TCPI_NOTSENT_BYTES));
         Some(u64::from(u32_at(&info, TCPI_SND_WND)).saturating_sub(on_their_way) as usize)
+    }
+
+    pub(crate) fn busy_time(socket: &TcpStream) -> Option<Duration> {
+        long_info(socket).map(|info| Duration::from_micros(u64_at(&info, TCPI_BUSY_TIME)))
+    }
+
+    fn long_info(socket: &TcpStream) -> Option<[u8; 232]> {
+        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
+        unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))
     }
 
     fn u32_at(info: &[u8], offset: usize) -> u32 {
@@ -179,6 +187,7 @@ mod calls {
     const TCPI_MIN_RTT: usize = 148;
     const TCPI_DATA_SEGS_IN: usize = 152;
     // `LongTcpInfo` also has those of Linux 5.4.
+    const TCPI_BUSY_TIME: usize = 168;
     const TCPI_BYTES_SENT: usize = 200;
     const TCPI_BYTES_RETRANS: usize = 208;
     const TCPI_SND_WND: usize = 228;
@@ -291,6 +300,10 @@ mod calls {
     }
 
     pub(crate) fn window(_: &TcpStream) -> Option<usize> {
+        None
+    }
+
+    pub(crate) fn busy_time(_: &TcpStream) -> Option<std::time::Duration> {
         None
     }
 

@@ -125,6 +125,10 @@ impl Socket for SocketStream {
         system::window(self.socket())
     }
 
+    fn busy_time(&self) -> Option<Duration> {
+        system::busy_time(self.socket())
+    }
+
     fn memory(&self) -> usize {
         let unread = rustix::io::ioctl_fionread(self.socket()).unwrap_or(0);
         let queues = [unread, self.status().unsent].into_iter();

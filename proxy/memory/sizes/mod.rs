@@ -131,7 +131,7 @@ impl BufferSizes {
         let Some(request) = growth.width.take_request() else {
             return;
         };
-        if !memory.allows_widening() || sink.status().unsent > 0 {
+        if !memory.allows_widening() || !request.is_earned(sink.status(), sink.busy_time()) {
             return;
         }
         // A client's first buffer is large enough, and the sizing rule counts on its size.

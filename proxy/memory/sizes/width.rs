@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::{MIN_BATCH, USUAL_RECEIVE_SIZE};
 use crate::memory::budget::{Budget, Loan, Priority};
+use crate::transport::TcpStatus;
 
 /// The width of one direction.
 #[derive(Debug, Default)]
@@ -30,6 +31,8 @@ pub(super) struct Width {
 /// The width for a message that did not fit. It waits until the receiver has taken that message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WidthRequest {
+    /// The size of that message.
+    size: usize,
     bytes: usize,
     priority: Priority,
 }
@@ -67,7 +70,11 @@ impl Width {
             } else {
                 Priority::Normal
             };
-            self.request = Some(WidthRequest { bytes, priority });
+            self.request = Some(WidthRequest {
+                size,
+                bytes,
+                priority,
+            });
         }
     }
 
@@ -101,6 +108,16 @@ impl Width {
 }
 
 impl WidthRequest {
+    /// Whether the receiver's socket shows that it has taken the message, and that its link is not slow. A slow link
+    /// accepts a short message at once too, so only its acknowledgements show its speed.
+    pub(super) fn is_earned(self, sink: TcpStatus, busy_time: Option<Duration>) -> bool {
+        let keeps_up = |busy: Duration| {
+            let expected = busy.as_millis() * MIN_BYTES_A_MILLISECOND;
+            u128::from(sink.acknowledged) >= expected.max(self.size as u128)
+        };
+        sink.unsent == 0 && busy_time.is_none_or(keeps_up)
+    }
+
     /// Half of a buffer may be the kernel's overhead, and a sender fills at most half of a window with one segment.
     pub(super) fn receive_size(self) -> usize {
         (4 * self.bytes).min(USUAL_RECEIVE_SIZE)
@@ -114,6 +131,9 @@ fn held(width: usize) -> usize {
 
 /// Larger messages earn their buffers by speed.
 const MAX_WIDTH: usize = 128 << 10;
+/// Before a wide window, the broker's send buffer can grow to 4 MiB, and is writable again only when a third is free.
+/// RabbitMQ disconnects a consumer if that takes 30 seconds.
+const MIN_BYTES_A_MILLISECOND: u128 = 50;
 const USUAL_HEAD: usize = 512;
 /// A client whose large messages are rarer costs little CPU even in small batches.
 const MAX_BUSY_PAUSE: Duration = Duration::from_secs(10);

@@ -2,12 +2,13 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::advance;
 
 use super::*;
 use crate::memory::tests::{TestGauge, percent};
-use crate::transport::SocketStream;
+use crate::transport::{SocketStream, TcpStatus};
 
 #[tokio::test(start_paused = true)]
 async fn a_direction_widens_as_far_as_its_message_needs() {
@@ -63,6 +64,25 @@ async fn a_slow_device_widens_only_for_frequent_messages() {
     }
 }
 
+#[test]
+fn a_slow_link_earns_no_width_although_its_socket_has_accepted_the_message() {
+    let mut width = Width::default();
+    width.request(10_000, 10_000);
+    let request = width.take_request().unwrap();
+    for (acknowledged, busy_millis, expected) in
+        [(10_000, 200, true), (10_000, 201, false), (9_999, 0, false)]
+    {
+        let sink = TcpStatus {
+            acknowledged,
+            ..TcpStatus::default()
+        };
+        assert_eq!(
+            request.is_earned(sink, Some(Duration::from_millis(busy_millis))),
+            expected
+        );
+    }
+}
+
 #[cfg(all(target_os = "linux", not(portable)))]
 #[tokio::test(start_paused = true)]
 async fn a_receiver_that_has_not_taken_its_message_stays_narrow() {
@@ -112,7 +132,7 @@ struct Paced {
     sizes: BufferSizes,
     /// Stands for both sockets.
     socket: SocketStream,
-    _peer: TcpListener,
+    _peer: TcpStream,
     /// The time that the receiver takes for each read.
     pause: Duration,
 }
@@ -121,7 +141,11 @@ impl Paced {
     async fn delivery() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await;
-        let socket = SocketStream::Plain(socket.unwrap());
+        let mut socket = SocketStream::Plain(socket.unwrap());
+        let (mut peer, _) = listener.accept().await.unwrap();
+        // The socket has to show a fast link. The messages of the tests are only counted.
+        let (sent, mut received) = (vec![0; 2 << 20], vec![0; 2 << 20]);
+        tokio::try_join!(socket.write_all(&sent), peer.read_exact(&mut received)).unwrap();
         let mut sizes = BufferSizes::default();
         sizes.limit(&socket, &socket);
         // These two would depend on the kernel.
@@ -131,7 +155,7 @@ impl Paced {
         Self {
             sizes,
             socket,
-            _peer: listener,
+            _peer: peer,
             pause: Duration::ZERO,
         }
     }
