@@ -3,6 +3,7 @@
 //! `tcp` answers for real sockets, and the relay's simulation for its own.
 
 use std::io;
+use std::num::NonZeroUsize;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -29,6 +30,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     fn records(&mut self) -> Option<&mut Records> {
         None
     }
+
+    /// With TLS, divides each write into records of at most this many bytes. None lifts that bound.
+    fn divide_writes(&mut self, _record_len: Option<NonZeroUsize>) {}
 
     /// Pending if a read would be pending, and this can be found out at a lower cost.
     fn poll_input(&self, cx: &mut Context<'_>) -> Poll<()>;

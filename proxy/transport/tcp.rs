@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -37,6 +38,14 @@ impl Socket for SocketStream {
             Self::Plain(_) => None,
             Self::Tls(stream) => Some(stream.records()),
             Self::WebSocket(stream) => stream.inner_mut().records(),
+        }
+    }
+
+    fn divide_writes(&mut self, record_len: Option<NonZeroUsize>) {
+        match self {
+            Self::Plain(_) => {}
+            Self::Tls(stream) => stream.divide_writes(record_len),
+            Self::WebSocket(stream) => stream.inner_mut().divide_writes(record_len),
         }
     }
 

@@ -4,7 +4,7 @@
 //! plain TCP. The amount of data waiting to be sent is limited. Written data may wait until
 //! [`AsyncWrite::poll_flush`] has finished.
 
-use std::io::{self, ErrorKind, IoSlice};
+use std::io::{self, ErrorKind, IoSlice, Write};
 use std::num::NonZeroUsize;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -31,6 +31,8 @@ struct TlsState<S> {
     max_write: Option<NonZeroUsize>,
     /// The bytes of data after which rustls begins the next record within one write.
     fragment_len: usize,
+    /// A shorter length into which a write is divided before rustls gets it.
+    record_len: Option<NonZeroUsize>,
     records: Records,
     /// An error that followed the bytes of the last read. The next read returns it.
     error: Option<io::Error>,
@@ -54,6 +56,7 @@ impl<S> TlsSocket<S> {
             stream,
             max_write: None,
             fragment_len: MAX_FRAGMENT,
+            record_len: None,
             records: Records::default(),
             error: None,
         }))
@@ -68,6 +71,15 @@ impl<S> TlsSocket<S> {
     /// Records the limit that rustls has for all records of this connection, in bytes of data.
     pub(crate) fn set_fragment_len(&mut self, bytes: usize) {
         self.0.fragment_len = bytes;
+    }
+
+    /// See [`Socket::divide_writes`](super::Socket::divide_writes). A lower limit stays in force.
+    pub(super) fn divide_writes(&mut self, record_len: Option<NonZeroUsize>) {
+        let longest = self
+            .0
+            .max_write
+            .map_or(self.0.fragment_len, NonZeroUsize::get);
+        self.0.record_len = record_len.filter(|len| len.get() < longest.min(self.0.fragment_len));
     }
 
     pub(crate) fn records(&mut self) -> &mut Records {
@@ -85,6 +97,32 @@ impl<S> TlsSocket<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> TlsState<S> {
+    /// Sends several records with one system call. Only a slice that is longer than a record is divided.
+    fn poll_write_divided(
+        &mut self,
+        cx: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+        record_len: usize,
+    ) -> Poll<io::Result<usize>> {
+        ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
+        let mut writer = match &mut self.stream {
+            TlsStream::Server(stream) => stream.get_mut().1.writer(),
+            TlsStream::Client(stream) => stream.get_mut().1.writer(),
+        };
+        let mut written = 0;
+        for record in slices.iter().flat_map(|slice| slice.chunks(record_len)) {
+            let taken = writer.write(record)?;
+            written += taken;
+            // The next record might not fit whole into rustls's buffer.
+            if taken < record.len() || written > UNSENT / 2 {
+                break;
+            }
+        }
+        // The next write or flush sends what the socket refuses now.
+        let _ = Pin::new(&mut self.stream).poll_flush(cx)?;
+        Poll::Ready(Ok(written))
+    }
+
     /// Reads at least one byte, or none at the end of the stream.
     fn poll_plaintext(&mut self, cx: &mut Context<'_>, room: &mut [u8]) -> Poll<io::Result<usize>> {
         let records = &mut self.records;
@@ -136,6 +174,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if let Some(len) = self.0.record_len.filter(|len| bytes.len() > len.get()) {
+            return self
+                .0
+                .poll_write_divided(cx, &[IoSlice::new(bytes)], len.get());
+        }
         let bytes = self
             .0
             .max_write
@@ -158,6 +201,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsSocket<S> {
         if self.0.max_write.is_some() {
             let first = slices.iter().find(|it| !it.is_empty());
             return self.poll_write(cx, first.map_or(&[], |it| it));
+        }
+        if let Some(len) = self.0.record_len
+            && slices.iter().map(|slice| slice.len()).sum::<usize>() > len.get()
+        {
+            return self.0.poll_write_divided(cx, slices, len.get());
         }
         let slices = before_split_header(slices, self.0.fragment_len);
         Pin::new(&mut self.0.stream).poll_write_vectored(cx, slices)

@@ -234,7 +234,6 @@ fn connections_borrow_while_they_are_fast_and_repay_when_quiet_or_closed() {
 
 #[test]
 fn only_a_whole_permitted_message_that_did_not_fit_widens_a_connection() {
-    const WIDENED: &str = "sizegate_buffer_memory_widened_bytes";
     for protocol in PROTOCOLS {
         let conversation = Conversation::start(&["--max-message-size=50000", "--dry-run"]);
         let widened = || conversation.sidecar.metrics().value(WIDENED, &[]);
@@ -257,6 +256,38 @@ fn only_a_whole_permitted_message_that_did_not_fit_widens_a_connection() {
         conversation.sidecar.metric_becomes(WIDENED, &[], 0.0);
     }
 }
+
+#[test]
+fn a_widened_tls_device_still_gets_short_records() {
+    let certificates = Certificates::new();
+    let conversation = Conversation::start(&certificates.flags(&[
+        "--tls-cert",
+        "@server.crt",
+        "--tls-key",
+        "@server.key",
+    ]));
+    let config = AsClient::of(&certificates).config();
+    let mut client = conversation.connect().secure(config, "localhost").unwrap();
+    client.send(Connect::new(Version::V5, "c").encode());
+    let mut broker = conversation.broker.accept();
+    broker.read_packet();
+    pass(&mut broker, &mut client, Version::V5.connack(), "CONNACK");
+    let metric = |name| conversation.sidecar.metrics().value(name, &[]);
+    let message = sized_publish(Version::V5, 0, "t", 8_000);
+    let longest = wait_for("a message after the connection has widened", || {
+        // Without a loan, it is too slow to earn a larger batch.
+        let is_slow = metric("sizegate_buffer_memory_used_bytes") == 0.0;
+        is_slow.then(|| broker.send(&message))?;
+        let mut header = [0; 5];
+        client.socket().peek(&mut header).unwrap();
+        client.expect(&message, "the message");
+        (metric(WIDENED) > 0.0).then_some(u16::from_be_bytes([header[3], header[4]]))
+    });
+    // TLS 1.3 adds the type and a tag of 16 bytes.
+    assert!(longest <= 4_096 + 17, "{longest}");
+}
+
+const WIDENED: &str = "sizegate_buffer_memory_widened_bytes";
 
 /// The bytes that wait in the sockets of sizegate.
 fn queued_bytes(conversation: &Conversation) -> usize {

@@ -23,6 +23,7 @@ mod borrowed;
 mod flight;
 mod width;
 
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -113,6 +114,13 @@ impl BufferSizes {
     #[inline]
     fn width(&self) -> usize {
         self.growth.as_ref().map_or(0, |it| it.width.bytes())
+    }
+
+    /// The longest TLS record for a wide read. Some devices have a small buffer, and do not ask for short records. They
+    /// work as long as their messages are too small and too rare to earn the usual batch.
+    pub(crate) fn record_len(&self) -> Option<NonZeroUsize> {
+        let is_only_wide = self.width() > 0 && self.batch() < USUAL_BATCH;
+        NonZeroUsize::new(MIN_BATCH).filter(|_| is_only_wide && !self.is_to_broker)
     }
 
     /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.

@@ -281,6 +281,7 @@ impl Source {
                 self.sizes.limit(socket, receiver);
                 ready!(sink.poll_room(cx, receiver));
                 self.sizes.widen(socket, receiver, shared);
+                receiver.divide_writes(self.sizes.record_len());
             }
             self.sizes
                 .next_batch(socket, receiver.as_deref(), memory.budget());
