@@ -242,7 +242,9 @@ fn only_a_whole_permitted_message_that_did_not_fit_widens_a_connection() {
         let mut next = |size| message(protocol, ids.next().unwrap(), size);
         let mut send = |bytes: &[u8]| pass(&mut client, &mut broker, bytes, protocol);
         send(&[1_000; 100].map(&mut next).concat());
-        send(&next(60_000));
+        for _ in 0..3 {
+            send(&next(60_000));
+        }
         let picture = next(30_000);
         for part in picture.chunks(10_000) {
             assert_eq!(widened(), 0.0, "{protocol}");

@@ -1,7 +1,7 @@
 //! How far a direction has widened for the size of its messages.
 //!
 //! A few pictures each second earn no larger buffers by speed, and moving them in batches of 4 KiB costs several times
-//! the CPU. So once a receiver has taken a whole message that did not fit, the next one may pass in one read.
+//! the CPU. So once a receiver has taken two such messages in short succession, the next one may pass in one read.
 //!
 //! A window cannot be taken back, so this memory stays lent. It has a budget of its own, because fast and distant
 //! clients would otherwise find theirs used up.
@@ -31,10 +31,9 @@ pub(super) struct Width {
 /// The width for a message that did not fit. It waits until the receiver has taken that message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WidthRequest {
-    /// The size of that message.
-    size: usize,
     bytes: usize,
-    priority: Priority,
+    /// The bytes that the receiver must have acknowledged.
+    proof: usize,
 }
 
 impl Width {
@@ -58,23 +57,18 @@ impl Width {
             return;
         }
         let now = Instant::now();
-        let earlier = self.requested_at.replace(now);
-        let is_busy = earlier.is_some_and(|earlier| now - earlier < MAX_BUSY_PAUSE);
-        // A slow device fills a wider window in each long download, and the broker then enlarges its own buffer. That
-        // pays only for frequent messages that fit.
-        let is_fast = taken >= part;
-        if is_fast || is_busy && size <= MAX_WIDTH {
-            // A fleet that fetches one file after connecting must leave something for the busy clients.
-            let priority = if is_busy {
-                Priority::High
+        let Some(pause) = self.requested_at.replace(now).map(|earlier| now - earlier) else {
+            return;
+        };
+        // A slow device would only fill a wider window in a long download.
+        let is_slow_download = size > MAX_WIDTH && taken < MAX_WIDTH;
+        if pause <= MAX_PAUSE && !is_slow_download {
+            let proof = if pause < MIN_PAUSE {
+                size.max(SHAPER_BURST)
             } else {
-                Priority::Normal
+                size
             };
-            self.request = Some(WidthRequest {
-                size,
-                bytes,
-                priority,
-            });
+            self.request = Some(WidthRequest { bytes, proof });
         }
     }
 
@@ -90,7 +84,7 @@ impl Width {
         budget: &Budget,
     ) -> bool {
         let needed = self.window + more_window + held(request.bytes);
-        self.loan.raise(budget, needed, request.priority);
+        self.loan.raise(budget, needed, Priority::High);
         let is_covered = self.loan.bytes() == needed;
         if is_covered {
             self.bytes = request.bytes;
@@ -113,7 +107,7 @@ impl WidthRequest {
     pub(super) fn is_earned(self, sink: TcpStatus, busy_time: Option<Duration>) -> bool {
         let keeps_up = |busy: Duration| {
             let expected = busy.as_millis() * MIN_BYTES_A_MILLISECOND;
-            u128::from(sink.acknowledged) >= expected.max(self.size as u128)
+            u128::from(sink.acknowledged) >= expected.max(self.proof as u128)
         };
         sink.unsent == 0 && busy_time.is_none_or(keeps_up)
     }
@@ -135,5 +129,9 @@ const MAX_WIDTH: usize = 128 << 10;
 /// RabbitMQ disconnects a consumer if that takes 30 seconds.
 const MIN_BYTES_A_MILLISECOND: u128 = 50;
 const USUAL_HEAD: usize = 512;
-/// A client whose large messages are rarer costs little CPU even in small batches.
-const MAX_BUSY_PAUSE: Duration = Duration::from_secs(10);
+/// Rarer messages cost little CPU even in small batches, and show nothing about the link: a traffic shaper lets each
+/// of them pass at full speed.
+const MAX_PAUSE: Duration = Duration::from_millis(2_500);
+/// Messages with shorter pauses may be the start of a backlog, of which a shaper lets up to [`SHAPER_BURST`] pass.
+const MIN_PAUSE: Duration = Duration::from_millis(50);
+const SHAPER_BURST: usize = 96 << 10;

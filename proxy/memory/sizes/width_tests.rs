@@ -43,7 +43,7 @@ async fn an_upload_keeps_its_first_window() {
 
 #[tokio::test(start_paused = true)]
 async fn a_long_download_widens_only_a_fast_device() {
-    for (pause, width) in [(Duration::ZERO, 128 << 10), (HALF_LIFE, 0)] {
+    for (pause, width) in [(Duration::ZERO, 128 << 10), (HALF_LIFE / 3, 0)] {
         let (memory, mut paced) = (Memory::default(), Paced::delivery().await);
         paced.pause = pause;
         paced.repeat(300_000, &memory).await;
@@ -52,10 +52,9 @@ async fn a_long_download_widens_only_a_fast_device() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_device_widens_only_for_frequent_messages() {
-    for (seconds, kib) in [(60, NARROW), (1, [32, 128])] {
+async fn only_frequent_messages_widen() {
+    for (seconds, kib) in [(3, NARROW), (1, [32, 128])] {
         let (memory, mut paced) = (Memory::default(), Paced::delivery().await);
-        paced.pause = HALF_LIFE;
         for _ in 0..3 {
             paced.message(30_000, &memory).await;
             advance(Duration::from_secs(seconds)).await;
@@ -64,20 +63,26 @@ async fn a_slow_device_widens_only_for_frequent_messages() {
     }
 }
 
-#[test]
-fn a_slow_link_earns_no_width_although_its_socket_has_accepted_the_message() {
-    let mut width = Width::default();
-    width.request(10_000, 10_000);
-    let request = width.take_request().unwrap();
-    for (acknowledged, busy_millis, expected) in
-        [(10_000, 200, true), (10_000, 201, false), (9_999, 0, false)]
-    {
+#[tokio::test(start_paused = true)]
+async fn a_slow_link_earns_no_width_although_its_socket_has_accepted_the_message() {
+    for (pause, acknowledged, busy, expected) in [
+        (500, 10_000, 200, true),
+        (500, 10_000, 201, false),
+        (500, 9_999, 0, false),
+        (0, 64_000, 0, false),
+        (0, 100_000, 0, true),
+    ] {
+        let mut width = Width::default();
+        width.request(10_000, 10_000);
+        advance(Duration::from_millis(pause)).await;
+        width.request(10_000, 10_000);
         let sink = TcpStatus {
             acknowledged,
             ..TcpStatus::default()
         };
+        let request = width.take_request().unwrap();
         assert_eq!(
-            request.is_earned(sink, Some(Duration::from_millis(busy_millis))),
+            request.is_earned(sink, Some(Duration::from_millis(busy))),
             expected
         );
     }
@@ -94,21 +99,16 @@ async fn a_receiver_that_has_not_taken_its_message_stays_narrow() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn widening_stops_at_half_of_the_budget_and_keeps_a_part_for_busy_clients() {
+async fn widening_stops_at_half_of_the_budget() {
     let memory = Memory::unlimited(Some(4 << 20));
     let mut fleet = Vec::new();
-    for (pause, wide) in [(60, 8), (0, 11)] {
-        for _ in 0..20 {
-            let mut paced = Paced::delivery().await;
-            for _ in 0..3 {
-                paced.message(30_000, &memory).await;
-                advance(Duration::from_secs(pause)).await;
-            }
-            fleet.push(paced);
-        }
-        assert_eq!(fleet.iter().filter(|it| it.kib() != NARROW).count(), wide);
-        assert_eq!(memory.width_budget().used(), wide * (168 << 10));
+    for _ in 0..15 {
+        let mut paced = Paced::delivery().await;
+        paced.repeat(30_000, &memory).await;
+        fleet.push(paced);
     }
+    assert_eq!(fleet.iter().filter(|it| it.kib() != NARROW).count(), 11);
+    assert_eq!(memory.width_budget().used(), 11 * (168 << 10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -183,7 +183,7 @@ impl Paced {
     }
 
     async fn repeat(&mut self, size: usize, memory: &Memory) {
-        for _ in 0..3 {
+        for _ in 0..4 {
             self.message(size, memory).await;
         }
     }

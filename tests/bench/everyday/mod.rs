@@ -185,6 +185,6 @@ impl<'a> Fleet<'a> {
 const DEVICES: usize = 200;
 const PERIOD: Duration = Duration::from_millis(500);
 /// The rounds in which buffers and TCP's windows grow.
-const WARM_UP: usize = 3;
+const WARM_UP: usize = 4;
 /// For the last acknowledgements.
 const SETTLING: Duration = Duration::from_millis(20);

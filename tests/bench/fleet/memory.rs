@@ -32,9 +32,13 @@ impl Site {
     pub(crate) fn widened(&mut self, sender: Sender) -> String {
         let small_fleet = 3 * (self.number("memory.max") >> 20) / 2;
         self.connect(small_fleet);
-        for _ in 0..4 {
-            self.send_to_readers(&publish(60_000), sender);
-            sleep(Duration::from_millis(500));
+        // In groups, because the emulated machine is too slow for frequent messages to all devices.
+        let message = publish(60_000);
+        for group in self.fleet.chunks_mut(8) {
+            for _ in 0..4 {
+                transfer(group, &message, sender);
+                sleep(Duration::from_millis(200));
+            }
         }
         let metrics = metrics();
         let widened = metrics
