@@ -4,6 +4,7 @@ use tokio::time::Instant;
 
 use super::super::play::Played;
 use super::super::scene::SceneEnd::*;
+use super::super::scene::Transport;
 use super::SLACK;
 
 /// What the peers have seen of a connection.
@@ -13,6 +14,8 @@ pub(in super::super) struct Seen {
     bytes: [Vec<u8>; 2],
     /// All bytes that each peer has sent.
     said: [Vec<u8>; 2],
+    /// The bytes that each peer's socket has taken. A peer that hangs has not written all that it has said.
+    written: [u64; 2],
     messages: [Vec<u32>; 2],
     /// Whether each peer closed its socket soon after the end began.
     is_prompt: [bool; 2],
@@ -25,6 +28,11 @@ impl Seen {
         Self {
             bytes: actors.map(|it| it.heard.clone()),
             said: actors.map(|it| it.said.clone()),
+            // Only with plain TCP are these the bytes of the protocol.
+            written: match played.scene.transport {
+                Transport::Tcp => actors.map(|it| it.socket.with(|end| end.written)),
+                _ => [0; 2],
+            },
             messages: actors.map(|it| it.speaker.received()),
             is_prompt: actors.map(|it| it.closed.is_some_and(is_prompt)),
         }
@@ -67,8 +75,13 @@ pub(in super::super) fn a_dry_run_looks_like_no_limits(played: &Played<'_>, with
         return;
     }
     for (to, (dry, unlimited)) in seen.bytes.iter().zip(&without_limits.bytes).enumerate() {
+        // That step can also let a peer write more before it hangs. Exactly these further bytes must then arrive.
+        let [written, written_unlimited] = [&seen, without_limits].map(|it| it.written[1 - to]);
+        let differs_as_written = !played.scene.rules.is_empty()
+            && (dry.starts_with(unlimited) || unlimited.starts_with(dry))
+            && dry.len() as u64 + written_unlimited == unlimited.len() as u64 + written;
         assert!(
-            dry == unlimited,
+            dry == unlimited || differs_as_written,
             "side {to} is sent another byte {}",
             first_difference(dry, unlimited)
         );
