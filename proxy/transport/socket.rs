@@ -136,6 +136,8 @@ pub(crate) struct TcpStatus {
     pub(crate) round_trip: Duration,
     /// The bytes that the peer's host has acknowledged.
     pub(crate) acknowledged: u64,
+    /// Sent segments that it has not acknowledged.
+    pub(crate) segments_in_flight: u32,
     /// Written bytes that have not been sent.
     pub(crate) unsent: u64,
     /// The peer's bytes that the kernel has accepted.

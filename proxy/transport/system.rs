@@ -139,6 +139,7 @@ mod calls {
         TcpStatus {
             round_trip,
             acknowledged: u64_at(&info, TCPI_BYTES_ACKED),
+            segments_in_flight: u32_at(&info, TCPI_UNACKED),
             unsent: u32_at(&info, TCPI_NOTSENT_BYTES).into(),
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
@@ -180,6 +181,7 @@ mod calls {
     }
 
     // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
+    const TCPI_UNACKED: usize = 24;
     const TCPI_LAST_DATA_RECV: usize = 52;
     const TCPI_BYTES_ACKED: usize = 120;
     const TCPI_BYTES_RECEIVED: usize = 128;

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 use self::borrowed::BorrowedSize;
 use self::flight::RecentFlight;
-use self::width::Width;
+use self::width::{Width, WidthRequest, keeps_up};
 use super::Memory;
 use super::budget::{Budget, Loan, Priority};
 use super::overflow::Arrivals;
@@ -118,6 +118,7 @@ impl BufferSizes {
 
     /// The longest TLS record for a wide read. Some devices have a small buffer, and do not ask for short records. They
     /// work as long as their messages are too small and too rare to earn the usual batch.
+    #[inline]
     pub(crate) fn record_len(&self) -> Option<NonZeroUsize> {
         let is_only_wide = self.width() > 0 && self.batch() < USUAL_BATCH;
         NonZeroUsize::new(MIN_BATCH).filter(|_| is_only_wide && !self.is_to_broker)
@@ -131,46 +132,21 @@ impl BufferSizes {
         }
     }
 
-    /// Widens if the receiver has taken a message that did not fit. Call this between two batches.
-    pub(crate) fn widen<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
+    /// Widens if the receiver has taken a message that did not fit. Returns to small reads if the fleet has grown or
+    /// memory is short, because the sizing rule has no room for wide ones. Call this before each read.
+    #[inline]
+    pub(crate) fn adjust_width<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
         let Some(growth) = &mut self.growth else {
             return;
         };
-        let Some(request) = growth.width.take_request() else {
-            return;
-        };
-        if !memory.allows_widening() || !request.is_earned(sink.status(), sink.busy_time()) {
-            return;
-        }
-        // A client's first buffer is large enough, and the sizing rule counts on its size.
-        let receive = growth.receive.as_mut().filter(|_| !self.is_to_broker);
-        let more_window = receive
-            .as_ref()
-            .map_or(0, |it| request.receive_size().saturating_sub(it.first()));
-        if !growth
-            .width
-            .grant(request, more_window, memory.width_budget())
-        {
-            return;
-        }
-        if let Some(receive) = receive
-            && receive.raise_first(more_window)
-        {
-            source.set(SocketOption::ReceiveSize(receive.size()));
-        }
-        growth.limit_unsent(sink);
-    }
-
-    /// Returns to small reads if the fleet has grown or memory is short, because the sizing rule has no room for wide
-    /// ones. Call this before each read.
-    #[inline]
-    pub(crate) fn narrow_if_needed(&mut self, sink: &impl Socket, memory: &Memory) {
-        if let Some(growth) = &mut self.growth
-            && growth.width.bytes() > 0
-            && !memory.allows_widening()
-        {
+        if growth.width.bytes() > 0 && !memory.allows_widening() {
             growth.width.narrow();
             growth.limit_unsent(sink);
+        }
+        if let Some(request) = growth.width.take_request() {
+            // A client's first buffer is large enough, and the sizing rule counts on its size.
+            let broker = (!self.is_to_broker).then_some(source);
+            growth.widen(request, broker, sink, memory);
         }
     }
 
@@ -306,6 +282,36 @@ impl Growth {
 
     fn limit_unsent(&self, sink: &impl Socket) {
         sink.set(SocketOption::MaxUnsent(self.max_unsent()));
+    }
+
+    /// `source` is none if its receive buffer is to keep its size.
+    #[cold]
+    fn widen<S: Socket>(
+        &mut self,
+        request: WidthRequest,
+        source: Option<&S>,
+        sink: &S,
+        memory: &Memory,
+    ) {
+        if !memory.allows_widening() || !keeps_up(sink.status(), sink.busy_time()) {
+            return;
+        }
+        let receive = self.receive.as_mut().zip(source);
+        let more_window = receive.as_ref().map_or(0, |(buffer, _)| {
+            request.receive_size().saturating_sub(buffer.first())
+        });
+        if !self
+            .width
+            .grant(request, more_window, memory.width_budget())
+        {
+            return;
+        }
+        if let Some((buffer, source)) = receive
+            && buffer.raise_first(more_window)
+        {
+            source.set(SocketOption::ReceiveSize(buffer.size()));
+        }
+        self.limit_unsent(sink);
     }
 
     fn wanted_batch(&self) -> usize {

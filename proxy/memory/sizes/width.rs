@@ -26,14 +26,14 @@ pub(super) struct Width {
     request: Option<WidthRequest>,
     /// The end of the last message that did not fit.
     requested_at: Option<Instant>,
+    /// The bytes of such messages that have followed each other within [`MAX_PAUSE`].
+    series: usize,
 }
 
 /// The width for a message that did not fit. It waits until the receiver has taken that message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WidthRequest {
     bytes: usize,
-    /// The bytes that the receiver must have acknowledged.
-    proof: usize,
 }
 
 impl Width {
@@ -57,21 +57,21 @@ impl Width {
             return;
         }
         let now = Instant::now();
-        let Some(pause) = self.requested_at.replace(now).map(|earlier| now - earlier) else {
+        let pause = self.requested_at.replace(now).map(|earlier| now - earlier);
+        let Some(pause) = pause.filter(|pause| *pause <= MAX_PAUSE) else {
+            self.series = 0;
             return;
         };
+        self.series = self.series.saturating_add(size);
+        let may_be_a_burst = pause < MIN_PAUSE && self.series < SHAPER_BURST;
         // A slow device would only fill a wider window in a long download.
         let is_slow_download = size > MAX_WIDTH && taken < MAX_WIDTH;
-        if pause <= MAX_PAUSE && !is_slow_download {
-            let proof = if pause < MIN_PAUSE {
-                size.max(SHAPER_BURST)
-            } else {
-                size
-            };
-            self.request = Some(WidthRequest { bytes, proof });
+        if !may_be_a_burst && !is_slow_download {
+            self.request = Some(WidthRequest { bytes });
         }
     }
 
+    #[inline]
     pub(super) fn take_request(&mut self) -> Option<WidthRequest> {
         self.request.take()
     }
@@ -102,20 +102,19 @@ impl Width {
 }
 
 impl WidthRequest {
-    /// Whether the receiver's socket shows that it has taken the message, and that its link is not slow. A slow link
-    /// accepts a short message at once too, so only its acknowledgements show its speed.
-    pub(super) fn is_earned(self, sink: TcpStatus, busy_time: Option<Duration>) -> bool {
-        let keeps_up = |busy: Duration| {
-            let expected = busy.as_millis() * MIN_BYTES_A_MILLISECOND;
-            u128::from(sink.acknowledged) >= expected.max(self.proof as u128)
-        };
-        sink.unsent == 0 && busy_time.is_none_or(keeps_up)
-    }
-
     /// Half of a buffer may be the kernel's overhead, and a sender fills at most half of a window with one segment.
     pub(super) fn receive_size(self) -> usize {
         (4 * self.bytes).min(USUAL_RECEIVE_SIZE)
     }
+}
+
+/// Whether a receiver has taken all bytes, and its link is not slow. The socket of a slow link accepts a short message
+/// at once too, so only the acknowledgements show its speed.
+pub(super) fn keeps_up(sink: TcpStatus, busy_time: Option<Duration>) -> bool {
+    let is_fast = |busy: Duration| {
+        u128::from(sink.acknowledged) >= busy.as_millis() * MIN_BYTES_A_MILLISECOND
+    };
+    sink.unsent == 0 && sink.segments_in_flight == 0 && busy_time.is_none_or(is_fast)
 }
 
 /// A batch begins when less than half of the width is unsent, and its last read may take the whole width.
@@ -133,5 +132,5 @@ const USUAL_HEAD: usize = 512;
 /// of them pass at full speed.
 const MAX_PAUSE: Duration = Duration::from_millis(2_500);
 /// Messages with shorter pauses may be the start of a backlog, of which a shaper lets up to [`SHAPER_BURST`] pass.
-const MIN_PAUSE: Duration = Duration::from_millis(50);
-const SHAPER_BURST: usize = 96 << 10;
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const SHAPER_BURST: usize = 64 << 10;

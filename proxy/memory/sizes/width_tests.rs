@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::advance;
 
@@ -64,27 +63,27 @@ async fn only_frequent_messages_widen() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_link_earns_no_width_although_its_socket_has_accepted_the_message() {
-    for (pause, acknowledged, busy, expected) in [
-        (500, 10_000, 200, true),
-        (500, 10_000, 201, false),
-        (500, 9_999, 0, false),
-        (0, 64_000, 0, false),
-        (0, 100_000, 0, true),
-    ] {
-        let mut width = Width::default();
-        width.request(10_000, 10_000);
-        advance(Duration::from_millis(pause)).await;
-        width.request(10_000, 10_000);
+async fn the_start_of_a_backlog_asks_for_no_width() {
+    let mut width = Width::default();
+    for _ in 0..2 {
+        let requests = [30_000; 4].map(|size| {
+            width.request(size, size);
+            width.take_request().is_some()
+        });
+        assert_eq!(requests, [false, false, false, true]);
+        advance(Duration::from_secs(3)).await;
+    }
+}
+
+#[test]
+fn a_slow_link_does_not_keep_up_although_its_socket_has_accepted_the_message() {
+    for (segments_in_flight, busy, expected) in [(0, 200, true), (0, 201, false), (1, 0, false)] {
         let sink = TcpStatus {
-            acknowledged,
+            acknowledged: 10_000,
+            segments_in_flight,
             ..TcpStatus::default()
         };
-        let request = width.take_request().unwrap();
-        assert_eq!(
-            request.is_earned(sink, Some(Duration::from_millis(busy))),
-            expected
-        );
+        assert_eq!(keeps_up(sink, Some(Duration::from_millis(busy))), expected);
     }
 }
 
@@ -132,7 +131,7 @@ struct Paced {
     sizes: BufferSizes,
     /// Stands for both sockets.
     socket: SocketStream,
-    _peer: TcpStream,
+    _peer: TcpListener,
     /// The time that the receiver takes for each read.
     pause: Duration,
 }
@@ -141,11 +140,7 @@ impl Paced {
     async fn delivery() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await;
-        let mut socket = SocketStream::Plain(socket.unwrap());
-        let (mut peer, _) = listener.accept().await.unwrap();
-        // The socket has to show a fast link. The messages of the tests are only counted.
-        let (sent, mut received) = (vec![0; 2 << 20], vec![0; 2 << 20]);
-        tokio::try_join!(socket.write_all(&sent), peer.read_exact(&mut received)).unwrap();
+        let socket = SocketStream::Plain(socket.unwrap());
         let mut sizes = BufferSizes::default();
         sizes.limit(&socket, &socket);
         // These two would depend on the kernel.
@@ -155,7 +150,7 @@ impl Paced {
         Self {
             sizes,
             socket,
-            _peer: peer,
+            _peer: listener,
             pause: Duration::ZERO,
         }
     }
@@ -166,9 +161,8 @@ impl Paced {
         let (mut rest, mut reads) = (size, 0);
         sizes.repay(socket);
         while rest > 0 {
-            sizes.narrow_if_needed(socket, memory);
+            sizes.adjust_width(socket, socket, memory);
             if sizes.left() == 0 {
-                sizes.widen(socket, socket, memory);
                 sizes.next_batch(socket, Some(socket), memory.budget());
             }
             let read = rest.min(sizes.left());

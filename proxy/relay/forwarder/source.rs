@@ -273,15 +273,16 @@ impl Source {
             return Poll::Pending;
         }
         let shared = memory.shared();
-        if let Some(receiver) = receiver.as_deref() {
-            self.sizes.narrow_if_needed(receiver, shared);
+        if let Some(receiver) = receiver.as_deref_mut() {
+            self.sizes.adjust_width(socket, receiver, shared);
+            if !receiver.is_plain() {
+                receiver.divide_writes(self.sizes.record_len());
+            }
         }
         if self.sizes.left() == 0 {
             if let Some(receiver) = receiver.as_deref_mut() {
                 self.sizes.limit(socket, receiver);
                 ready!(sink.poll_room(cx, receiver));
-                self.sizes.widen(socket, receiver, shared);
-                receiver.divide_writes(self.sizes.record_len());
             }
             self.sizes
                 .next_batch(socket, receiver.as_deref(), memory.budget());
