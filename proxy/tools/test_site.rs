@@ -75,6 +75,10 @@ impl TestSite {
         traffic.add_samples(connection, || fields);
     }
 
+    pub(crate) fn disconnect_all(&mut self) {
+        self.connections.clear();
+    }
+
     pub(crate) fn add_problem(&self, kind: ProblemKind, user: &str, text: &str) {
         self.node
             .0

@@ -268,10 +268,7 @@ impl ListedClients {
             let [bytes, messages] = turn;
             handicap = match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
                 (None, None) => return KnownCounters::None,
-                (bytes, messages) => Weight {
-                    bytes: bytes.unwrap_or(0),
-                    messages: messages.unwrap_or(0),
-                },
+                (bytes, messages) => needed.handicap(bytes, messages),
             };
             index = listed.index;
             let party = Party::client(smallest, listed.peer);

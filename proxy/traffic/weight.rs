@@ -32,14 +32,25 @@ impl Weight {
     pub(super) fn redeem(&mut self, needed: Self) -> Self {
         let redeem = |own: &mut i64, needed: i64| {
             if *own <= needed {
-                return 0;
+                return None;
             }
             *own = 0;
-            needed.saturating_mul(2)
+            Some(needed.saturating_mul(2))
         };
+        needed.handicap(
+            redeem(&mut self.bytes, needed.bytes),
+            redeem(&mut self.messages, needed.messages),
+        )
+    }
+
+    /// The handicap of a row that needed this weight, and has earned these bytes or messages.
+    ///
+    /// A row for messages inherits the bytes of the one that it replaces. Otherwise the next row would cost almost no
+    /// bytes, and a heavy sender that got it would be the first to leave again.
+    pub(super) fn handicap(self, bytes: Option<i64>, messages: Option<i64>) -> Self {
         Self {
-            bytes: redeem(&mut self.bytes, needed.bytes),
-            messages: redeem(&mut self.messages, needed.messages),
+            bytes: bytes.unwrap_or(self.bytes),
+            messages: messages.unwrap_or(0),
         }
     }
 

@@ -107,7 +107,8 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   await visit.open("/overview?filter=sensor-0777");
   await page.click("#busiest >> text=sensor sensor-0777");
   await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Limit 1 MiB, by --max-message-size",
-    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused", "may hold back", "client unresponsive");
+    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused",
+    "With MQTT 5.0 or AMQP 1.0", "may hold back", "client unresponsive");
   await page.click("dialog dd >> text='sensor'");
   await visit.has("dialog", "User sensor", "828,000 messages", "Show all 60");
   await visit.refresh();

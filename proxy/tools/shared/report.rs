@@ -313,7 +313,8 @@ pub(crate) struct GroupReport {
     /// The client id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) client: Option<String>,
-    /// Whether it is told its limit, so that its library may hold back a larger message.
+    /// Whether it may be told its limit, so that its library may hold back a larger message.
+    /// The MQTT version is not known here, and only 5.0 advertises a limit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_withhold: bool,
     /// Indexes into `oversized`.

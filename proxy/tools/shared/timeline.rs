@@ -33,7 +33,7 @@ impl Rate {
 pub(crate) struct SlotReport {
     /// The time since it began.
     pub(crate) age_seconds: u64,
-    /// Its length so far, at least 1.
+    /// Its length so far, rounded up, and at least 1.
     pub(crate) seconds: u64,
     pub(crate) sent: Count,
     pub(crate) received: Count,
@@ -77,15 +77,16 @@ pub(crate) struct BusyReport {
 }
 
 pub(super) fn slots(timeline: TimelineCopy, uptime_seconds: u64) -> Latest<Vec<SlotReport>> {
+    let begun_seconds = timeline.uptime.as_secs_f64().ceil() as u64;
     Latest::of(timeline.slots, |slots: Vec<Slot>| {
         slots
             .into_iter()
-            .map(|it| slot(&it, uptime_seconds))
+            .map(|it| slot(&it, uptime_seconds, begun_seconds))
             .collect()
     })
 }
 
-fn slot(slot: &Slot, uptime_seconds: u64) -> SlotReport {
+fn slot(slot: &Slot, uptime_seconds: u64, begun_seconds: u64) -> SlotReport {
     let age_seconds = uptime_seconds.saturating_sub(slot.began);
     let [senders, receivers] = Direction::ALL.map(|direction| BusyLists {
         users: slot.busy.users.of(direction).iter().map(busy).collect(),
@@ -93,7 +94,9 @@ fn slot(slot: &Slot, uptime_seconds: u64) -> SlotReport {
     });
     SlotReport {
         age_seconds,
-        seconds: age_seconds.clamp(1, slot.seconds),
+        seconds: begun_seconds
+            .saturating_sub(slot.began)
+            .clamp(1, slot.seconds),
         sent: Count::of(slot.totals.sent),
         received: Count::of(slot.totals.received),
         senders,

@@ -60,6 +60,7 @@ pub(crate) struct TimelineCopy {
     pub(crate) recent: Loads,
     /// The time that `recent` covers, here and in each row.
     pub(crate) recent_time: Duration,
+    pub(crate) uptime: Duration,
 }
 
 impl Timeline {
@@ -97,6 +98,7 @@ impl Timeline {
             slots: slots.into(),
             recent: Loads::of_sums(all).since(earlier),
             recent_time: uptime.saturating_sub(then),
+            uptime,
         }
     }
 

@@ -145,6 +145,37 @@ fn add_cameras(site: &mut TestSite, numbers: std::ops::Range<usize>, size: u64) 
 }
 
 #[test]
+fn the_heaviest_sender_keeps_its_rows_among_chatty_clients() {
+    let mut site = TestSite::new("");
+    for at in 0..520 {
+        add_cameras(&mut site, at..at + 1, 40_000 + at as u64);
+    }
+    for at in 0..300 {
+        let name = format!("chatty-{at}");
+        site.pass(["", &name, &name], ToBroker, "t", &[10; 300]);
+        if at >= 100 {
+            site.send("slow", "slow", "t", 5_000);
+        }
+        site.disconnect_all();
+    }
+    let report = site.report();
+    let bytes = [&report.by_user, &report.by_client].map(|rows| {
+        let row = rows.iter().find(|it| it.name == "slow");
+        row.map_or(0, |it| it.sent.traffic.latest.hour.bytes)
+    });
+    assert!(bytes.iter().all(|&it| it > 800_000), "{bytes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_young_slot_counts_the_second_that_has_begun() {
+    let site = TestSite::new("");
+    tokio::time::advance(Duration::from_millis(1_900)).await;
+    let slot = &json!(site.report())["timeline"]["hour"][0];
+    assert_eq!(slot["age_seconds"], 1);
+    assert_eq!(slot["seconds"], 2);
+}
+
+#[test]
 fn a_chatty_client_gets_and_keeps_its_rows_among_cameras() {
     for (image, direction, size) in [
         (2_000_000, ToBroker, 10),

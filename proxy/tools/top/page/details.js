@@ -95,7 +95,8 @@ const groupDetails = (report, group) => [
   refusalPart(report, rowsAt(report.oversized, group.refusals)),
   !group.refusals && group.sent.day.refused + group.received.day.refused > 0
     && tag("p", { class: "alarm" }, "But some of its messages were over their limit, as the counts above show. The log has them."),
-  group.may_withhold && note("It is told its limit, so its library may hold back a larger message, which sizegate cannot see. ",
+  group.may_withhold && note("With MQTT 5.0 or AMQP 1.0, it is told its limit, ",
+    "so its library may hold back a larger message, which sizegate cannot see. ",
     tag("code", {}, "--no-advertise"), " turns that off."),
   detailPart("Problems", problemTable(report, "Its problems", rowsAt(report.problems, group.problems), MAX_DETAIL_ROWS) ?? note("None.")),
 ];

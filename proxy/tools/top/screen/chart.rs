@@ -56,15 +56,13 @@ pub(super) fn draw(
     let newest_first = slots.iter().rev().take(visible.into());
     let highest = newest_first
         .clone()
-        .map(|it| load(scope, it))
-        .max()
-        .unwrap_or(0)
-        .max(1);
+        .map(|it| settled_rate(scope, it))
+        .fold(f64::MIN_POSITIVE, f64::max);
     // A character has eight steps. Rounding up keeps a little traffic apart from none.
     let steps = u64::from(bars.height) * 8;
     let heights = newest_first
         .clone()
-        .map(|it| (load(scope, it) as f64 / highest as f64 * steps as f64).ceil() as u64);
+        .map(|it| ((it.rate(load(scope, it)) / highest).min(1.0) * steps as f64).ceil() as u64);
     Sparkline::default()
         .data(heights.flat_map(|it| std::iter::repeat_n(it, bar_width.into())))
         .max(steps)
@@ -112,7 +110,9 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
     }
     let active = slots.iter().filter(|it| load(scope, it) > 0);
-    if let Some(peak) = active.max_by_key(|it| load(scope, it)) {
+    if let Some(peak) =
+        active.max_by(|a, b| settled_rate(scope, a).total_cmp(&settled_rate(scope, b)))
+    {
         let rate = peak.rate(load(scope, peak));
         let rate = measure.pick(byte_rate(rate), format!("{} msg/s", message_rate(rate)));
         line.push_span(format!("   peak {rate}, {} ago", ago(peak)));
@@ -133,5 +133,12 @@ fn load(scope: &Scope<'_>, slot: &SlotReport) -> u64 {
     scope.query.measure().pick(total.bytes, total.messages)
 }
 
+/// The rate that decides the scale and the peak.
+fn settled_rate(scope: &Scope<'_>, slot: &SlotReport) -> f64 {
+    load(scope, slot) as f64 / slot.seconds.max(MIN_SCALED_SECONDS) as f64
+}
+
+/// In a younger slot, one message would look like a flood.
+const MIN_SCALED_SECONDS: u64 = 10;
 /// As far as the rows of a table.
 const INDENT: u16 = 2;

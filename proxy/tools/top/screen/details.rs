@@ -110,7 +110,7 @@ impl Details<'_> {
         self.sheet.field(FROM.name, &group.from);
         self.way("SENT", &group.sent);
         if group.may_withhold {
-            self.sheet.field("Unseen", "The limit is advertised, so its library may hold back a larger message; see --no-advertise.");
+            self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
         }
         let [sent, received] =
             [&group.sent, &group.received].map(|it| it.traffic.latest.hour.refused);

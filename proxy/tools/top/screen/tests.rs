@@ -213,6 +213,23 @@ fn the_timeline_names_who_was_busy_in_each_slot() {
 }
 
 #[test]
+fn a_filtered_timeline_says_that_it_names_only_matches() {
+    let mut desk = Desk::new(shop());
+    desk.expect("8", &["!among matches"]);
+    desk.expect("/camera\n", &["MOST among matches", "!sensor"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn steady_traffic_has_level_bars_in_a_young_slot() {
+    let mut site = TestSite::new("");
+    for seconds in [60, 3] {
+        site.send("u", "c", "t", seconds * 100);
+        site.skip(seconds).await;
+    }
+    Desk::new(site.report()).expect("", &["██ ██ ██", "! █ ", "peak 100"]);
+}
+
+#[test]
 fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
     let mut desk = Desk::new(shop());
     for filter in ["UPLOAD", "wEb", "Mediq⌫a", "VIDEOS"] {
@@ -286,6 +303,7 @@ fn the_details_of_a_client_explain_its_vanished_message() {
             "Client id sensor-0777",
             "SENT: limit 1Mi, set by --max-message-size",
             "2Mi, 200% of the limit, 20s ago, to dump",
+            "With MQTT 5.0 or AMQP 1.0",
             "may hold back",
             "2 refused: 2Mi to dump",
             "PROBLEMS: none",

@@ -46,9 +46,14 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
         is_kept.then(|| Row::new(began, Subject::Slot(slot), Tone::of(total.refused), cells))
     });
     let [bytes, messages] = query.measure().pick([1, 2], [2, 1]);
+    let names = if scope.filter.is_empty() {
+        ""
+    } else {
+        "; MOST among matches"
+    };
     Listing {
         title: format!(
-            "TIMELINE of all that was {}, {}",
+            "TIMELINE of all that was {}, {}{names}",
             query.verb(),
             scope.covered(query.span)
         ),
