@@ -10,7 +10,7 @@ fn bash_completes_the_subcommands_and_their_own_flags() {
         ("t", "top"),
         ("--lin", "--linger"),
         ("help ''", "top suggest snapshot plan verify explain"),
-        ("top ''", "--help --once --json --from"),
+        ("top ''", "--help --once --json --filter --from"),
         ("suggest --m", "--merge"),
         ("explain --limits", "--limits-file"),
         ("--check t", ""),
