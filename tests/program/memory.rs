@@ -276,17 +276,22 @@ fn a_widened_tls_device_still_gets_short_records() {
     pass(&mut broker, &mut client, Version::V5.connack(), "CONNACK");
     let metric = |name| conversation.sidecar.metrics().value(name, &[]);
     let message = sized_publish(Version::V5, 0, "t", 8_000);
-    let longest = wait_for("a message after the connection has widened", || {
+    let mut records = Vec::new();
+    // The first of them still comes through the narrow window.
+    wait_for("four messages after the connection has widened", || {
         // Without a loan, it is too slow to earn a larger batch.
         let is_slow = metric("sizegate_buffer_memory_used_bytes") == 0.0;
         is_slow.then(|| broker.send(&message))?;
         let mut header = [0; 5];
         client.socket().peek(&mut header).unwrap();
         client.expect(&message, "the message");
-        (metric(WIDENED) > 0.0).then_some(u16::from_be_bytes([header[3], header[4]]))
+        if metric(WIDENED) > 0.0 {
+            records.push(u16::from_be_bytes([header[3], header[4]]));
+        }
+        (records.len() == 4).then_some(())
     });
     // TLS 1.3 adds the type and a tag of 16 bytes.
-    assert!(longest <= 4_096 + 17, "{longest}");
+    assert!(records.iter().all(|len| *len <= 4_096 + 17), "{records:?}");
 }
 
 const WIDENED: &str = "sizegate_buffer_memory_widened_bytes";
