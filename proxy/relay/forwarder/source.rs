@@ -21,7 +21,7 @@ use tokio::task::coop;
 use super::claim::Claim;
 use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Budget, BufferSizes, Permits, Pressure, TurnMemory};
+use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Records, Socket, SocketOption};
@@ -257,11 +257,12 @@ impl Source {
         if let Some(reason) = self.end {
             return Poll::Ready(Arrival::End(reason));
         }
+        let shared = memory.shared();
         // One write for all frames that have arrived costs much less than one for each.
         if sink.held() > 0
             && !sink.is_blocked()
             && let Some(Poll::Ready(arrival)) =
-                self.poll_bypass(cx, need, socket, sink, receiver.as_deref())
+                self.poll_bypass(cx, need, socket, sink, receiver.as_deref(), shared)
         {
             return Poll::Ready(arrival);
         }
@@ -272,7 +273,6 @@ impl Source {
             self.expects_wake_up = coop::has_budget_remaining();
             return Poll::Pending;
         }
-        let shared = memory.shared();
         if let Some(receiver) = receiver.as_deref_mut() {
             self.sizes.adjust_width(socket, receiver, shared);
             if !receiver.is_plain() {
@@ -299,7 +299,8 @@ impl Source {
         if !memory.may_read(frees_memory) {
             return Poll::Pending;
         }
-        if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref()) {
+        if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref(), shared)
+        {
             return arrival;
         }
         let wanted = match need {
@@ -396,6 +397,7 @@ impl Source {
         socket: &S,
         sink: &mut Sink<S>,
         receiver: Option<&S>,
+        memory: &Memory,
     ) -> Option<Poll<Arrival>> {
         let read_mode = &mut self.read_mode;
         let most = self.sizes.left_beside(sink.piped());
@@ -403,6 +405,9 @@ impl Source {
             return None;
         }
         let min_spliced = match read_mode.peeks {
+            0 if matches!(need, Need::Forward(_)) && !memory.allows_widening() => {
+                MIN_SPLICED_IN_LARGE_FLEET
+            }
             0 => MIN_SPLICED,
             // AMQP 0-9-1 ends each frame with a byte that has a step of its own.
             _ if sink.piped() > 0 => 1,
@@ -557,6 +562,8 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
 
 /// The smallest payload that is worth splicing.
 const MIN_SPLICED: u64 = 20 << 10;
+/// Splicing saves little in small batches, and a pipe and its pages count against the memory limit.
+const MIN_SPLICED_IN_LARGE_FLEET: u64 = 32 << 10;
 /// A frame whose head was only peeked at needs a further call in any case.
 const MIN_SPLICED_AFTER_PEEK: u64 = 4 << 10;
 /// How many heads are peeked at after a large payload. A large message in several frames ends with a small frame.
