@@ -47,20 +47,23 @@ impl Session {
         if from == Side::Broker && attach.role == Role::Receiver {
             let limits = cx.guard.advertised_limits();
             size = limits.and_then(|limits| link.advertised_size(limits));
-            cx.shared.advertised = size.or(link.max_message_size()).or(cx.shared.advertised);
+            cx.shared.advertised = link.max_message_size().or(cx.shared.advertised);
         }
-        let size = size.map(encode::ulong);
+        let encoded_size = size.map(encode::ulong);
         let mode = mode.map(|mode| encode::ubyte(mode as u8));
         let changes = [
             (Attach::SND_SETTLE_MODE, mode.as_deref()),
-            (Attach::MAX_MESSAGE_SIZE, size.as_deref()),
+            (Attach::MAX_MESSAGE_SIZE, encoded_size.as_deref()),
         ];
         if size.is_none() && mode.is_none() {
             return Ok(len);
         }
         let (payload_len, ceiling) = (body.payload_len(), cx.frame_ceiling(from.other()));
         match patched(body, payload_len, changes).filter(|it| it.len() + payload_len <= ceiling) {
-            Some(head) => Err(Halt::replace(body.payload_at, head, payload_len)),
+            Some(head) => {
+                cx.shared.advertised = size.or(cx.shared.advertised);
+                Err(Halt::replace(body.payload_at, head, payload_len))
+            }
             None => Ok(len),
         }
     }
