@@ -258,11 +258,11 @@ impl fmt::Display for Selector {
 /// (`::ffff:0:0/96`).
 fn canonical(network: IpNet) -> IpNet {
     let mapped = || {
-        let length = network.prefix_len().checked_sub(96)?;
-        match network {
-            IpNet::V6(net) => Ipv4Net::new(net.addr().to_ipv4_mapped()?, length).ok(),
-            IpNet::V4(_) => None,
-        }
+        let IpNet::V6(net) = network else {
+            return None;
+        };
+        let length = net.prefix_len().checked_sub(96)?;
+        Ipv4Net::new(net.addr().to_ipv4_mapped()?, length).ok()
     };
     mapped().map_or(network, IpNet::V4).trunc()
 }

@@ -167,6 +167,8 @@ mod tests {
             (&["1,048,576"], "such as 1048576"),
             (&["1m", "1 m"], "milli"),
             (&["1m", "1Mbit"], "such as 1Mi or 1M"),
+            (&["2kbit", "2Ko"], "such as 2Ki or 2k"),
+            (&["3gig", "3Gbit"], "such as 3Gi or 3G"),
             (&["1e3", "0x10"], "is not a unit"),
             (
                 &["18446744073709551616", "18014398509481984Ki"],

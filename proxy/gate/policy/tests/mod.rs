@@ -1,8 +1,10 @@
 //! Tests of the policy as a whole: the order of precedence, labels, and the cost of a verdict.
 
+mod analysis;
 mod labels;
 mod many;
 mod precedence;
+mod released;
 mod spellings;
 mod usage;
 mod work;

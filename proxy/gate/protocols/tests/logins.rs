@@ -191,3 +191,23 @@ fn a_guest_that_leaves_before_its_connack_is_noticed() {
     gate.forwards(Broker, b"\x20\x02\0\0");
     assert_eq!(gate.login_outcome(), Some(LoginOutcome::AcceptedAsGuest));
 }
+
+#[test]
+fn another_frame_in_place_of_the_login_passes_only_without_local_users() {
+    let unknown_sasl = b"\0\0\0\x0C\x02\x01\0\0\0\x53\x4F\x45".to_vec();
+    for (protocol, input, why) in [
+        ("amqp091", peers::amqp091::words::open(), NoUser),
+        ("amqp10", unknown_sasl, Unreadable),
+    ] {
+        refuses(greeted(LOCAL, protocol), &input, why);
+        greeted(Terms::DEFAULT, protocol).forwards(Client, input);
+    }
+}
+
+#[test]
+fn a_refused_login_gets_no_outcome_if_the_broker_has_declined_sasl() {
+    let mut gate = LOCAL.open("amqp10");
+    gate.forwards(Client, SASL_HEADER);
+    gate.forwards(Broker, AMQP10_HEADER);
+    assert_eq!(refuses(gate, &login("amqp10", "guest"), LocalUser), "");
+}

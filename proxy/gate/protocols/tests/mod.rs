@@ -11,6 +11,7 @@
 //! | `rules` | A rule does what it looks like. |
 //! | `memory` | No peer chooses how much memory is used. |
 
+mod hints;
 mod logins;
 mod losses;
 mod observed;

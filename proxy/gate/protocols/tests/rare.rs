@@ -126,10 +126,37 @@ fn an_opaque_connection_has_no_quota_and_no_job_and_only_the_drain_ends_it() {
     );
     assert_eq!([gate.uncounted(), gate.refused_ahead(Client)], [0, 0]);
     assert!(!gate.consumer_status().is_worker && gate.consumed_queues().running.is_empty());
+    assert_eq!(gate.lost_of(Client, b"x", 1), 0);
+    gate.tick(std::time::Instant::now());
     gate.shut_down(ShutdownCommand::WatchForWorkers);
     harness.feed(Client, b"passes");
     harness.gate.shut_down(ShutdownCommand::Drain);
     harness.feed(Client, b"lost");
     assert_eq!(harness.sent_to(Broker), b"passes");
     assert_eq!(harness.lost(Client), 4);
+}
+
+#[test]
+fn a_shutdown_writes_nothing_into_a_connection_that_is_no_longer_read() {
+    for protocol in ALL {
+        let mut gate = ready(Terms::DEFAULT.mode(Mode::DryRun), protocol, Broker);
+        gate.forwards(Client, malformed(protocol));
+        gate.gate.shut_down(ShutdownCommand::WithholdJobs);
+        gate.shut_down();
+        gate.sends_nothing();
+        gate.has_ended(Ending::ours(Reason::Drain));
+    }
+}
+
+#[test]
+fn a_refused_packet_is_dropped_to_its_end_if_the_connection_is_no_longer_read() {
+    let terms = Terms::DEFAULT.may_change(true);
+    let mut gate = ready(terms, "mqtt", Client);
+    let large = message("mqtt", Client, 0, 200);
+    gate.drops(Client, &large[..50]);
+    gate.replace_settings(terms.mode(Mode::DryRun));
+    gate.forwards(Broker, malformed("mqtt"));
+    gate.drops(Client, &large[50..]);
+    gate.forwards(Client, large);
+    gate.sends_nothing();
 }

@@ -3,7 +3,10 @@
 use parsers::amqp091::{self, ConnectionOpen, Tune, encode};
 
 use super::*;
-use crate::contract::{Gate, LargeMessage, Meter, MissedAnswer, Step};
+use crate::contract::{
+    Direction, Gate, Hints, LargeMessage, Meter, MissedAnswer, Recorder, Refusal, Remedy, Step,
+};
+use crate::internal::{JudgedMessage, Observer};
 use crate::protocols::PROTOCOLS;
 
 fn open(protocol: &str) -> Box<dyn Gate> {
@@ -20,6 +23,38 @@ fn feed(gate: &mut dyn Gate, from: Side, mut input: &[u8], meter: &mut Meter) {
         }
     }
 }
+
+fn only_refusal(meter: &Meter) -> &Refusal {
+    match &meter.reports[..] {
+        [Report::Refused(refusal)] => refusal,
+        reports => panic!("{reports:?}"),
+    }
+}
+
+/// An AMQP 1.0 connection on which the client sends to a target with this descriptor.
+fn attached(target: u8) -> Box<dyn Gate> {
+    let mut gate = open("amqp10");
+    let hello = [AMQP10_HEADER, &frame(b"\0\x53\x10\xC0\x04\x01\xA1\x01c")].concat();
+    let attach = [
+        &b"\0\x53\x12\xC0\x0D\x07\xA1\x01l\x43\x42\x40\x40\x40\0\x53"[..],
+        &[target, 0x45],
+    ];
+    for (from, bytes) in [
+        (Side::Client, hello.clone()),
+        (Side::Broker, hello),
+        (
+            Side::Client,
+            frame(b"\0\x53\x11\xC0\x07\x04\x40\x43\x52\x09\x52\x09"),
+        ),
+        (Side::Client, frame(&attach.concat())),
+    ] {
+        feed(&mut *gate, from, &bytes, &mut Meter::default());
+    }
+    gate
+}
+
+const NODE: u8 = 0x29;
+const COORDINATOR: u8 = 0x30;
 
 #[test]
 fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
@@ -62,6 +97,18 @@ fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
         let missed = [count - 1, count].map(|index| gate.missed_answer(index, refusal));
         assert_eq!(missed, [Some(MissedAnswer::Returned), None]);
     }
+    // Only its content type lifts this message over the limit.
+    let (meter, full) = (
+        &mut Meter::default(),
+        peers::amqp091::words::Message::on(1, 100),
+    );
+    let frames = [
+        full.publish(),
+        full.header_with(b"\x80\0\x04text"),
+        full.body_in(100),
+    ];
+    feed(&mut *gate, Side::Client, &frames.concat(), meter);
+    assert_eq!(gate.remedy(0, only_refusal(meter)), Some(Remedy::CountBody));
 }
 
 #[test]
@@ -174,4 +221,119 @@ fn a_gate_with_only_the_required_methods_forwards_and_knows_nothing() {
     gate.ended(Ending::ours(Reason::Drain));
     gate.finish(meter);
     assert!(gate.take_notice().is_none() && meter.reports.is_empty());
+}
+
+#[test]
+fn an_unfinished_refusal_is_reported_at_the_end_as_a_lower_bound() {
+    let (mut gate, meter) = (attached(NODE), &mut Meter::default());
+    let with_more = b"\0\x53\x14\xC0\x08\x06\x43\x43\xA0\0\x43\x42\x41";
+    feed(
+        &mut *gate,
+        Side::Client,
+        &frame(&[&with_more[..], &[b'p'; 120]].concat()),
+        meter,
+    );
+    assert!(meter.reports.is_empty());
+    gate.finish(meter);
+    assert_eq!(only_refusal(meter).size, 120);
+    assert_eq!(
+        [0, 1].map(|index| gate.is_lower_bound(index)),
+        [true, false]
+    );
+    assert_eq!(gate.into_relay_gate().unwrap().identity().client, Some("c"));
+}
+
+#[test]
+fn a_request_to_the_coordinator_is_reported_without_an_address() {
+    let meter = &mut Meter {
+        noted_from: [1, 0],
+        ..Meter::default()
+    };
+    feed(
+        &mut *attached(COORDINATOR),
+        Side::Client,
+        &message("amqp10", Side::Client, 0, 10),
+        meter,
+    );
+    let [Report::Large(request)] = &meter.reports[..] else {
+        panic!("{:?}", meter.reports);
+    };
+    assert_eq!((request.size, &*request.address), (18, ""));
+}
+
+#[test]
+fn a_meter_with_enough_reports_asks_only_for_larger_messages() {
+    for (direction, size, reports, noted_from) in [
+        (Direction::ToClient, 50, 1, [1, 51]),
+        (Direction::ToBroker, 50, 33, [51, 1]),
+        (Direction::ToBroker, 10_000, 40, [1, 1]),
+    ] {
+        let mut meter = Meter {
+            noted_from: [1, 1],
+            ..Meter::default()
+        };
+        (0..40).for_each(|_| meter.allowed(direction, size, || "t"));
+        assert_eq!(
+            (meter.reports.len(), meter.noted_from),
+            (reports, noted_from)
+        );
+    }
+}
+
+#[test]
+fn a_gate_with_only_the_required_methods_has_no_hints_and_shows_no_message() {
+    struct Unused;
+    impl Observer for Unused {
+        fn observe(&mut self, _: &JudgedMessage<'_>, _: &mut Meter) -> u64 {
+            panic!("a message was shown")
+        }
+        fn over_limit(&mut self, refusal: Refusal, _: Hints, _: &mut Meter) {
+            panic!("{refusal:?}")
+        }
+    }
+    let mut gate: Box<dyn Gate> = Box::new(crate::protocols::Opaque::default());
+    let (meter, observer) = (&mut Meter::default(), &mut Unused);
+    let recorder = &mut Recorder::new(meter, observer);
+    let step = gate.step_observed(Side::Client, b"abc", recorder, &mut Vec::new());
+    assert_eq!(step, Step::Forward(3));
+    gate.finish_observed(recorder);
+
+    feed(
+        &mut *attached(NODE),
+        Side::Client,
+        &message("amqp10", Side::Client, 0, 200),
+        meter,
+    );
+    let refusal = only_refusal(meter);
+    assert_eq!(
+        (gate.missed_answer(0, refusal), gate.remedy(0, refusal)),
+        (None, None)
+    );
+    assert!(!gate.is_lower_bound(0) && gate.into_relay_gate().is_none());
+}
+
+#[test]
+fn a_paced_gate_with_only_the_required_methods_adds_nothing_to_a_quota() {
+    use crate::contract::{Outline, Paced, Standing};
+    use crate::policy::{AddressSyntax, Identity};
+    struct Minimal;
+    impl Paced for Minimal {
+        fn outline(&self, _: &[u8]) -> Outline {
+            Outline::REST
+        }
+        fn standing(&self) -> Standing {
+            Standing::Unnamed
+        }
+        fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax) {
+            (Vec::new(), AddressSyntax::Topic)
+        }
+        fn takes_over(&self) -> bool {
+            false
+        }
+        fn message_waits(&mut self) {}
+        fn client_unheard(&mut self) {}
+        fn client_held(&mut self) {}
+    }
+    assert_eq!((Minimal.frame_kind(b"x"), Minimal.uncounted()), (None, 0));
+    assert!(Minimal.token_identities().is_empty() && !Minimal.client_turned_away("rule"));
 }

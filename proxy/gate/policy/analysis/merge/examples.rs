@@ -342,4 +342,11 @@ mod tests {
         let globs = Vec::from_iter(('a'..='z').map(|it| Glob::new(format!("*{it}*")).unwrap()));
         assert_eq!(example_names(&Vec::from_iter(&globs)), None);
     }
+
+    #[test]
+    fn names_with_too_many_characters_have_no_examples() {
+        let name = |at| Glob::new(format!("{at}{}", "a".repeat(200))).unwrap();
+        let names = Vec::from_iter((0..MAX_STATES / 200).map(name));
+        assert!(example_names(&Vec::from_iter(&names)).is_none());
+    }
 }

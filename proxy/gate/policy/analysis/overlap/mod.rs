@@ -19,6 +19,8 @@ mod lifted;
 pub(super) mod list;
 mod paths;
 mod patterns;
+#[cfg(test)]
+mod tests;
 
 pub use keepers::{KeeperRule, RulesInForce};
 pub use lifted::lifted_quotas;

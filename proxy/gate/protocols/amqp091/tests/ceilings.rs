@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use crate::contract::ShutdownCommand;
 
 /// Sends the frames that `frames` writes for 1, 2 and so on, until the gate ends the connection. Returns
 /// the number of the last one.
@@ -186,4 +187,43 @@ fn a_side_gets_heartbeats_while_only_dropped_frames_arrive_for_it() {
     let mut gate = opened(Terms::DEFAULT);
     gate.drops(Client, &publish(3_000)[..1_000]);
     assert!(!gate.tick(), "heartbeats are off");
+}
+
+#[test]
+fn without_a_receive_limit_too_many_consumers_only_end_the_watch_over_jobs() {
+    let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
+    for number in 0..=MOST_CONSUMERS {
+        gate.forwards(Client, consume(1, &name(number), true, true));
+    }
+    gate.gate.shut_down(ShutdownCommand::WithholdJobs);
+    gate.shut_down();
+    gate.sends(Broker, close(200, "sizegate is shutting down"));
+}
+
+#[test]
+fn only_the_latest_64_temporary_queues_are_remembered() {
+    for (queue, is_worker) in [(0, true), (1, false), (64, false)] {
+        let mut gate = opened(Terms::DEFAULT);
+        for name in 0..=64 {
+            let declare_exclusive = method(1, (50, 10), &[&[0, 0, 1, name, 0x04], &[0; 4]]);
+            gate.forwards(Client, declare_exclusive);
+        }
+        let subscribe = method(1, (60, 20), &[&[0, 0, 1, queue], b"\x01c\x08\0\0\0\0"]);
+        gate.forwards(Client, subscribe);
+        assert_eq!(gate.gate.consumer_status().is_worker, is_worker, "{queue}");
+    }
+}
+
+#[test]
+fn the_ceiling_ends_a_half_closed_connection_without_a_second_close() {
+    let mut gate = opened(Terms::DEFAULT);
+    for number in 1..=MOST_CONSUMERS {
+        gate.forwards(Client, consume(1, &name(number), true, true));
+    }
+    assert!(gate.gate.client_left());
+    // This method has to be kept, because its header does not follow.
+    let delivery = Message::on(1, 10).deliver(&name(1), 1);
+    gate.drops(Broker, [delivery, heartbeat()].concat());
+    gate.sends(Broker, close(200, "The client has left"));
+    gate.has_ended(Ending::by(Client, Reason::Closed));
 }

@@ -247,3 +247,32 @@ fn confirms_are_still_renumbered_after_a_half_close() {
     );
     gate.has_ended(Ending::by(Client, Reason::Closed));
 }
+
+#[test]
+fn a_client_opens_no_channel_after_its_close() {
+    let mut gate = opened(Terms::DEFAULT);
+    gate.forwards(Client, close(200, "bye"));
+    gate.drops(Client, channel_open(9));
+    gate.forwards(Broker, close_ok());
+}
+
+#[test]
+fn the_close_of_a_channel_does_not_follow_the_close_of_the_connection() {
+    let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));
+    gate.converts(Client, publish(101), refused_for_broker(101));
+    gate.forwards(Broker, close(320, "shutdown"));
+    gate.drops(Broker, channel_close_ok(1));
+}
+
+#[test]
+fn a_refused_delivery_is_only_dropped_after_a_half_close() {
+    let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Close));
+    assert!(gate.gate.client_left());
+    gate.forwards(Broker, deliver(100, "c", 1));
+    gate.sends(Broker, close(200, "The client has left"));
+    gate.drops(Broker, deliver(101, "c", 2));
+    gate.sends_nothing();
+    assert_eq!(gate.refused(), [(101, Action::Drop)]);
+    gate.drops(Broker, close_ok());
+    gate.has_ended(Ending::by(Client, Reason::Closed));
+}

@@ -59,7 +59,10 @@ fn a_side_may_not_send_the_contents_of_the_other_or_on_a_closed_channel() {
         (Client, small.get_ok(1), 7, unexpected),
         (Client, small.return_with(312, ""), 7, unexpected),
         (Broker, small.publish(), 7, unexpected),
+        (Client, nine.deliver("c", 1), 7, unexpected),
+        (Broker, nine.publish(), 7, unexpected),
         (Client, nine.publish(), 1, Fault::ChannelNotOpen(9)),
+        (Client, nine.published(), 1, Fault::ChannelNotOpen(9)),
         (Broker, nine.deliver("c", 1), 1, Fault::ChannelNotOpen(9)),
     ] {
         assert_malformed(&mut opened(Terms::DEFAULT), from, &input, at, what);

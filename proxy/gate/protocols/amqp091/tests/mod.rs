@@ -11,6 +11,7 @@ mod malformed;
 mod receiving;
 mod recorded;
 mod refusals;
+mod repeats;
 mod returns;
 mod schedule;
 mod sizes;

@@ -195,3 +195,33 @@ fn an_idle_worker_returns_nothing_unless_a_job_crosses_its_cancel() {
     gate.shut_down();
     assert!(gate.gate.consumer_status().may_return_jobs);
 }
+
+#[test]
+fn a_consumer_that_is_named_behind_an_unfinished_upload_is_stopped_by_the_close() {
+    let mut gate = opened(Terms::DEFAULT);
+    gate.forwards(
+        Client,
+        [
+            qos(1, 1),
+            consume(1, "", false, false),
+            Message::on(1, 10).publish_head(),
+        ]
+        .concat(),
+    );
+    end(&mut gate);
+    let qos_ok = method(1, (60, 11), &[]);
+    gate.drops(Broker, qos_ok);
+    gate.sends_nothing();
+    gate.drops(Broker, consume_ok(1, "c"));
+    gate.sends(Broker, last_close());
+}
+
+#[test]
+fn a_worker_can_reject_its_open_job_but_not_a_skipped_one() {
+    let mut gate = worker();
+    gate.forwards(Broker, deliver(10, "c", 1));
+    gate.gate.shut_down(ShutdownCommand::SkipFurtherJobs);
+    gate.drops(Broker, deliver(10, "c", 2));
+    gate.drops(Client, reject(1, 2));
+    gate.forwards(Client, reject(1, 1));
+}

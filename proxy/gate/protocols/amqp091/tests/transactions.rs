@@ -95,3 +95,27 @@ fn a_rule_that_chooses_reject_keeps_the_channel_open() {
     let terms = TERMS.actions(&[("peer:0.0.0.0/0", OnOversize::Reject)]);
     assert_eq!(play(terms, "prefetch:1 a large:a").next_tick(), None);
 }
+
+#[test]
+fn each_channel_keeps_its_own_wait() {
+    // The consumer of channel 1 is not blocked, and two other channels hold a nack.
+    let mut gate = play(Terms::DEFAULT, "prefetch:2 a large:a");
+    for channel in [3, 4] {
+        let requests = [
+            channel_open(channel),
+            confirm_select(channel, true),
+            qos(channel, 1),
+            consume(channel, "c", false, true),
+        ];
+        gate.forwards(Client, requests.concat());
+        gate.forwards(Broker, channel_open_ok(channel));
+        gate.forwards(Broker, Message::on(channel, 10).delivered("c", 1));
+        gate.drops(Client, Message::on(channel, 101).published());
+        gate.wait(Duration::from_millis(100));
+    }
+    for channel in [3, 4] {
+        gate.tick();
+        gate.sends(Client, nack(channel, 1, false));
+        gate.sends_nothing();
+    }
+}

@@ -86,6 +86,12 @@ fn the_largest_limit_that_can_apply_to_the_client_is_advertised() {
         (TERMS.limits([268_435_455, 0]), Some(268_435_455)),
         (TERMS.limits([256 << 20, 0]), None),
         (TERMS.limits([268_435_460, 0]), None),
+        (
+            TERMS
+                .limits([u64::MAX, 0])
+                .message_size(MessageSize::RemainingLength),
+            None,
+        ),
     ] {
         let expected = connack_with(0, &advertised.map(maximum).unwrap_or_default());
         assert_connack(terms, &[], &connack_with(0, &[]), &expected);

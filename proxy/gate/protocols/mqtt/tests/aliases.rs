@@ -1,6 +1,7 @@
 //! Topic aliases: a message always reaches its receiver under the topic that its sender meant.
 
 use super::*;
+use crate::contract::Outline;
 
 /// A PUBLISH with this topic, which may be empty, and this alias.
 fn aliased(topic: &str, alias: u8, payload: &[u8]) -> Vec<u8> {
@@ -212,4 +213,55 @@ fn a_later_rule_applies_to_topics_of_earlier_aliases() {
     for from in [Client, Broker] {
         gate.drops(from, aliased("", 1, LARGE));
     }
+}
+
+#[test]
+fn an_alias_needs_no_repair_after_its_topic_has_been_repeated() {
+    let mut gate = accepting_aliases(Terms::DEFAULT);
+    gate.drops(Client, aliased("t", 1, LARGE));
+    gate.forwards(
+        Client,
+        [aliased("t", 1, b"x"), aliased("", 1, b"y")].concat(),
+    );
+}
+
+#[test]
+fn an_alias_that_was_never_set_is_left_to_the_receiver_within_the_limit() {
+    let mut gate = accepting_aliases(Terms::DEFAULT);
+    gate.forwards(Client, aliased("", 1, &[0; 92]));
+    gate.drops(Client, aliased("", 1, &[0; 93]));
+    assert_eq!(gate.refused(), [(101, Action::Drop)]);
+}
+
+#[test]
+fn long_properties_are_not_searched_for_a_client_that_accepts_no_aliases() {
+    let mut gate = connected(Terms::DEFAULT, V5);
+    gate.drops(Broker, &with_long_properties("t", b"")[..500]);
+    assert_eq!(gate.undecided(Broker), 0);
+    assert_eq!(gate.refused(), [(2_013, Action::Reject)]);
+}
+
+#[test]
+fn a_rate_takes_the_rest_of_long_properties_for_no_new_packet() {
+    let mut gate = accepting_aliases(Terms::DEFAULT.limits([3_000; 2]));
+    let long = with_long_properties("t", b"");
+    let (front, rest) = long.split_at(long.len() - 1_003);
+    gate.forwards(Client, front);
+    assert_eq!(gate.gate.outline(rest), Outline::Part(1_003));
+}
+
+#[test]
+fn a_packet_without_room_for_its_topic_closes_the_connection() {
+    let terms = Terms::DEFAULT.may_change(true);
+    let mut gate = accepting_aliases(terms);
+    gate.drops(Client, aliased("t", 1, LARGE));
+    gate.replace_settings(terms.limits([0, 100]));
+    // The head of the longest PUBLISH, with the alias 1.
+    gate.drops(Client, b"\x30\xFF\xFF\xFF\x7F\0\0\x03\x23\0\x01");
+    gate.sends(
+        Client,
+        with_reason(0xE0, &[0x95], "No packet is long enough for its topic"),
+    );
+    let exceeded = gate.gate.info().exceeded;
+    assert_eq!(exceeded.map(|it| it.name), Some("bytes of an MQTT packet"));
 }

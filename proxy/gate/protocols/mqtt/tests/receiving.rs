@@ -47,7 +47,9 @@ fn a_client_that_may_use_a_queue_of_emqx_acknowledges_with_a_success() {
         gate.forwards(Client, connect(V5, &[], 0, &[]));
         let connack = [vec![resumes.into(), 0], sized(properties)].concat();
         gate.forwards(Broker, packet(0x20, &connack));
-        gate.forwards(Client, subscribe(filters));
+        let request = subscribe(filters);
+        request.chunks(7).for_each(|piece| gate.feed(Client, piece));
+        gate.sends(Broker, request);
         gate.drops(Broker, publish(V5, 1, 10, 1_000));
         let answer = match code {
             0 => ack(0x40, 10),

@@ -224,6 +224,26 @@ fn long_lists_are_not_tried_unless_their_form_shows_that_they_are_exact() {
     assert_eq!(trial(&users, &users[1..]), Some(Vec::new()));
 }
 
+#[test]
+fn an_ipv6_network_is_tried_where_no_narrower_one_applies() {
+    let rules = [
+        "peer:fd00::/8,address:cam/+=8000",
+        "peer:fd00::/9,address:cam/#=100",
+    ];
+    let found = trial([&rules, &["peer:fd00::/8,address:cam/a/#=100"]]).unwrap();
+    let expected = "address:cam/a.x,peer:fd80::";
+    assert!(found.iter().any(|it| it.message == expected), "{found:?}");
+}
+
+#[test]
+fn too_many_kinds_of_clients_are_not_tried_and_are_exact_without_the_default_vhost() {
+    let rule = |at| format!("peer:10.0.0.{at},client:c{at},user:u{at},vhost:v{at}=100");
+    let rules = Vec::from_iter((0..21).map(rule));
+    let rules = Vec::from_iter(rules.iter().map(String::as_str));
+    assert_eq!(trial([&rules, &["vhost:shop=200"]]), Some(Vec::new()));
+    assert_eq!(trial([&rules, &["vhost:/=200"]]), None);
+}
+
 const MERGES: u32 = 100;
 const CLIENTS: u32 = 4;
 const ADDRESSES: u32 = 50;

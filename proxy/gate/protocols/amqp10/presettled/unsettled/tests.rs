@@ -113,3 +113,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_disposition_for_the_most_distant_ids_settles_nothing() {
+    let mut unsettled = Unsettled::default();
+    add(&mut unsettled, 0, 0, false);
+    // The first id is read as far ahead, and the last as far behind.
+    let settlements = unsettled.disposition((0x7FFF_FFFF, 0x8000_0000), true, None);
+    assert_eq!((settlements, unsettled.len()), (Settlements::default(), 1));
+}

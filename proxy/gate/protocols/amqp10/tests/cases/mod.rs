@@ -2,12 +2,14 @@
 
 mod beginning;
 mod brokers;
+mod ceilings;
 mod closing;
 mod credit;
 mod detaching;
 mod limits;
 mod losses;
 mod presettled;
+mod rare;
 mod refusals;
 mod stopping;
 mod transactions;

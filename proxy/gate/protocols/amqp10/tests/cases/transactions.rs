@@ -214,3 +214,48 @@ fn qpid_jms_learns_of_a_rollback_by_another_condition() {
     raw.sends(Side::Broker, &accepted(0, None));
     raw.assert_rejected(1, 101);
 }
+
+#[test]
+fn a_rollback_is_settled_for_a_broker_that_settles_second() {
+    let mut raw = failed(OnOversize::Reject, first(1));
+    raw.sends(Side::Client, &discharge(first(2), b't', COMMIT));
+    raw.received(Side::Broker);
+    raw.sends(
+        Side::Broker,
+        &outcome(BROKER, &Fate::Accepted, false, 1, None),
+    );
+    let received = raw.received(Side::Broker);
+    let answer = frame(&received).disposition().expect("a disposition");
+    assert_eq!(
+        (answer.role, answer.first, answer.settled),
+        (Role::Sender, 1, true)
+    );
+}
+
+#[test]
+fn no_limit_is_advertised_on_the_link_to_the_coordinator() {
+    let terms = Terms {
+        advertise: crate::protocols::Advertise::Largest,
+        ..Terms::USUAL
+    };
+    let mut raw = Raw::begun(terms.open(), terms.into(), None);
+    raw.attach(&Attach {
+        target: Terminus::Coordinator,
+        ..link("control", CONTROL, Role::Sender)
+    });
+    assert_eq!(raw.gate.gate.info().advertised, None);
+}
+
+#[test]
+fn a_transfer_of_the_broker_is_never_taken_for_a_commit() {
+    let mut raw = failed(OnOversize::Reject, first(1));
+    raw.attach(&Attach {
+        source: Terminus::Coordinator,
+        ..link("reverse", Handle(4), Role::Receiver)
+    });
+    let flags = on(at_broker(Handle(4)), first(0));
+    raw.passes(
+        Side::Broker,
+        &written(|out| encode::transfer(out, BROKER, &flags, b"x")),
+    );
+}
