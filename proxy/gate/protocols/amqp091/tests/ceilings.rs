@@ -226,4 +226,6 @@ fn the_ceiling_ends_a_half_closed_connection_without_a_second_close() {
     gate.drops(Broker, [delivery, heartbeat()].concat());
     gate.sends(Broker, close(200, "The client has left"));
     gate.has_ended(Ending::by(Client, Reason::Closed));
+    assert_eq!(gate.gate.info().exceeded.map(|it| it.limit), Some(CEILING));
+    assert!(gate.meter.reports.is_empty(), "{:?}", gate.meter.reports);
 }
