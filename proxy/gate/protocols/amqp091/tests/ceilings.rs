@@ -217,13 +217,13 @@ fn only_the_latest_64_temporary_queues_are_remembered() {
 #[test]
 fn the_ceiling_ends_a_half_closed_connection_without_a_second_close() {
     let mut gate = opened(Terms::DEFAULT);
-    for number in 1..=MOST_CONSUMERS {
+    for number in 1..MOST_CONSUMERS {
         gate.forwards(Client, consume(1, &name(number), true, true));
     }
+    gate.forwards(Client, consume(1, "short", true, true));
+    gate.forwards(Client, consume(1, "", true, false));
     assert!(gate.gate.client_left());
-    // This method has to be kept, because its header does not follow.
-    let delivery = Message::on(1, 10).deliver(&name(1), 1);
-    gate.drops(Broker, [delivery, heartbeat()].concat());
+    gate.drops(Broker, consume_ok(1, &name(0)));
     gate.sends(Broker, close(200, "The client has left"));
     gate.has_ended(Ending::by(Client, Reason::Closed));
     assert_eq!(gate.gate.info().exceeded.map(|it| it.limit), Some(CEILING));
