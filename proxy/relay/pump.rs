@@ -100,8 +100,7 @@ impl<S: Socket> Pump<S> {
 
     /// Sets the broker connection.
     pub(super) fn attach(&mut self, BrokerConnection { broker, entry }: BrokerConnection<S>) {
-        self.record
-            .set_broker(&self.shared.flags, || broker.is_from_loopback());
+        self.record.set_broker(|| broker.is_from_loopback());
         self._entry = entry;
         self.directions.set_broker(Some(broker));
     }

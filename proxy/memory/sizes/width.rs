@@ -43,8 +43,11 @@ pub(crate) enum WidthRisk {
     /// The sender's kernel holds more bytes.
     #[default]
     Memory,
-    /// The sender is RabbitMQ; see [`MIN_BYTES_A_MILLISECOND`]. A link that is idle between two messages proves too
-    /// little, so the receiver has to sustain that rate, over a fast link within the data centre.
+    /// The broker may close the connection; see [`MIN_BYTES_A_MILLISECOND`]. That is assumed of RabbitMQ, and with BBR
+    /// of any broker, because BBR makes its send buffer ten times as large and MQTT does not show the product.
+    ///
+    /// A link that is idle between two messages proves too little, so the receiver has to sustain that rate, over a
+    /// fast link within the data centre.
     Disconnect,
 }
 

@@ -72,7 +72,9 @@ impl BrokerEvidence {
                 brokers.named_itself_rabbitmq(&broker);
             }
             // For a local client, the broker's send buffer is large from the start.
-            if self.is_client_remote && (login.has_met_rabbitmq || brokers.include_rabbitmq()) {
+            if self.is_client_remote
+                && (services.uses_bbr || login.has_met_rabbitmq || brokers.include_rabbitmq())
+            {
                 self.width_risk = WidthRisk::Disconnect;
             }
             if self.seems_local && login.outcome == LoginOutcome::Accepted && login.is_nameless {
@@ -150,8 +152,8 @@ impl BrokerEvidence {
 
 #[cfg(test)]
 #[test]
-fn widening_is_a_risk_for_remote_clients_once_a_broker_has_called_itself_rabbitmq() {
-    let services = Services::new(&[], &[], &[]).unwrap();
+fn widening_is_a_risk_for_remote_clients_with_bbr_or_once_a_broker_has_called_itself_rabbitmq() {
+    let mut services = Services::new(&[], &[], &[]).unwrap();
     services.brokers.dialled("", &Ok::<(), &str>(()));
     let fields = ConnectionFields {
         connection: 1,
@@ -161,12 +163,15 @@ fn widening_is_a_risk_for_remote_clients_once_a_broker_has_called_itself_rabbitm
         is_accepted: true,
         group: None,
     };
-    for (is_client_remote, has_met_rabbitmq, expected) in [
-        (true, false, WidthRisk::Memory),
-        (true, true, WidthRisk::Disconnect),
-        (false, true, WidthRisk::Memory),
-        (true, false, WidthRisk::Disconnect),
+    for (is_client_remote, uses_bbr, has_met_rabbitmq, expected) in [
+        (true, false, false, WidthRisk::Memory),
+        (true, true, false, WidthRisk::Disconnect),
+        (false, true, false, WidthRisk::Memory),
+        (true, false, true, WidthRisk::Disconnect),
+        (false, false, true, WidthRisk::Memory),
+        (true, false, false, WidthRisk::Disconnect),
     ] {
+        services.uses_bbr = uses_bbr;
         let mut evidence = BrokerEvidence {
             is_client_remote,
             ..BrokerEvidence::default()

@@ -26,7 +26,6 @@ use self::messages::Unlogged;
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
 use super::closing::Closing;
-use crate::cli::Flags;
 use crate::memory::WidthRisk;
 use crate::services::Services;
 use crate::telemetry::{
@@ -314,13 +313,9 @@ impl ConnectionRecord {
     }
 
     /// Records how the broker sees the client.
-    pub(super) fn set_broker(&mut self, flags: &Flags, sees_loopback: impl FnOnce() -> bool) {
+    pub(super) fn set_broker(&mut self, sees_loopback: impl FnOnce() -> bool) {
         let is_remote = self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback();
         self.broker.is_client_remote = is_remote;
-        // MQTT does not show the broker's product, but this flag exists for RabbitMQ.
-        if is_remote && !flags.local_user.is_empty() {
-            self.broker.width_risk = WidthRisk::Disconnect;
-        }
         self.broker.seems_local = is_remote && sees_loopback();
     }
 
@@ -474,24 +469,6 @@ const UNKNOWN: &str = "unknown";
 mod tests {
     use super::*;
     use crate::relay::tests::FixedGate;
-
-    #[test]
-    fn a_local_user_marks_the_broker_as_rabbitmq() {
-        let services = Arc::new(Services::new(&[], &[], &[]).unwrap());
-        for (network, users, expected) in [
-            (10, 1, WidthRisk::Disconnect),
-            (10, 0, WidthRisk::Memory),
-            (127, 1, WidthRisk::Memory),
-        ] {
-            let flags = Flags {
-                local_user: vec!["guest".into(); users],
-                ..Flags::default()
-            };
-            let mut record = ConnectionRecord::new(&services, 1, ([network, 0, 0, 1], 1).into());
-            record.set_broker(&flags, || true);
-            assert_eq!(record.width_risk(), expected);
-        }
-    }
 
     #[test]
     fn the_side_that_sent_a_close_ended_the_connection() {
