@@ -33,7 +33,7 @@ pub(super) fn answer(name: &str) -> Option<String> {
     Some(advice.to_owned())
 }
 
-/// Words with one meaning, and what sizegate has for it.
+/// Each entry lists synonyms from other programs, and the advice for them.
 const GUESSES: [(&str, &str); 14] = [
     ("status stats show list watch", "did you mean sizegate top?"),
     ("health healthcheck doctor", "did you mean sizegate verify?"),

@@ -43,10 +43,9 @@ pub(crate) enum OnBrokerDown {
 }
 
 /// What a shutdown does with a connection that holds unacknowledged deliveries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DrainJobs {
     /// It ends at once, and the broker takes the jobs back.
-    #[default]
     Return,
     /// It ends when it holds no job any more.
     Wait,

@@ -1,6 +1,7 @@
 //! Released names and shapes that sizegate itself no longer uses. They keep older Rust code working.
 //!
-//! Each module below is exported again from the folder with its name, so the old paths stay valid.
+//! Each module below is exported again from the folder with its name, so the old paths stay valid. Items that need
+//! private fields are in a file `compat.rs` beside those fields.
 
 #![allow(missing_docs, reason = "each item names its successor")]
 #![allow(
@@ -10,84 +11,13 @@
 
 mod args;
 pub(crate) mod cli;
+pub(crate) mod listen;
 pub(crate) mod services;
 
 /// The interface between the relay and the protocols, from the crate `sizegate-gate`.
 pub mod gate {
     pub use ::gate::protocols::Opaque;
     pub use ::gate::*;
-}
-
-pub(crate) mod lifecycle {
-    use std::sync::Arc;
-
-    use crate::lifecycle::{FileReloader, Lifecycle, ReloadSignal};
-    use crate::telemetry::Metrics;
-
-    #[deprecated = "use `FileReloader`"]
-    pub type Certificates = FileReloader;
-    #[deprecated = "use `ReloadSignal`"]
-    pub type Hangups = ReloadSignal;
-    #[deprecated = "use `DrainOutcome`"]
-    pub type Outcome = crate::lifecycle::DrainOutcome;
-    #[deprecated = "use `DrainTimes`"]
-    pub type Patience = crate::lifecycle::DrainTimes;
-    #[deprecated = "use `ShutdownStage`"]
-    pub type Stage = crate::lifecycle::ShutdownStage;
-
-    impl Lifecycle {
-        #[deprecated = "use `is_draining`"]
-        pub fn draining(&self) -> bool {
-            self.is_draining()
-        }
-
-        #[deprecated = "use `record_cut`"]
-        pub fn note_cut(&self) {
-            self.record_cut();
-        }
-    }
-
-    impl FileReloader {
-        #[deprecated = "use `run`"]
-        pub async fn keep(self, signal: ReloadSignal, metrics: Arc<Metrics>) {
-            self.run(signal, metrics).await;
-        }
-    }
-}
-
-pub(crate) mod listen {
-    use crate::listen::{PortSharing, ProxyHeaderMatch, Rejection};
-    pub use crate::listen::{match_proxy_header as beginning, negotiate_client as welcome};
-
-    #[deprecated = "use `ProxyHeaderMatch`"]
-    pub type Beginning = ProxyHeaderMatch;
-    #[deprecated = "use `ListenerSettings`"]
-    pub type Door = crate::listen::ListenerSettings;
-    #[deprecated = "use `IncomingClient`"]
-    pub type Guest = crate::listen::IncomingClient;
-    #[deprecated = "use `PortSharing`"]
-    pub type Sharing = PortSharing;
-    #[deprecated = "use `Rejection`"]
-    pub type Unwelcome = Rejection;
-
-    impl PortSharing {
-        #[deprecated = "use `Exclusive`"]
-        pub const Alone: Self = Self::Exclusive;
-        #[deprecated = "use `PerThread`"]
-        pub const EachThread: Self = Self::PerThread;
-    }
-
-    impl ProxyHeaderMatch {
-        #[deprecated = "use `Undecided`"]
-        pub const Perhaps: Self = Self::Undecided;
-    }
-
-    impl Rejection {
-        #[deprecated = "use `close`"]
-        pub async fn show_out(self) {
-            self.close().await;
-        }
-    }
 }
 
 mod live {
@@ -115,13 +45,15 @@ pub(crate) mod relay {
 pub(crate) mod telemetry {
     use std::io;
 
-    use gate::{Side, VerdictKind};
+    use gate::{Ending, Side, VerdictKind};
 
     #[allow(deprecated, reason = "an even earlier name")]
     pub use self::tls_failed as broke;
     pub use crate::services::Services as Metrics;
     pub use crate::telemetry::current_panic as ending;
-    use crate::telemetry::{ConnectionFields, Incident, ProtocolMetrics};
+    use crate::telemetry::{
+        ConnectionFields, ConnectionSummary, Incident, ProtocolMetrics, closed_with_loss,
+    };
 
     #[deprecated = "use `ActiveConnection`"]
     pub type Active = crate::telemetry::ActiveConnection;
@@ -130,7 +62,7 @@ pub(crate) mod telemetry {
     #[deprecated = "use `LogSettings`"]
     pub type Log = crate::telemetry::LogSettings;
     #[deprecated = "use `ConnectionSummary`"]
-    pub type Closed<'a> = crate::telemetry::ConnectionSummary<'a>;
+    pub type Closed<'a> = ConnectionSummary<'a>;
     #[deprecated = "use `ConnectionFields`"]
     pub type Who<'a> = ConnectionFields<'a>;
 
@@ -159,6 +91,11 @@ pub(crate) mod telemetry {
         }
     }
 
+    /// Logs the end of a connection.
+    pub fn closed(fields: &ConnectionFields<'_>, ending: Ending, closed: ConnectionSummary<'_>) {
+        closed_with_loss(fields, ending, closed, [0; 2]);
+    }
+
     /// Logs an oversized packet or frame that is not a message.
     #[deprecated = "the relay logs this itself"]
     pub fn control_oversize(
@@ -181,18 +118,6 @@ pub(crate) mod telemetry {
     #[deprecated = "the relay logs this itself"]
     pub fn tls_failed(fields: &ConnectionFields<'_>, side: Side, fault: &io::Error) {
         Incident::Tls(side, fault).log(fields);
-    }
-}
-
-mod traffic {
-    use crate::traffic::{NotedMessage, Traffic};
-
-    impl Traffic {
-        /// The messages that were refused in the last hour, the newest first.
-        #[deprecated = "it also lists the messages of a dry run; use `sizegate top --json`"]
-        pub fn latest_refused(&self) -> Vec<NotedMessage> {
-            Vec::from_iter(self.latest_oversized().into_iter().map(|it| it.0))
-        }
     }
 }
 

@@ -11,7 +11,6 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::admin::AdminPort;
 use crate::cli::Flags;
-use crate::config::Config;
 use crate::lifecycle::Lifecycle;
 use crate::memory::Memory;
 use crate::relay::{PendingClients, QuotaUsage, Relay, serve_client};
@@ -19,7 +18,7 @@ use crate::services::Services;
 use crate::telemetry::{MetricRegistry, Metrics, ProtocolMetrics, RefusalLog, Sums, Traffic};
 use crate::upstream::{BrokerProbes, Route};
 
-/// State and settings that all connections share. [`Config`] explains most of the fields.
+/// State and settings that all connections share. [`Config`](crate::config::Config) explains most of the fields.
 #[derive(Debug)]
 pub struct RelayContext {
     pub settings: Arc<Settings>,
@@ -49,30 +48,6 @@ impl ClientCounts {
     }
 }
 
-/// Overwrites flags with the public fields that [`Config`] and [`RelayContext`] have in common.
-macro_rules! flags_with {
-    ($released:ident, $flags:expr) => {
-        Flags {
-            protocol: $released.protocol,
-            on_unknown: $released.on_unknown,
-            max_connections: $released.max_connections.map_or(0, NonZeroUsize::get),
-            handshake_timeout: $released.handshake_timeout,
-            connect_timeout: $released.connect_timeout,
-            linger: $released.linger,
-            ..$flags
-        }
-    };
-}
-
-impl Config {
-    /// The flags for the relay and the shutdown, with the changes that a program has made to the public fields.
-    pub(crate) fn flags_in_force(&self) -> Flags {
-        let mut flags = flags_with!(self, self.fixed_flags.clone());
-        flags.drain_timeout = self.drain_timeout;
-        flags
-    }
-}
-
 /// Serves one client in a task on this thread. A panic ends only this connection.
 pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
     let relay = Relay {
@@ -84,7 +59,15 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
             ..Services::clone(&shared.metrics)
         }),
         settings: Arc::clone(&shared.settings),
-        flags: flags_with!(shared, Flags::default()),
+        flags: Flags {
+            protocol: shared.protocol,
+            on_unknown: shared.on_unknown,
+            max_connections: shared.max_connections.map_or(0, NonZeroUsize::get),
+            handshake_timeout: shared.handshake_timeout,
+            connect_timeout: shared.connect_timeout,
+            linger: shared.linger,
+            ..Flags::default()
+        },
     };
     serve_client(&Arc::new(relay), route, None, client, peer);
 }

@@ -4,6 +4,7 @@
 //! for TLS with the broker, or for an identifier. So each listener is matched with the `--listen` that it resembles most.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 use std::fmt;
 
 use certs::internal::ClientAuth;
@@ -120,12 +121,12 @@ fn origins(listeners: &[Listener], declared: &[Listener]) -> Vec<Option<usize>> 
         }
     }
     pairs.sort_unstable();
-    let mut origins = vec![None; listeners.len()];
+    let (mut origins, mut taken) = (vec![None; listeners.len()], HashSet::new());
     for (_, position, origin) in pairs {
-        if !origins.contains(&Some(origin))
-            && let Some(slot) = origins.get_mut(position)
+        if let Some(slot @ None) = origins.get_mut(position)
+            && taken.insert(origin)
         {
-            slot.get_or_insert(origin);
+            *slot = Some(origin);
         }
     }
     origins

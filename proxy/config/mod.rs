@@ -92,7 +92,7 @@ pub struct Config {
     /// The checked flags. Where a public field exists, read that instead, because a program may have changed it.
     pub(crate) line: Invocation,
     /// The flags without those of the limits file, whose rules a reload has to free.
-    pub(crate) fixed_flags: Flags,
+    fixed_flags: Flags,
 }
 
 impl Config {
@@ -144,6 +144,20 @@ impl Config {
         };
         config.warnings.extend(config.upstream_warnings());
         Ok(config)
+    }
+
+    /// The flags for the relay and the shutdown, with the changes that a program has made to the public fields.
+    pub(crate) fn flags_in_force(&self) -> Flags {
+        Flags {
+            protocol: self.protocol,
+            on_unknown: self.on_unknown,
+            max_connections: self.max_connections.map_or(0, NonZeroUsize::get),
+            handshake_timeout: self.handshake_timeout,
+            connect_timeout: self.connect_timeout,
+            linger: self.linger,
+            drain_timeout: self.drain_timeout,
+            ..self.fixed_flags.clone()
+        }
     }
 }
 

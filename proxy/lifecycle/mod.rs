@@ -4,6 +4,7 @@
 //! moves it from stage to stage when [`Signals`] receives a signal. The relay decides how each
 //! connection ends.
 
+mod compat;
 mod drain;
 mod expiry;
 mod job_barrier;
@@ -26,7 +27,7 @@ use self::job_barrier::JobBarrier;
 use self::notices::{NoticeBoard, Sleepers};
 use self::seniority::Seniority;
 
-pub use crate::compat::lifecycle::*;
+pub use compat::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
 pub(crate) use expiry::{Expiry, certificate_lifetimes};
 pub(crate) use job_barrier::BarrierMember;
@@ -58,7 +59,7 @@ pub struct Lifecycle {
     seniority: Arc<Seniority>,
     /// When connections end; set at the beginning of the drain.
     schedule: OnceLock<DrainSchedule>,
-    /// The number of calls of `next_end`.
+    /// Only for `compat`: the number of calls of `next_end`.
     scheduled: AtomicU32,
     /// Set when a connection has been cut.
     was_cut: AtomicBool,
@@ -145,13 +146,6 @@ impl Lifecycle {
             let numbers = &schedule.oldest_first;
             let older = numbers.partition_point(|number| *number < enrolment.connection);
             schedule.end_after(u32::try_from(older).unwrap_or(u32::MAX))
-        })
-    }
-
-    /// The time at which the calling connection ends, if the relay does not serve it. Each connection asks once.
-    pub fn next_end(&self) -> Instant {
-        self.schedule.get().map_or_else(Instant::now, |schedule| {
-            schedule.end_after(self.scheduled.fetch_add(1, Relaxed))
         })
     }
 

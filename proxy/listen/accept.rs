@@ -65,37 +65,6 @@ pub(crate) enum Newcomer {
     Unseen,
 }
 
-/// Accepts clients and passes them to `take` until `stop` is cancelled.
-///
-/// Each client also needs a descriptor for its broker connection; `expected` returns how many clients
-/// have none yet. If the process is short of descriptors, clients wait in the kernel's queue.
-pub async fn accept(
-    listener: TcpListener,
-    stop: CancellationToken,
-    expected: impl Fn() -> u64,
-    take: impl FnMut(TcpStream, SocketAddr),
-) {
-    struct Closures<E, T>(E, T);
-
-    impl<E: Fn() -> u64, T: FnMut(TcpStream, SocketAddr)> Reception for Closures<E, T> {
-        fn without_broker(&self) -> u64 {
-            self.0()
-        }
-
-        fn serve(&mut self, client: TcpStream, peer: SocketAddr) {
-            self.1(client, peer);
-        }
-    }
-
-    accept_for(
-        listener,
-        PortState::default(),
-        stop,
-        Closures(expected, take),
-    )
-    .await;
-}
-
 /// Accepts clients for a reception whenever the port is open, until `stop` is cancelled.
 pub(crate) async fn accept_for(
     listener: TcpListener,

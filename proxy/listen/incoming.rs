@@ -56,17 +56,6 @@ pub struct IncomingClient {
     pub subject: Option<Box<str>>,
 }
 
-/// Negotiates with a client from address `peer`.
-pub async fn negotiate_client(
-    listener_settings: &ListenerSettings,
-    client: TcpStream,
-    peer: SocketAddr,
-) -> Result<IncomingClient, Rejection> {
-    Negotiation::new(peer, &[], &Semaphore::new(1))
-        .run(listener_settings, client)
-        .await
-}
-
 /// One negotiation. Its findings remain if it fails or times out.
 pub(crate) struct Negotiation<'a> {
     /// The client's address, as far as it is known.

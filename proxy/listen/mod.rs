@@ -24,11 +24,10 @@ use std::net::SocketAddr;
 
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 
-pub use accept::accept;
 pub(crate) use accept::{Newcomer, Reception, accept_for};
 pub(crate) use health_check::{answer_http_check, is_http_check};
 pub(crate) use incoming::Negotiation;
-pub use incoming::{IncomingClient, ListenerSettings, Rejection, negotiate_client};
+pub use incoming::{IncomingClient, ListenerSettings, Rejection};
 pub(crate) use keepalive::keep_alive;
 pub use looks_like::looks_like;
 pub(crate) use looks_like::requests_websocket;

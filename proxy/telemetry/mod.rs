@@ -41,7 +41,7 @@ pub(crate) use quotas::{QuotaEvent, Restraint};
 pub(crate) use refusals::{DroppedMessages, RefusalRemarks};
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
-pub use report::{ConnectionSummary, closed, panicked};
+pub use report::{ConnectionSummary, panicked};
 pub(crate) use selector::{selector_for, verified_selector_for};
 pub(crate) use shortage::MemoryLimit;
 

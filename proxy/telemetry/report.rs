@@ -47,11 +47,6 @@ macro_rules! connection_line {
 }
 pub(super) use connection_line;
 
-/// Logs the end of a connection.
-pub fn closed(fields: &ConnectionFields<'_>, ending: Ending, closed: ConnectionSummary<'_>) {
-    closed_with_loss(fields, ending, closed, [0; 2]);
-}
-
 /// Logs the end of a connection, with the received bytes that were not forwarded, by direction.
 pub(crate) fn closed_with_loss(
     fields: &ConnectionFields<'_>,

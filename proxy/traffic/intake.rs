@@ -18,8 +18,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use gate::internal::{JudgedMessage, SetBy, count_message, set_by};
-use gate::{Direction, LargeMessage, Limits, VerdictKind};
+use gate::internal::{JudgedMessage, SetBy, count_message};
+use gate::{Direction, VerdictKind};
 
 use super::note::{Note, SampledMessage};
 use super::sampler::Novelty;
@@ -65,22 +65,8 @@ impl Traffic {
             .max_by_key(|it| it.size)
     }
 
-    /// Notes a message that may be one of the largest. This is for programs that call [`gate::Gate::step`], which
-    /// chooses and copies such messages itself.
-    pub fn note(
-        &self,
-        connection: &mut ConnectionTraffic,
-        fields: &ConnectionFields<'_>,
-        large: &LargeMessage,
-        limits: Option<&Limits>,
-    ) {
-        let sampler = &mut connection.sampler;
-        sampler.count_foreign(large.direction, large.size, &self.sampling);
-        self.add_sample(connection, fields, sample_of(large, limits));
-    }
-
     #[cold]
-    fn add_sample(
+    pub(super) fn add_sample(
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
@@ -155,28 +141,6 @@ impl Traffic {
             self.add_note(connection, fields, &note);
         }
     }
-}
-
-/// The sample for a report, which lacks the limit. It is looked up again.
-fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
-    let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
-    let Some(limits) = limits else {
-        return SampledMessage::of_unknown_client(large);
-    };
-    let mut limit = limits.measure(direction, address, size);
-    if !limit.allows(size) {
-        // The gate has allowed it, so it has known more of the address, such as the queue of a delivery.
-        limit = limits.largest(direction);
-    }
-    SampledMessage::new(&JudgedMessage {
-        direction,
-        size,
-        address,
-        set_by: set_by(limits.policy(), direction, &limit.rule),
-        verdict: VerdictKind::Allowed,
-        limit,
-        limits,
-    })
 }
 
 /// The most notes that wait for the answer to a login. Few, because anybody can cause them.

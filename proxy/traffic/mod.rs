@@ -20,6 +20,7 @@ mod activity;
 mod class;
 mod classes;
 mod clients;
+mod compat;
 mod figures;
 mod histogram;
 mod history;
@@ -50,7 +51,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use gate::policy::Policy;
-use gate::{Direction, Meter, Refusal, VerdictKind};
+use gate::{Direction, Meter, VerdictKind};
 use tokio::time::Instant;
 
 pub(crate) use class::{SizeClass, is_sampled};
@@ -180,15 +181,6 @@ impl Traffic {
         }
     }
 
-    /// The meter for the next turn of a connection.
-    #[inline]
-    pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
-        Meter {
-            noted_from: self.begin_turn(connection),
-            ..Meter::default()
-        }
-    }
-
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
     #[inline]
     pub(crate) fn begin_turn(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
@@ -229,11 +221,6 @@ impl Traffic {
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
         }
-    }
-
-    /// Adds a message over its limit.
-    pub fn refused(&self, fields: &ConnectionFields<'_>, refusal: &Refusal) {
-        self.add_oversized(NotedMessage::refused(fields, refusal), refusal.verdict);
     }
 
     fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {

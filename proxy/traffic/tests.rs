@@ -233,7 +233,7 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     let traffic = Traffic::new(Instant::now());
     let refuse = |address: &str, size| {
         let fields = fields_of("");
-        let refusal = Refusal {
+        let refusal = gate::Refusal {
             direction: Direction::ToBroker,
             verdict: VerdictKind::Denied,
             action: gate::policy::Action::Reject,

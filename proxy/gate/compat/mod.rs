@@ -2,7 +2,7 @@
 //!
 //! It is frozen: new calls belong to [`RelayGate`], to which [`Adapter`] passes these.
 
-/// Defines methods of [`Adapter`], each as an expression over the gate behind it.
+/// Defines methods of [`Adapter`]. The body of each is one expression, which calls the wrapped gate.
 macro_rules! pass_on {
     ($gate:ident = &self, $($name:ident($($argument:ident: $type:ty),*) -> $result:ty = $body:expr;)*) => {
         $(fn $name(&self, $($argument: $type),*) -> $result { let $gate = &self.gate; $body })*

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::services::Services;
 use crate::telemetry::{
-    self, ConnectionFields, DroppedMessages, Incident, MessageLine, RefusalRemarks,
+    self, ConnectionFields, DroppedMessages, Incident, MessageLine, ProtocolMetrics, RefusalRemarks,
 };
 use crate::traffic::ProblemKind;
 
@@ -26,11 +26,14 @@ impl Unlogged {
     pub(super) fn log(
         self,
         gate: &dyn RelayGate,
+        protocol: &ProtocolMetrics,
         services: &Services,
         fields: &ConnectionFields<'_>,
     ) {
         match self {
-            Self::OverLimit(refusal, hints) => log_refusal(refusal, hints, gate, services, fields),
+            Self::OverLimit(refusal, hints) => {
+                log_refusal(refusal, hints, gate, protocol, services, fields)
+            }
             Self::Dropped(messages) => services.refusals.dropped(Instant::now(), fields, messages),
             Self::Permitted(line) => line.log(fields),
         }
@@ -58,6 +61,7 @@ fn log_refusal(
     refusal: Refusal,
     hints: Hints,
     gate: &dyn RelayGate,
+    protocol: &ProtocolMetrics,
     services: &Services,
     fields: &ConnectionFields<'_>,
 ) {
@@ -66,9 +70,6 @@ fn log_refusal(
     if refusal.verdict == VerdictKind::Denied {
         let vhost = limits.map_or(OTHER, Limits::vhost_label);
         let group = limits.map_or(OTHER, Limits::group_label);
-        let protocol = services
-            .metrics
-            .protocol(fields.protocol.unwrap_or_default());
         protocol.denied(refusal.direction, refusal.action, vhost, group);
     }
     let warning = hints.warning(|| telemetry::selector_for(fields));

@@ -245,7 +245,7 @@ impl ConnectionRecord {
         }
         // Taking the list also frees it, so that an idle connection keeps no memory.
         for message in std::mem::take(&mut self.unlogged) {
-            message.log(gate, services, fields);
+            message.log(gate, &self.protocol, services, fields);
         }
         for report in meter.reports.drain(..) {
             messages::log_report(report, services, fields);
