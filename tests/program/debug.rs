@@ -4,7 +4,10 @@ use serde_json::Value;
 
 use crate::support::amqp10::{self, Link};
 use crate::support::mqtt::{self, DISCONNECT, Version::V5, sized_publish};
-use crate::support::{Conversation, PROTOCOLS, Peer, amqp091, field, message, pass, program};
+use crate::support::{
+    Conversation, FakeBroker, PROTOCOLS, Peer, Sidecar, amqp091, field, greeting, message, pass,
+    program,
+};
 
 /// Stops sizegate, and returns its log.
 fn whole_log(conversation: &Conversation) -> Vec<Value> {
@@ -268,6 +271,40 @@ fn a_stall_names_the_side_that_it_waits_for() {
         stalls_for("broker");
         broker.expect(&message[100..], "the rest");
     });
+}
+
+#[test]
+fn a_stall_names_a_rate_or_a_missing_answer() {
+    let conversation = Conversation::start(&[
+        "--debug-for=client:c",
+        "--rate=1msg/h",
+        "--handshake-timeout=10m",
+    ]);
+    let sidecar = &conversation.sidecar;
+    let (mut client, mut broker) = conversation.client_waiting(&mqtt::Connect::new(V5, "c"));
+    let message = sized_publish(V5, 0, "t", 10);
+    client.send(&message);
+    sidecar.log_line(|line| field(line, "waits_for") == "answer");
+    broker.send(V5.connack());
+    broker.expect(&message, "the first message");
+    client.send(&message);
+    sidecar.log_line(|line| field(line, "waits_for") == "rate");
+}
+
+#[test]
+fn a_limit_that_is_advertised_after_the_login_has_a_line() {
+    let broker = FakeBroker::start();
+    let sidecar = Sidecar::start(
+        broker.address,
+        &["--log-level=debug", "--max-message-size=1000"],
+    );
+    let conversation = Conversation { sidecar, broker };
+    let mut steps = greeting("amqp10");
+    let (_, attach) = steps.pop().unwrap();
+    let (_client, mut broker) = conversation.play(&steps);
+    broker.as_mut().unwrap().send(attach);
+    let line = conversation.sidecar.nth_line("limit advertised", 1);
+    assert_eq!(field(&line, "advertised_limit"), "1000");
 }
 
 #[test]

@@ -198,6 +198,14 @@ fn a_frame_that_is_not_allowed_is_logged() {
     client.send(frame(0x81, b"text"));
     let line = sidecar.nth_line("malformed data received", 1);
     assert!(field(&line, "error").contains("text frame"), "{line}");
+
+    // As the first frame, it leaves the protocol unknown.
+    let mut client = Peer::connect(sidecar.listen());
+    client.send(handshake(""));
+    response(&mut client);
+    client.send(frame(0x81, b"text"));
+    let line = sidecar.nth_line("client rejected", 1);
+    assert!(field(&line, "error").contains("text frame"), "{line}");
 }
 
 /// Runs a test with a new client for each scheme, protocol and last frame. Then the client must get a

@@ -202,3 +202,27 @@ const TIGHT_HOLD: Duration = Duration::from_secs(2);
 /// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But some
 /// brokers always have small windows, and their clients must not wait for ever.
 const BLOCKED_HOLD: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+#[test]
+fn a_permit_does_not_expire_in_a_turn_that_has_not_waited() {
+    let (memory, since) = (Memory::default(), Instant::now());
+    let mut claim = Claim::default();
+    claim.hold(memory.permits().take(), since);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    runtime.block_on(async {
+        while has_budget_remaining() {
+            tokio::task::coop::consume_budget().await;
+        }
+        let due = claim.end_turn(
+            &Records::default(),
+            Awaited::Input,
+            &memory,
+            since + BLOCKED_HOLD,
+        );
+        assert_eq!(due, None);
+    });
+    assert!(claim.has_permit(&Context::from_waker(std::task::Waker::noop())));
+}

@@ -353,3 +353,54 @@ fn control_len(gate: &dyn RelayGate, input: &[u8], len: u64) -> u64 {
     }
     control
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use gate::internal::{Recorder, SocketFacts, open_gate};
+    use gate::policy::{Mode, QuotaKind};
+    use gate::protocols::{Opening, PROTOCOLS};
+
+    use super::*;
+    use crate::relay::tests::{CONNECT_V311, tenant, with_rate};
+
+    /// Another thread can free a place after the held client has taken its step.
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_is_admitted_at_the_end_of_its_turn_runs_again() {
+        let shared = with_rate(
+            QuotaKind::Connections,
+            1,
+            Duration::from_secs(1),
+            Mode::Enforce,
+        );
+        let first = tenant(&shared).await;
+        let opening = Opening {
+            settings: &shared.settings(),
+            peer: [127, 0, 0, 1].into(),
+            server_name: None,
+            subject: None,
+        };
+        let mqtt = PROTOCOLS.iter().find(|it| it.name == "mqtt").unwrap();
+        let gate = &mut *open_gate(mqtt, &opening, SocketFacts::default());
+        let (mut pacer, meter, inject) = (None, &mut Meter::default(), &mut Vec::new());
+        Pacer::apply_rules(&mut pacer, &shared, 2, gate);
+        let (mut pacer, mut record) = (pacer.unwrap(), shared.new_record((opening.peer, 2).into()));
+        let step = gate.step(
+            Side::Client,
+            CONNECT_V311,
+            &mut Recorder::new(meter, &mut *record),
+            inject,
+        );
+        assert_eq!(
+            pacer.review(step, CONNECT_V311, gate, meter, inject),
+            Step::Wait
+        );
+
+        let mut reconsider = || pacer.reconsider(Awaited::Gate, &mut Closing::default(), gate);
+        assert_eq!(reconsider(), Consequence::None);
+        drop(first);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(reconsider(), Consequence::RunAgain);
+    }
+}

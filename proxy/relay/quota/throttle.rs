@@ -202,3 +202,34 @@ impl Throttle {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use gate::policy::{Quota, QuotaKind};
+
+    use super::super::buckets::Buckets;
+    use super::super::rates::Rate;
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_message_that_has_passed_alone_is_waived() {
+        let quota = Quota {
+            kind: QuotaKind::Bytes,
+            selectors: Vec::new(),
+            amount: 1_000,
+            period: Duration::from_secs(1),
+            rule: "--rate".into(),
+        };
+        for (messages, credit) in [(1, 1_000), (2, 400)] {
+            let mut throttle = Throttle::new(Instant::now(), Mode::Enforce);
+            throttle.set_rates(Rates::new(vec![Rate {
+                kind: quota.kind,
+                rule: Arc::clone(&quota.rule),
+                bucket: Buckets::default().get(&quota, [0; 2], 0),
+            }]));
+            throttle.charge(messages, 600);
+            throttle.waive_last_message();
+            assert_eq!(throttle.safe_len(0), credit);
+        }
+    }
+}

@@ -74,3 +74,26 @@ async fn sockets_are_closed_well_before_smaller_connections_are_reset() {
     tokio::time::advance(Duration::from_millis(300)).await;
     assert_eq!(memory.emergency(), first_stage);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_starting_connection_is_closed_in_an_emergency_and_reported_after_it() {
+    let (memory, gauge) = TestGauge::memory();
+    let shared = with_memory(Setting::default().shared(), memory);
+    let (mut client, mut near_client) = duplex(1);
+    let start = async move { near_client.read_u8().await.ok() };
+    let peer = ([10, 0, 0, 1], 1).into();
+    let mut task = Box::pin(start_eviction::within_memory(&shared, (1, peer), start));
+    let mut turn = || task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+    assert!(turn().is_pending());
+    gauge.set_and_wait(percent(103)).await;
+    assert!(turn().is_pending() && turn().is_pending());
+    assert!(client.write_u8(0).await.is_err());
+    gauge.set_and_wait(0).await;
+    assert_eq!(turn(), Poll::Ready(None));
+    assert!(has_closed(
+        &shared,
+        "unknown",
+        "sizegate",
+        "too-many-connections"
+    ));
+}

@@ -4,6 +4,7 @@ mod closing;
 #[cfg(all(target_os = "linux", not(portable)))]
 mod emergency;
 mod ends;
+mod faults;
 mod fixed_gate;
 mod greetings;
 mod losses;
@@ -34,6 +35,7 @@ use tokio::time::Instant;
 use tokio::time::sleep;
 
 pub(super) use self::fixed_gate::FixedGate;
+pub(super) use self::rates::{tenant, with_rate};
 use self::relay::{dial_once, spawn_relay};
 use self::simulation::TestStream;
 use super::buffers::LARGE;
@@ -41,7 +43,7 @@ use super::dial::REDIAL;
 use super::*;
 
 /// The smallest CONNECT of MQTT 3.1.1 and 5.0, and the answers of the broker.
-const CONNECT_V311: &[u8] = b"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
+pub(super) const CONNECT_V311: &[u8] = b"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
 const CONNECT_V5: &[u8] = b"\x10\x0D\0\x04MQTT\x05\x02\0\0\0\0\0";
 const CONNACK_V311: &[u8] = &[0x20, 2, 0, 0];
 const CONNACK_V5: &[u8] = &[0x20, 3, 0, 0, 0];
@@ -58,7 +60,7 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 const CONNECT: Duration = Duration::from_secs(30);
 
 /// A relay with the remote ends of its connections.
-struct Bench {
+pub(super) struct Bench {
     client: DuplexStream,
     broker: tokio::sync::mpsc::UnboundedReceiver<DuplexStream>,
     relay: JoinHandle<()>,

@@ -9,7 +9,12 @@ use super::*;
 use crate::memory::Memory;
 
 /// A sizegate whose clients share this amount in a period.
-fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<Relay> {
+pub(in crate::relay) fn with_rate(
+    kind: QuotaKind,
+    amount: u64,
+    period: Duration,
+    mode: Mode,
+) -> Arc<Relay> {
     let quota = Quota {
         kind,
         selectors: Vec::new(),
@@ -36,7 +41,7 @@ fn with_rate(kind: QuotaKind, amount: u64, period: Duration, mode: Mode) -> Arc<
 }
 
 /// A client with a Keep Alive of 60 s, and the end of its broker.
-pub(super) async fn tenant(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
+pub(in crate::relay) async fn tenant(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
     let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
     let bench = Setting::default().join(Arc::clone(shared));
     bench.connected(connect, CONNACK_V311).await
