@@ -22,6 +22,12 @@ pub(crate) fn unknown_command(word: &str) -> Option<String> {
 
 /// The advice for a command or a guess, with or without dashes.
 pub(super) fn answer(name: &str) -> Option<String> {
+    // With dashes, these words are also the beginnings of flags.
+    match name {
+        "--list" => return None,
+        "--reload" => return Some("did you mean --reload-interval? SIGHUP reloads at once".into()),
+        _ => {}
+    }
     let name = name.trim_start_matches('-');
     if subcommands().iter().any(|it| it.name == name) {
         return Some(format!("did you mean sizegate {name}?"));
@@ -34,16 +40,22 @@ pub(super) fn answer(name: &str) -> Option<String> {
 }
 
 /// Each entry lists synonyms from other programs, and the advice for them.
-const GUESSES: [(&str, &str); 14] = [
-    ("status stats show list watch", "did you mean sizegate top?"),
+const GUESSES: [(&str, &str); 20] = [
+    (
+        "status stats show list ls ps watch monitor",
+        "did you mean sizegate top?",
+    ),
     ("health healthcheck doctor", "did you mean sizegate verify?"),
     ("dump export", "did you mean sizegate snapshot?"),
     ("diff preview", "did you mean sizegate plan?"),
     (
-        "reload restart",
+        "reload apply",
         "send SIGHUP to reload the limits file and the TLS files: kill -HUP PID",
     ),
-    ("stop quit shutdown", "send SIGTERM: kill PID"),
+    (
+        "stop quit shutdown restart",
+        "use your service manager, or stop sizegate with SIGTERM: kill PID",
+    ),
     (
         "start run serve",
         "sizegate starts with only --listen and --upstream",
@@ -53,9 +65,21 @@ const GUESSES: [(&str, &str); 14] = [
         "config conf config-file configuration rules c f",
         "did you mean --limits-file? It holds the limits; all other settings are flags",
     ),
-    ("verbose debug v vv vvv", "did you mean --log-level debug?"),
+    ("verbose v vv vvv", "did you mean --log-level debug?"),
+    (
+        "logs",
+        "the log is on standard error; try journalctl -u sizegate, or kubectl logs",
+    ),
+    ("json", "did you mean --log-format json?"),
+    ("rule", "did you mean --limit?"),
+    ("rate-limit throttle", "did you mean --rate?"),
+    ("why running", "did you mean sizegate explain --running?"),
+    (
+        "debug",
+        "did you mean --log-level debug? For one client, use --debug-for",
+    ),
     ("quiet silent q", "did you mean --log-level error?"),
     ("port bind p l", "did you mean --listen?"),
-    ("broker backend target", "did you mean --upstream?"),
+    ("broker backend target host", "did you mean --upstream?"),
     ("metrics metrics-port prometheus", "did you mean --admin?"),
 ];

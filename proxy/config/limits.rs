@@ -109,6 +109,7 @@ pub(super) fn policy(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -
             send_limits: send_limits(line),
             file,
             path: flags.limits_file.clone(),
+            protocol: line.has("--protocol").then(|| flags.protocol.name()),
         },
     };
     build_policy(&rules.spec, for_clients, options)

@@ -42,7 +42,11 @@ fn corrected_part(part: &str, any_key: &str) -> Option<String> {
         "routing-key" => format!("address:*/{name}"),
         "topic" | "exchange" | "destination" => format!("address:{name}"),
         "network" | "subnet" | "cidr" | "ip" => format!("peer:{name}"),
-        "host" if network(name).is_ok() => format!("peer:{name}"),
+        "host" | "address" if word.trim() != "address" && network(name).is_ok() => {
+            format!("peer:{name}")
+        }
+        // This may be the client's host name, which no rule can select.
+        "host" if name.contains('.') => return None,
         "host" | "virtual-host" => format!("vhost:{name}"),
         "client-id" => format!("client:{name}"),
         "user-name" | "login" => format!("user:{name}"),

@@ -40,6 +40,9 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
                 faults.push(format!("unknown flag {word:?}: did you mean --running?"));
             }
             Some(word) if !word.starts_with('-') && word.contains(':') => selectors.push(word),
+            Some(word) if word.parse::<u16>().is_ok() => {
+                faults.push(format!("explain: if {word} is a port, write :{word}"));
+            }
             _ => flags.push(word.clone()),
         }
     }
@@ -57,9 +60,10 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         ));
     }
     let message = Message::parse(&text).map_err(|fault| {
-        let meant = corrected(&text, "KEY").filter(|it| Message::parse(it).is_ok());
-        faults.push(match meant {
-            Some(meant) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
+        let meant = corrected(&text, "KEY");
+        faults.push(match meant.map(|it| Message::parse(&it).map(|_| it)) {
+            Some(Err(other)) => format!("explain: {other}; {EXAMPLE}"),
+            Some(Ok(meant)) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
             None => format!("explain: {fault}; {EXAMPLE}"),
         });
     });
@@ -67,7 +71,8 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         return Err(EarlyExit::usage(faults));
     };
     if is_running {
-        return explain_running(listen, line.flags.protocol, &message);
+        let protocol = line.has("--protocol").then_some(line.flags.protocol);
+        return explain_running(listen, protocol, &message);
     }
     let config = Config::check(&line)?;
     let mut limits = LIMITS.into_iter().chain([cli::ON_OVERSIZE_FOR]);
@@ -80,11 +85,13 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
 /// The answer under the limits that are in force in a running sizegate.
 fn explain_running(
     listen: Option<&str>,
-    protocol: ProtocolChoice,
+    protocol: Option<ProtocolChoice>,
     message: &Message,
 ) -> Result<String, EarlyExit> {
     let (json, unloaded_edit) = ask_for_snapshot("explain --running", listen)?;
-    let process = Snapshots::of_answer(&json)?.processes(None).pop();
+    let snapshots = Snapshots::of_answer(&json)?;
+    let protocol = protocol.or(snapshots.protocol()).unwrap_or_default();
+    let process = snapshots.processes(None).pop();
     let NodeLimits { flags, file } = process.expect("one snapshot has one process").limits;
     let mut line = limits_file::line_of(&flags, file.as_deref())
         .map_err(|fault| EarlyExit::failed(format!("another version is running: {fault}")))?;

@@ -137,3 +137,19 @@ fn explain_running_uses_the_limits_in_force() {
     sidecar.nth_line("limits reloaded", 1);
     assert!(running(&["user:cam"]).starts_with("3000 bytes"));
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn explain_running_knows_the_protocol() {
+    let flags = [
+        "--protocol=mqtt",
+        "--max-message-size=1000",
+        "--limit=address:/jobs=2000",
+    ];
+    let Conversation { sidecar, .. } = &Conversation::start(&flags);
+    let answer = explain(
+        &["address:jobs"],
+        &["--running", &sidecar.listen().to_string()],
+    );
+    assert!(answer.starts_with("1000 bytes"), "{answer}");
+}

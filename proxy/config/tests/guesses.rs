@@ -57,6 +57,14 @@ fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
         ("explain user:a topic:b", "write user:a,address:b"),
         ("explain exchange:shop", "write address:shop/KEY"),
         ("explain network:10.0.0.1", "write peer:10.0.0.1"),
+        ("explain network:10.0.0.0/8", "not an IP address"),
+        ("explain --running user:a 1883", "write :1883"),
+        ("--reload=5s", "--reload-interval? SIGHUP"),
+        ("--list=:1", "mean --listen?"),
+        ("--debug", "--debug-for"),
+        ("--host=b", "mean --upstream?"),
+        ("ls", "mean sizegate top?"),
+        ("restart", "service manager"),
         ("banana", "or a command as the first word"),
     ] {
         let (code, text) = output(line);
@@ -78,6 +86,7 @@ fn the_error_for_a_guessed_selector_spells_a_valid_rule() {
         ("--limit", "User:a,adress:b=0", "user:a,address:b=0"),
         ("--receive-limit", "topics:a=1Ki", "address:a=1Ki"),
         ("--rate", "network:10.0.0.0/8=0", "peer:10.0.0.0/8=0"),
+        ("--limit", "addr:10.0.0.1=1Ki", "peer:10.0.0.1=1Ki"),
         ("--connections", "host:::1=5", "peer:::1=5"),
         ("--on-oversize-for", "username:a=close", "user:a=close"),
         ("--no-advertise-to", "client_id:a", "client:a"),
@@ -101,6 +110,7 @@ fn a_rule_that_would_fail_too_is_not_advised() {
         ("--rate", "topic:a=5msg/s", "address: is not possible here"),
         ("--limit", "network:office=0", "not an IP address"),
         ("--limit", "topic:a,colour:red=0", "a comma separates"),
+        ("--limit", "host:cam.local=0", "a valid example"),
         ("--limit", "queue:=0", "a valid example"),
         ("--group", "queue:q=a", "VHOST/NAME"),
     ] {

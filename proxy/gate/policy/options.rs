@@ -58,4 +58,6 @@ pub struct Provenance {
     pub file: Option<Arc<str>>,
     /// The name of that file.
     pub path: Option<PathBuf>,
+    /// The value of `--protocol`, if it was typed.
+    pub protocol: Option<&'static str>,
 }

@@ -78,6 +78,9 @@ pub(super) struct Limits {
     /// Whether the file on the disk has an edit that is not reloaded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) edited_on_disk: bool,
+    /// The value of `--protocol`, if it was typed; none before 0.1.9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) protocol: Option<String>,
 }
 
 /// A value for each direction.

@@ -21,6 +21,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use gate::protocols::ProtocolChoice;
 use serde_json::error::Category;
 
 use self::format::{FORMAT, Header, Snapshot, VERSION};
@@ -52,6 +53,12 @@ impl Snapshots {
         let snapshot = parse(json.as_bytes())
             .map_err(|fault| EarlyExit::failed(format!("the snapshot of {name} {fault}")))?;
         Ok(Self(vec![SnapshotFile { name, snapshot }]))
+    }
+
+    /// The `--protocol` of the first snapshot, if it has one.
+    pub(crate) fn protocol(&self) -> Option<ProtocolChoice> {
+        let name = self.0.first()?.snapshot.limits.protocol.as_deref()?;
+        ProtocolChoice::all().find(|choice| choice.name() == name)
     }
 
     /// The report on all of them together. `since` is the value of `--since`.

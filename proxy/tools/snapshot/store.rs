@@ -94,6 +94,7 @@ fn limits(policy: &Policy) -> format::Limits {
         digest: provenance.digest.clone(),
         dry_run: policy.mode() == Mode::DryRun,
         lacks_signatures: flags != provenance.flags || file.as_deref() != text,
+        protocol: provenance.protocol.map(str::to_owned),
         edited_on_disk: provenance
             .path
             .as_deref()
