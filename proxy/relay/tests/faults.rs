@@ -1,8 +1,6 @@
 //! Streams that fail at a moment that the simulation's sockets never choose.
 
-use std::sync::atomic::AtomicBool;
-
-use tokio::io::{ReadBuf, join, sink, split};
+use tokio::io::{ReadBuf, join, sink};
 
 use super::*;
 
@@ -26,23 +24,24 @@ async fn a_broker_that_resets_instead_of_a_greeting_is_unreachable() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_flush_ends_the_connection_although_nothing_was_written() {
+async fn a_failed_answer_of_the_transport_ends_the_connection() {
     let shared = Setting::default().shared();
-    let ((mut client, near_client), (broker, near_broker)) = (duplex(64), duplex(64));
-    let ((reader, writer), fails) = (split(near_client), Arc::<AtomicBool>::default());
-    let near_client = TestStream::new(join(reader, FailingFlush(writer, Arc::clone(&fails))));
+    let ((mut client, near_client), (broker, stream)) = (duplex(64), duplex(64));
+    let near_broker = TestStream::new(FailingAnswer {
+        stream,
+        owes_answer: false,
+    });
     let relay = spawn_relay(
         &shared,
-        near_client,
-        dial_once(TestStream::new(near_broker)),
+        TestStream::new(near_client),
+        dial_once(near_broker),
     );
     let mut broker = log_in(&mut client, async { broker }, CONNECT_V311, CONNACK_V311).await;
-    fails.store(true, Relaxed);
-    client.write_all(SMALL).await.unwrap();
-    let received = tokio::time::timeout(2 * LINGER, rest(&mut broker)).await;
-    assert_eq!(received.expect("the end"), SMALL);
+    broker.write_all(REQUEST).await.unwrap();
+    let received = tokio::time::timeout(2 * LINGER, rest(&mut client)).await;
+    assert_eq!(received.expect("the end"), NOTHING);
     relay.await.unwrap();
-    assert!(has_closed(&shared, "mqtt", "client", "reset"));
+    assert!(has_closed(&shared, "mqtt", "broker", "reset"));
 }
 
 struct ResetReader;
@@ -57,26 +56,47 @@ impl AsyncRead for ResetReader {
     }
 }
 
-/// Fails once its switch is set, as TLS does when it cannot send a record of its own.
-struct FailingFlush<W>(W, Arc<AtomicBool>);
+/// A transport that handles [`REQUEST`] itself, as TLS does a key update, and then cannot send its answer.
+struct FailingAnswer {
+    stream: DuplexStream,
+    owes_answer: bool,
+}
 
-impl<W: AsyncWrite + Unpin> AsyncWrite for FailingFlush<W> {
+const REQUEST: &[u8] = b"request";
+
+impl AsyncRead for FailingAnswer {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let result = Pin::new(&mut self.stream).poll_read(cx, buffer);
+        if buffer.filled() != REQUEST {
+            return result;
+        }
+        buffer.clear();
+        self.owes_answer = true;
+        self.poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for FailingAnswer {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(match self.1.load(Relaxed) {
+        Poll::Ready(match self.owes_answer {
             true => Err(io::ErrorKind::BrokenPipe.into()),
             false => Ok(()),
         })
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
