@@ -12,7 +12,6 @@ use crate::memory::Memory;
 use crate::relay::{PendingClients, QuotaUsage};
 use crate::telemetry::{MetricRegistry, NamedAddresses, RefusalLog};
 use crate::traffic::{RuleSizes, Traffic};
-use crate::transport::is_bbr_the_default;
 
 /// The shared services of one sizegate. Other programs know this type as `telemetry::Metrics`.
 #[derive(Clone, Debug)]
@@ -30,8 +29,6 @@ pub struct Services {
     pub(crate) quotas: Arc<QuotaUsage>,
     pub(crate) pending_clients: Arc<PendingClients>,
     pub(crate) lifecycle: Arc<Lifecycle>,
-    /// Whether the host used BBR at the start.
-    pub(crate) uses_bbr: bool,
 }
 
 impl Services {
@@ -47,7 +44,6 @@ impl Services {
             quotas: Arc::default(),
             pending_clients: Arc::default(),
             lifecycle: Arc::default(),
-            uses_bbr: is_bbr_the_default(),
         }
     }
 

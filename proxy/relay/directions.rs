@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
-use crate::memory::{Budget, BufferSizes, Memory, WidthRisk};
+use crate::memory::{Budget, BufferSizes, Memory};
 use crate::transport::{Socket, SocketOption};
 
 /// Both directions. Each is named by the side that sends its bytes.
@@ -140,19 +140,16 @@ impl<S: Socket> Directions<S> {
 
     /// Lets the buffers follow the sizes of the messages that this turn has finished.
     #[inline]
-    pub(super) fn record_messages(&mut self, meter: &Meter, to_client: WidthRisk) {
+    pub(super) fn record_messages(&mut self, meter: &Meter, may_widen: impl Fn(Side) -> bool) {
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.
             if sizes.sum > BufferSizes::MIN_READ as u64
                 && let [_allowed, 0, 0] = verdicts
                 && let Some(size) = largest(sizes).filter(|size| *size > BufferSizes::MIN_READ)
+                && may_widen(from)
             {
-                let risk = match from {
-                    Side::Client => WidthRisk::Memory,
-                    Side::Broker => to_client,
-                };
-                self.of(from).source().message_forwarded(size, risk);
+                self.of(from).source().message_forwarded(size);
             }
         }
     }

@@ -100,7 +100,8 @@ impl<S: Socket> Pump<S> {
 
     /// Sets the broker connection.
     pub(super) fn attach(&mut self, BrokerConnection { broker, entry }: BrokerConnection<S>) {
-        self.record.set_broker(|| broker.is_from_loopback());
+        self.record
+            .set_broker(&self.shared.flags, || broker.is_from_loopback());
         self._entry = entry;
         self.directions.set_broker(Some(broker));
     }
@@ -155,7 +156,7 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         self.directions
-            .record_messages(&meter, self.record.width_risk());
+            .record_messages(&meter, |from| self.record.may_widen(from));
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.add_turn(&mut meter, carried, &mut *self.gate);
         if self.record.is_traced() {

@@ -7,6 +7,7 @@
 mod decrypt;
 pub mod descriptors;
 pub(crate) mod expected_panic;
+pub(crate) mod open_ports;
 pub(crate) mod pipes;
 mod records;
 mod socket;
@@ -27,7 +28,7 @@ pub use crate::compat::transport::*;
 pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;
-pub(crate) use system::{IS_LINUX, is_bbr_the_default, is_gvisor, use_all_local_ports};
+pub(crate) use system::{IS_LINUX, is_gvisor, use_all_local_ports};
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub use tcp::{segment_len, tune};
 pub(crate) use tls::ClientTls;

@@ -33,13 +33,6 @@ mod calls {
         *IS_GVISOR
     }
 
-    /// Whether new TCP sockets in this network namespace use BBR, as those of a broker beside sizegate then do.
-    pub(crate) fn is_bbr_the_default() -> bool {
-        let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None);
-        let name = socket.and_then(|it| it.tcp_congestion());
-        name.is_ok_and(|name| name.starts_with(b"bbr"))
-    }
-
     pub(crate) fn limit_unsent(socket: &TcpStream, bytes: usize) -> io::Result<()> {
         SockRef::from(socket).set_tcp_notsent_lowat(i32::try_from(bytes).unwrap_or(i32::MAX) as u32)
     }
@@ -279,10 +272,6 @@ mod calls {
     pub(crate) const PEER_CLOSED: PollFlags = PollFlags::HUP;
 
     pub(crate) fn is_gvisor() -> bool {
-        false
-    }
-
-    pub(crate) fn is_bbr_the_default() -> bool {
         false
     }
 

@@ -48,4 +48,5 @@ mod syscalls;
 mod transactions;
 mod verify;
 mod websocket;
+mod width;
 mod workers;

@@ -30,7 +30,6 @@ use tokio::time::Instant;
 
 use self::borrowed::BorrowedSize;
 use self::flight::RecentFlight;
-pub(crate) use self::width::WidthRisk;
 use self::width::{Width, WidthRequest, keeps_up};
 use super::Memory;
 use super::budget::{Budget, Loan, Priority};
@@ -126,10 +125,10 @@ impl BufferSizes {
     }
 
     /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.
-    pub(crate) fn message_forwarded(&mut self, size: usize, risk: WidthRisk) {
+    pub(crate) fn message_forwarded(&mut self, size: usize) {
         if let Some(growth) = &mut self.growth {
             let taken = growth.recent.saturating_add(self.read as usize);
-            growth.width.request(size, taken, risk);
+            growth.width.request(size, taken);
         }
     }
 
@@ -294,7 +293,7 @@ impl Growth {
         sink: &S,
         memory: &Memory,
     ) {
-        if !memory.allows_widening() || !keeps_up(sink.status(), sink.busy_time(), request.risk) {
+        if !memory.allows_widening() || !keeps_up(sink.status(), sink.busy_time()) {
             return;
         }
         let receive = self.receive.as_mut().zip(source);

@@ -34,21 +34,6 @@ pub(super) struct Width {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WidthRequest {
     bytes: usize,
-    pub(super) risk: WidthRisk,
-}
-
-/// What a wide window may cost if the receiver's link later becomes slow, or has to be shared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum WidthRisk {
-    /// The sender's kernel holds more bytes.
-    #[default]
-    Memory,
-    /// The broker may close the connection; see [`MIN_BYTES_A_MILLISECOND`]. That is assumed of RabbitMQ, and with BBR
-    /// of any broker, because BBR makes its send buffer ten times as large and MQTT does not show the product.
-    ///
-    /// A link that is idle between two messages proves too little, so the receiver has to sustain that rate, over a
-    /// fast link within the data centre.
-    Disconnect,
 }
 
 impl Width {
@@ -63,7 +48,7 @@ impl Width {
     }
 
     /// Asks for the width that a message of this size needs. `taken` is what its receiver has recently taken.
-    pub(super) fn request(&mut self, size: usize, taken: usize, risk: WidthRisk) {
+    pub(super) fn request(&mut self, size: usize, taken: usize) {
         let part = size.min(MAX_WIDTH);
         // The size of an AMQP message leaves out its address and the headers of its frames.
         let on_the_wire = part + part / 64 + USUAL_HEAD;
@@ -73,19 +58,16 @@ impl Width {
         }
         let now = Instant::now();
         let pause = self.requested_at.replace(now).map(|earlier| now - earlier);
-        let is_risky = risk == WidthRisk::Disconnect;
-        let sustains =
-            |pause: &Duration| pause.as_millis() * MIN_BYTES_A_MILLISECOND <= size as u128;
-        let Some(pause) = pause.filter(|it| *it <= MAX_PAUSE && (!is_risky || sustains(it))) else {
+        let Some(pause) = pause.filter(|it| *it <= MAX_PAUSE) else {
             self.series = 0;
             return;
         };
         self.series = self.series.saturating_add(size);
-        let may_be_a_burst = (is_risky || pause < MIN_PAUSE) && self.series < SHAPER_BURST;
+        let may_be_a_burst = pause < MIN_PAUSE && self.series < SHAPER_BURST;
         // A slow device would only fill a wider window in a long download.
         let is_slow_download = size > MAX_WIDTH && taken < MAX_WIDTH;
         if !may_be_a_burst && !is_slow_download {
-            self.request = Some(WidthRequest { bytes, risk });
+            self.request = Some(WidthRequest { bytes });
         }
     }
 
@@ -128,13 +110,10 @@ impl WidthRequest {
 
 /// Whether a receiver has taken all bytes, and its link is not slow. The socket of a slow link accepts a short message
 /// at once too, so only the acknowledgements show its speed.
-pub(super) fn keeps_up(sink: TcpStatus, busy_time: Option<Duration>, risk: WidthRisk) -> bool {
-    let speed = match risk {
-        WidthRisk::Memory => MIN_BYTES_A_MILLISECOND,
-        WidthRisk::Disconnect if sink.round_trip > MAX_LOCAL_ROUND_TRIP => return false,
-        WidthRisk::Disconnect => LOCAL_BYTES_A_MILLISECOND,
+pub(super) fn keeps_up(sink: TcpStatus, busy_time: Option<Duration>) -> bool {
+    let is_fast = |busy: Duration| {
+        u128::from(sink.acknowledged) >= busy.as_millis() * MIN_BYTES_A_MILLISECOND
     };
-    let is_fast = |busy: Duration| u128::from(sink.acknowledged) >= busy.as_millis() * speed;
     sink.unsent == 0 && sink.segments_in_flight == 0 && busy_time.is_none_or(is_fast)
 }
 
@@ -145,12 +124,8 @@ fn held(width: usize) -> usize {
 
 /// Larger messages earn their buffers by speed.
 const MAX_WIDTH: usize = 128 << 10;
-/// Before a wide window, the broker's send buffer can grow to 4 MiB, and is writable again only when a third is free.
-/// RabbitMQ disconnects a consumer if that takes 30 seconds, or 15 with MQTT.
+/// A slower device would only make its broker hold more bytes before a wide window.
 const MIN_BYTES_A_MILLISECOND: u128 = 50;
-/// A local network reaches this even if each message waits for a delayed acknowledgement.
-const LOCAL_BYTES_A_MILLISECOND: u128 = 500;
-const MAX_LOCAL_ROUND_TRIP: Duration = Duration::from_millis(2);
 const USUAL_HEAD: usize = 512;
 /// Rarer messages cost little CPU even in small batches, and show nothing about the link: a traffic shaper lets each
 /// of them pass at full speed.

@@ -67,7 +67,7 @@ async fn the_start_of_a_backlog_asks_for_no_width() {
     let mut width = Width::default();
     for _ in 0..2 {
         let requests = [30_000; 4].map(|size| {
-            width.request(size, size, WidthRisk::Memory);
+            width.request(size, size);
             width.take_request().is_some()
         });
         assert_eq!(requests, [false, false, false, true]);
@@ -83,45 +83,7 @@ fn a_slow_link_does_not_keep_up_although_its_socket_has_accepted_the_message() {
             segments_in_flight,
             ..TcpStatus::default()
         };
-        assert_eq!(
-            keeps_up(sink, Some(Duration::from_millis(busy)), WidthRisk::Memory),
-            expected
-        );
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_consumer_of_rabbitmq_has_to_sustain_its_rate() {
-    for (size, pause, first) in [
-        (30_000, 500, Some(3)),
-        (30_000, 1_000, None),
-        (10_000, 500, None),
-        (10_000, 200, Some(7)),
-    ] {
-        let (mut width, mut requests) = (Width::default(), Vec::new());
-        for _ in 0..20 {
-            width.request(size, size, WidthRisk::Disconnect);
-            requests.push(width.take_request());
-            advance(Duration::from_millis(pause)).await;
-        }
-        assert_eq!(
-            requests.iter().position(Option::is_some),
-            first,
-            "{size} bytes each {pause} ms"
-        );
-    }
-}
-
-#[test]
-fn a_consumer_of_rabbitmq_needs_a_fast_link_nearby() {
-    for (round_trip, busy, expected) in [(2, 200, true), (3, 200, false), (2, 201, false)] {
-        let sink = TcpStatus {
-            acknowledged: 100_000,
-            round_trip: Duration::from_millis(round_trip),
-            ..TcpStatus::default()
-        };
-        let busy = Some(Duration::from_millis(busy));
-        assert_eq!(keeps_up(sink, busy, WidthRisk::Disconnect), expected);
+        assert_eq!(keeps_up(sink, Some(Duration::from_millis(busy))), expected);
     }
 }
 
@@ -209,7 +171,7 @@ impl Paced {
             reads += 1;
             advance(self.pause).await;
         }
-        sizes.message_forwarded(size, WidthRisk::Memory);
+        sizes.message_forwarded(size);
         advance(Duration::from_millis(500)).await;
         reads
     }

@@ -21,7 +21,7 @@ use tokio::task::coop;
 use super::claim::Claim;
 use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, TurnMemory, WidthRisk};
+use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Records, Socket, SocketOption};
@@ -236,8 +236,8 @@ impl Source {
     }
 
     /// Prepares for further messages like one that has just been forwarded.
-    pub(in crate::relay) fn message_forwarded(&mut self, size: usize, risk: WidthRisk) {
-        self.sizes.message_forwarded(size, risk);
+    pub(in crate::relay) fn message_forwarded(&mut self, size: usize) {
+        self.sizes.message_forwarded(size);
         // A wide read would take the whole next message, and leave nothing to splice.
         if self.read_mode.has_spliced && size as u64 >= self.read_mode.min_spliced() {
             self.read_mode.peeks = self.read_mode.peeks.max(1);

@@ -7,7 +7,6 @@ use gate::internal::{BrokerLimit, LoginReport};
 use gate::{Ending, Limits, PerSide};
 
 use super::largest_sent::LargestSent;
-use crate::memory::WidthRisk;
 use crate::services::Services;
 use crate::telemetry::{ConnectionFields, Incident};
 use crate::traffic::Note;
@@ -18,7 +17,14 @@ pub(super) struct BrokerEvidence {
     answer: BrokerAnswer,
     pub(super) largest_sent: LargestSent,
     pub(super) is_client_remote: bool,
-    pub(super) width_risk: WidthRisk,
+    /// Whether `--local-user` is set, which exists for RabbitMQ.
+    pub(super) has_local_users: bool,
+    /// Whether deliveries to a remote client may widen.
+    ///
+    /// A wide window enlarges the broker's send buffer for good, and a socket is writable again only when a third of
+    /// that is free. RabbitMQ disconnects a consumer if that takes 30 seconds, or 15 with MQTT, and any link can become
+    /// so slow. A broker on another host may be RabbitMQ too. For a local client, that buffer is large from the start.
+    pub(super) tolerates_width: bool,
     /// Whether the client is remote, but its broker sees a loopback address.
     pub(super) seems_local: bool,
     has_requested_probe: bool,
@@ -71,12 +77,8 @@ impl BrokerEvidence {
             if login.has_met_rabbitmq {
                 brokers.named_itself_rabbitmq(&broker);
             }
-            // For a local client, the broker's send buffer is large from the start.
-            if self.is_client_remote
-                && (services.uses_bbr || login.has_met_rabbitmq || brokers.include_rabbitmq())
-            {
-                self.width_risk = WidthRisk::Disconnect;
-            }
+            self.tolerates_width =
+                self.seems_local && !self.has_local_users && !brokers.may_time_out_writes(&broker);
             if self.seems_local && login.outcome == LoginOutcome::Accepted && login.is_nameless {
                 brokers.accepted_anonymous(&broker, fields.peer.ip());
             }
@@ -147,42 +149,5 @@ impl BrokerEvidence {
             incident.report(services, fields);
         }
         self.answer = BrokerAnswer::Missing;
-    }
-}
-
-#[cfg(test)]
-#[test]
-fn widening_is_a_risk_for_remote_clients_with_bbr_or_once_a_broker_has_called_itself_rabbitmq() {
-    let mut services = Services::new(&[], &[], &[]).unwrap();
-    services.brokers.dialled("", &Ok::<(), &str>(()));
-    let fields = ConnectionFields {
-        connection: 1,
-        peer: ([10, 0, 0, 1], 1).into(),
-        protocol: Some("mqtt"),
-        identity: Default::default(),
-        is_accepted: true,
-        group: None,
-    };
-    for (is_client_remote, uses_bbr, has_met_rabbitmq, expected) in [
-        (true, false, false, WidthRisk::Memory),
-        (true, true, false, WidthRisk::Disconnect),
-        (false, true, false, WidthRisk::Memory),
-        (true, false, true, WidthRisk::Disconnect),
-        (false, false, true, WidthRisk::Memory),
-        (true, false, false, WidthRisk::Disconnect),
-    ] {
-        services.uses_bbr = uses_bbr;
-        let mut evidence = BrokerEvidence {
-            is_client_remote,
-            ..BrokerEvidence::default()
-        };
-        evidence.await_answer(BrokerLeg::default());
-        let login = LoginReport {
-            outcome: LoginOutcome::Accepted,
-            is_nameless: false,
-            has_met_rabbitmq,
-        };
-        evidence.record_login(login, &services, &fields);
-        assert_eq!(evidence.width_risk, expected);
     }
 }

@@ -1,25 +1,13 @@
-//! Reads the listening TCP sockets of this network namespace, and finds out which brokers are in it. This needs no
-//! privilege, and sends nothing to a broker.
+//! Finds out which brokers are in this network namespace. This needs no privilege, and sends nothing to a broker.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, ErrorKind};
+use std::collections::BTreeSet;
+use std::fs;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-/// A listening socket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct OpenPort {
-    /// A mapped IPv4 address is written as IPv4.
-    pub(super) address: SocketAddr,
-    /// The id of its user.
-    pub(super) owner: u32,
-}
-
-/// The number by which a process's descriptor refers to a socket.
-pub(super) type Inode = u64;
+pub(super) use crate::transport::open_ports::{Inode, OpenPort, listening};
 
 /// A broker, as `--upstream` names it.
 #[derive(Debug, Default)]
@@ -41,14 +29,6 @@ pub(super) struct PublishedPort {
     container: Option<SocketAddr>,
 }
 
-/// How the kernel orders its table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
-    /// The lines of 100,000 connections need not be read.
-    ListenersFirst,
-    Mixed,
-}
-
 impl PublishedPort {
     fn takes(&self, address: SocketAddr) -> bool {
         self.port == address.port() && self.ip.is_none_or(|it| it == address.ip().to_canonical())
@@ -63,71 +43,6 @@ impl OpenPort {
     pub(super) fn is_at(&self, address: SocketAddr) -> bool {
         (self.address.ip(), self.address.port()) == (address.ip().to_canonical(), address.port())
     }
-}
-
-/// All listening sockets. Those that share an address and an owner count once.
-pub(super) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
-    // gVisor mixes listeners with connections. It calls itself Linux 4, or by its name.
-    let system = rustix::system::uname();
-    let release = system.release().to_string_lossy();
-    let order = match release.starts_with("4.") || release.contains("gvisor") {
-        true => Order::Mixed,
-        false => Order::ListenersFirst,
-    };
-    let read = |path| listeners_in(BufReader::new(File::open(path)?), order);
-    let mut ports = read("/proc/self/net/tcp")?;
-    match read("/proc/self/net/tcp6") {
-        // This kernel has no IPv6.
-        Err(error) if error.kind() == ErrorKind::NotFound => {}
-        further => ports.extend(further?),
-    }
-    Ok(ports)
-}
-
-fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeMap<OpenPort, Inode>> {
-    let mut ports = BTreeMap::new();
-    for line in table.lines().skip(1) {
-        let line = line?;
-        let unreadable = || io::Error::other(format!("unexpected line {line:?}"));
-        let [_, local, _, state, _, _, _, owner, _, inode, ..] =
-            Vec::from_iter(line.split_whitespace())[..]
-        else {
-            return Err(unreadable());
-        };
-        if state == LISTEN {
-            let (address, owner) = address(local)
-                .zip(owner.parse().ok())
-                .ok_or_else(unreadable)?;
-            ports.insert(
-                OpenPort { address, owner },
-                inode.parse().map_err(|_| unreadable())?,
-            );
-        } else if order == Order::ListenersFirst {
-            break;
-        }
-    }
-    Ok(ports)
-}
-
-/// Reads an address such as `0100007F:075B`. The kernel prints each four bytes as a number of this machine.
-fn address(text: &str) -> Option<SocketAddr> {
-    let (ip, port) = text.split_once(':')?;
-    let mut bytes = Vec::new();
-    for start in (0..ip.len()).step_by(8) {
-        bytes.extend(
-            u32::from_str_radix(ip.get(start..start + 8)?, 16)
-                .ok()?
-                .to_ne_bytes(),
-        );
-    }
-    let ip = match <[u8; 4]>::try_from(bytes) {
-        Ok(version_4) => IpAddr::from(version_4),
-        Err(bytes) => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
-    };
-    Some(SocketAddr::new(
-        ip.to_canonical(),
-        u16::from_str_radix(port, 16).ok()?,
-    ))
 }
 
 /// Looks up the brokers. One whose name has no quick answer has no local address.
@@ -227,38 +142,11 @@ fn published_port(command: &str) -> Option<PublishedPort> {
     })
 }
 
-/// The state of a listening socket.
-const LISTEN: &str = "0A";
 const LOOKUP_WAIT: Duration = Duration::from_secs(1);
 
-#[cfg(all(test, target_endian = "little"))]
+#[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn listeners_after_a_connection_are_read_only_where_they_can_occur() {
-        let lines = [
-            ("0100007F:075C", "0A"),
-            ("0000000000000000FFFF00000100007F:075D", "0A"),
-            ("0100007F:0001", "01"),
-            ("00000000000000000000000001000000:1111", "0A"),
-        ];
-        let table = String::from_iter(
-            lines.map(|(local, state)| format!("\n 0: {local} 0:0 {state} 0:0 0:0 0 7 0 9")),
-        );
-        let read = |order| {
-            let ports = listeners_in(table.as_bytes(), order).unwrap();
-            Vec::from_iter(
-                ports
-                    .keys()
-                    .map(|it| format!("{} {}", it.address, it.owner)),
-            )
-        };
-        let all = ["127.0.0.1:1884 7", "127.0.0.1:1885 7", "[::1]:4369 7"];
-        assert_eq!(read(Order::Mixed), all);
-        assert_eq!(read(Order::ListenersFirst), all[..2]);
-        assert!(listeners_in(&b"\nanother format"[..], Order::Mixed).is_err());
-    }
 
     #[test]
     fn a_published_broker_is_open_only_if_a_socket_of_its_container_is() {
