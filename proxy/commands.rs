@@ -7,13 +7,14 @@ use argh::SubCommands;
 
 use crate::cli::subcommands::{Command, SuggestArgs, parse, refuse_address_beside_snapshots};
 use crate::cli::{self, EarlyExit};
-use crate::config::{self, Config};
+pub use crate::compat::config::dispatch;
+use crate::config::{self, Setup};
 use crate::memory::Container;
 use crate::telemetry::MemoryLimit;
 use crate::tools::{self, IDLE, live};
 
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
-pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
+pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
     let words: Vec<_> = argv.iter().skip(1).map(|it| it.to_string_lossy()).collect();
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
@@ -90,7 +91,7 @@ fn printable(text: &str) -> String {
     )
 }
 
-fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {
+fn configure(argv: &[OsString]) -> Result<Setup, EarlyExit> {
     let (line, mut faults) = cli::read(argv.iter().skip(1).cloned());
     if !faults.is_empty() {
         // The flags that were understood may have problems too.
@@ -103,12 +104,14 @@ fn configure(argv: &[OsString]) -> Result<Config, EarlyExit> {
         return Err(EarlyExit::done(cli::help::summary()));
     }
     let line = cli::conclude(line, faults)?;
-    let config = Config::check(&line)?;
+    let setup = Setup::check(&line)?;
     if !line.flags.check {
-        return Ok(config);
+        return Ok(setup);
     }
-    let mut report = config.report();
-    let limit = Container::find().map(|it| MemoryLimit::new(it, config.client_cost()));
+    let (policy, file) = (&setup.settings.policy, setup.limits_file.as_ref());
+    let mut report = setup.declaration.report(&setup.listeners, policy, file);
+    let cost = config::client_cost(&setup.listeners);
+    let limit = Container::find().map(|it| MemoryLimit::new(it, cost));
     if let Some(forecast) = limit.and_then(|it| it.forecast()) {
         report = format!("{report}\n\n{forecast}");
     }

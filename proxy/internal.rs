@@ -1,12 +1,36 @@
 //! What the program needs from its library. These items may change in any release.
 
-use crate::config::Config;
+use std::error::Error;
+use std::ffi::OsString;
+
+use crate::cli::EarlyExit;
+pub use crate::compat::config::run_service;
+use crate::config::Setup;
 use crate::lifecycle::{DrainOutcome, report_readiness};
 use crate::run::{RunError, Sidecar};
-use crate::telemetry;
+use crate::{commands, telemetry};
+
+/// Carries out a command line, with the program's name first.
+pub fn run(argv: &[OsString]) -> Result<DrainOutcome, EarlyExit> {
+    match commands::carry_out(argv)? {
+        Some(setup) => serve(setup).map_err(|error| EarlyExit::failed(chain(&error))),
+        None => Ok(DrainOutcome::Clean),
+    }
+}
 
 /// Runs the proxy as the whole process. A program that embeds a sidecar has a log and a readiness of its own.
-pub fn run_service(config: Config) -> Result<DrainOutcome, RunError> {
-    telemetry::start(config.log)?;
-    Sidecar::start(config)?.run_with(report_readiness)
+pub(crate) fn serve(setup: Setup) -> Result<DrainOutcome, RunError> {
+    let (level, format) = (setup.flags.log_level, setup.flags.log_format);
+    telemetry::start(telemetry::LogSettings { level, format })?;
+    Sidecar::open(setup)?.run_with(report_readiness)
+}
+
+/// An error and its causes in one line.
+fn chain(mut error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    while let Some(cause) = error.source() {
+        text = format!("{text}: {cause}");
+        error = cause;
+    }
+    text
 }

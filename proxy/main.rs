@@ -1,12 +1,10 @@
 //! The program: reads the command line, runs, and returns the exit code.
 
 use std::env::args_os;
-use std::error::Error;
 use std::process::ExitCode;
 
-use sizegate::cli::{EarlyExit, FAILED};
-use sizegate::commands::dispatch;
-use sizegate::internal::run_service;
+use sizegate::cli::FAILED;
+use sizegate::internal::run;
 use sizegate::lifecycle::DrainOutcome;
 
 /// rustls enlarges a stream's buffer for a large record, and shrinks it afterwards. glibc shrinks it in place, and what
@@ -20,26 +18,9 @@ use sizegate::lifecycle::DrainOutcome;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    match start() {
+    match run(&Vec::from_iter(args_os())) {
         Ok(DrainOutcome::Clean) => ExitCode::SUCCESS,
         Ok(DrainOutcome::Cut) => ExitCode::from(FAILED),
         Err(stop) => stop.print(),
     }
-}
-
-fn start() -> Result<DrainOutcome, EarlyExit> {
-    match dispatch(&args_os().collect::<Vec<_>>())? {
-        Some(config) => run_service(config).map_err(|error| EarlyExit::failed(chain(&error))),
-        None => Ok(DrainOutcome::Clean),
-    }
-}
-
-/// An error and its causes in one line.
-fn chain(mut error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    while let Some(cause) = error.source() {
-        text = format!("{text}: {cause}");
-        error = cause;
-    }
-    text
 }

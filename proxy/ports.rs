@@ -4,8 +4,8 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use crate::cli::OnBrokerDown;
-use crate::config::{Config, Destination, Listener, ListenerConfig};
+use crate::cli::{Flags, OnBrokerDown};
+use crate::config::{Destination, ListenerConfig};
 use crate::listen::{self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect};
 use crate::upstream::{OwnConnections, Route};
 
@@ -42,20 +42,20 @@ struct BoundPort {
 }
 
 impl ClientPorts {
-    pub(crate) fn open(config: &Config) -> Result<Self, ListenError> {
-        let bound = config.listeners.iter().map(|listener| {
-            BoundPort::new(config, listener)
+    pub(crate) fn open(flags: &Flags, listeners: &[ListenerConfig]) -> Result<Self, ListenError> {
+        let bound = listeners.iter().map(|listener| {
+            BoundPort::new(flags, listener)
                 .map_err(|error| listen_error("--listen", listener.listen.address, &error))
         });
         let bound = bound.collect::<Result<Vec<_>, _>>()?;
         let mut ports = Self {
             listen: bound.iter().map(|port| port.address).collect(),
-            threads: (0..config.threads.get()).map(|_| Vec::new()).collect(),
+            threads: (0..flags.threads).map(|_| Vec::new()).collect(),
             closable: Vec::new(),
         };
         let outgoing = Arc::new(OwnConnections::default());
-        for (configured, bound) in config.listener_configs().zip(bound) {
-            let route = Arc::new(route(config, configured, &ports.listen, &outgoing));
+        for (listener, bound) in listeners.iter().zip(bound) {
+            let route = Arc::new(route(flags, listener, &ports.listen, &outgoing));
             for (thread, (socket, port)) in ports.threads.iter_mut().zip(bound.sockets) {
                 thread.push(ListeningSocket {
                     socket,
@@ -72,9 +72,9 @@ impl ClientPorts {
 }
 
 impl BoundPort {
-    fn new(config: &Config, listener: &Listener) -> io::Result<Self> {
-        let threads = config.threads.get();
-        if config.line.flags.on_broker_down == OnBrokerDown::Refuse
+    fn new(flags: &Flags, listener: &ListenerConfig) -> io::Result<Self> {
+        let threads = flags.threads;
+        if flags.on_broker_down == OnBrokerDown::Refuse
             && listener.destination != Destination::Original
         {
             let port = ClosablePort::bind(listener.listen.address, threads)?;
@@ -98,12 +98,11 @@ impl BoundPort {
 
 /// The route of a listener. `listen` has the addresses of all listeners.
 fn route(
-    config: &Config,
-    configured: ListenerConfig<'_>,
+    flags: &Flags,
+    listener: &ListenerConfig,
     listen: &[SocketAddr],
     outgoing: &Arc<OwnConnections>,
 ) -> Route {
-    let listener = configured.listener;
     let uses_websocket = listener.listen.uses_websocket;
     let is_original = listener.destination == Destination::Original;
     Route {
@@ -113,12 +112,12 @@ fn route(
                 listeners: listen.to_vec(),
             }),
             tls: listener.tls.clone(),
-            websocket: uses_websocket.then(|| config.websocket_origins.clone()),
+            websocket: uses_websocket.then(|| flags.websocket_origin.clone()),
         },
         destination: listener.destination.clone(),
-        proxy_header: configured.proxy_header,
+        proxy_header: listener.proxy_header,
         own: Arc::clone(outgoing),
-        tls: configured.upstream_tls.cloned(),
+        tls: listener.upstream_tls.clone(),
     }
 }
 

@@ -8,8 +8,8 @@ use std::thread;
 use std::time::Duration;
 
 use certs::ListenerTls;
+use gate::internal::SharedSettings;
 use gate::policy::ByteSize;
-use gate::protocols::PROTOCOLS;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::select;
@@ -17,15 +17,15 @@ use tokio::task::JoinSet;
 use tracing::{error, info, warn};
 
 use crate::admin::AdminPort;
-use crate::config::Config;
-use crate::lifecycle::{DrainOutcome, DrainTimes, FileReloader, LiveLimits, Signals, drain};
+use crate::config::{Setup, Warning, blind_to_certificates, client_cost};
+use crate::lifecycle::{DrainOutcome, DrainTimes, Reloader, Signals, drain};
 use crate::listen;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
 use crate::ports::{self, ClientPorts, ListenError, ListeningSocket};
 use crate::relay::{ClientReception, Relay, TimeShare};
 use crate::services::Services;
-use crate::telemetry::{self, MemoryLimit, MetricRegistry, NamedAddresses};
-use crate::tools::live::report::LiveFacts;
+use crate::telemetry::{self, MemoryLimit, NamedAddresses};
+use crate::tools::live::facts::Facts;
 use crate::tools::{Site, SiteFiles, live};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, BrokerWatch};
@@ -52,8 +52,8 @@ pub struct Sidecar {
     /// The limits as flags, for the log.
     limits: String,
     /// The files that may change.
-    files: FileReloader,
-    /// See [`Config::upstreams_blind_to_certificates`].
+    files: Reloader,
+    /// See [`blind_to_certificates`].
     blind_upstreams: Vec<String>,
     /// See [`Site::default_drain`].
     default_drain: Option<Duration>,
@@ -61,17 +61,17 @@ pub struct Sidecar {
 
 impl Sidecar {
     /// Opens all ports before anything else, so that errors are reported at once.
-    pub fn start(config: Config) -> Result<Self, RunError> {
-        for (flag, hint) in config.deprecated_flags() {
+    pub(crate) fn open(setup: Setup) -> Result<Self, RunError> {
+        let (flags, listeners, declaration) = (setup.flags, setup.listeners, setup.declaration);
+        for (flag, hint) in declaration.deprecated_flags() {
             warn!(flag, hint, "flag deprecated");
         }
-        crate::config::Warning::log(config.warnings());
+        Warning::log(&declaration.warnings);
         descriptors::raise_limit();
         let container = Container::find();
         let memory_limit = container
             .clone()
-            .map(|it| MemoryLimit::new(it, config.client_cost()));
-        let flags = config.flags_in_force();
+            .map(|it| MemoryLimit::new(it, client_cost(&listeners)));
         let in_bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
         let budget = flags.buffer_memory.map(in_bytes);
         let memory = match container {
@@ -81,23 +81,17 @@ impl Sidecar {
             }
             None => Memory::unlimited(budget),
         };
-        let policy = &config.settings.policy;
-        let registry =
-            MetricRegistry::new(PROTOCOLS, &policy.vhost_labels(), &policy.group_labels())?;
-        let limits = config.limits();
-        let blind_upstreams = config.upstreams_blind_to_certificates();
-        let has_chosen_drain = config.line.has("--drain-timeout");
         let ClientPorts {
             listen,
             threads,
             closable,
-        } = ClientPorts::open(&config)?;
+        } = ClientPorts::open(&flags, &listeners)?;
         let open_one = |flag, address: Option<SocketAddr>| {
             let opened = address.map(|address| ports::open(flag, address));
             opened.transpose().map(Option::unzip)
         };
-        let (admin_listener, admin) = open_one("--admin", config.admin)?;
-        let (live_listener, live) = open_one("--live", config.live)?;
+        let (admin_listener, admin) = open_one("--admin", flags.admin.address())?;
+        let (live_listener, live) = open_one("--live", flags.live.address())?;
         let first = listen
             .first()
             .map(SocketAddr::to_string)
@@ -106,19 +100,20 @@ impl Sidecar {
             .inspect_err(|error| info!(%error, "sizegate top unavailable"));
         // Listeners with the same files share them.
         let mut clients: Vec<Arc<ListenerTls>> = Vec::new();
-        for tls in config.listeners.into_iter().filter_map(|it| it.tls) {
+        for tls in listeners.iter().filter_map(|it| it.tls.clone()) {
             if !clients.iter().any(|known| Arc::ptr_eq(known, &tls)) {
                 clients.push(tls);
             }
         }
-        let settings = crate::config::replaceable(config.settings);
+        let interval = Some(flags.reload_interval).filter(|it| !it.is_zero());
+        let default_drain =
+            Some(flags.drain_timeout).filter(|_| !declaration.line.has("--drain-timeout"));
         let shared = Arc::new(Relay {
-            settings: Arc::clone(&settings),
             flags,
             services: Arc::new(Services {
                 memory: Arc::new(memory),
                 named_addresses: Arc::new(NamedAddresses::beside(listen.clone())),
-                ..Services::around(registry.with_settings(&settings))
+                ..Services::for_settings(SharedSettings::new(setup.settings))?
             }),
         });
         Ok(Self {
@@ -136,14 +131,14 @@ impl Sidecar {
             top_listener: top_listener.ok(),
             shared,
             memory_limit,
-            blind_upstreams,
-            default_drain: (!has_chosen_drain).then_some(config.drain_timeout),
-            limits,
-            files: FileReloader {
+            blind_upstreams: blind_to_certificates(&listeners),
+            default_drain,
+            limits: declaration.limits(),
+            files: Reloader {
                 clients,
-                upstream: config.upstream_tls.map(|tls| tls.certificates),
-                limits: config.limits_file.map(|file| LiveLimits { file, settings }),
-                interval: config.reload_interval,
+                upstream: setup.upstream_tls.map(|tls| tls.certificates),
+                limits: setup.limits_file,
+                interval,
             },
         })
     }
@@ -218,14 +213,13 @@ impl Sidecar {
             };
             spawn(shared, admin.serve(listener));
         }
-        let facts = LiveFacts {
-            metrics: services(),
-            settings: Arc::clone(&shared.settings),
+        let facts = Facts {
+            services: services(),
             listen: self.listen.iter().map(SocketAddr::to_string).collect(),
         };
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            spawn(shared, live::page::serve(listener, facts.clone()));
+            spawn(shared, live::page::serve_facts(listener, facts.clone()));
         }
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();

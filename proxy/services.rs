@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use gate::internal::{ALL_PROTOCOLS, SharedSettings};
 use gate::policy::Policy;
 use tokio::time::Instant;
 
@@ -16,6 +17,8 @@ use crate::traffic::{RuleSizes, Traffic};
 /// The shared services of one sizegate. Other programs know this type as `telemetry::Metrics`.
 #[derive(Clone, Debug)]
 pub struct Services {
+    /// The limits and the other settings of gates. A reload replaces them.
+    pub(crate) settings: SharedSettings,
     pub(crate) metrics: Arc<MetricRegistry>,
     /// Who sends what.
     pub(crate) traffic: Arc<Traffic>,
@@ -33,8 +36,15 @@ pub struct Services {
 
 impl Services {
     /// Services without a memory limit, in which nothing has happened yet.
-    pub(crate) fn around(metrics: MetricRegistry) -> Self {
+    pub(crate) fn for_settings(settings: SharedSettings) -> prometheus::Result<Self> {
+        let protocols = ALL_PROTOCOLS.iter().map(|it| (it.name, it.metrics));
+        let metrics = MetricRegistry::new(protocols)?.with_settings(&settings);
+        Ok(Self::around(metrics, settings))
+    }
+
+    pub(crate) fn around(metrics: MetricRegistry, settings: SharedSettings) -> Self {
         Self {
+            settings,
             traffic: Arc::new(Traffic::new(Instant::now())),
             brokers: Arc::new(BrokerStates::new(metrics.upstream_up.clone())),
             metrics: Arc::new(metrics),

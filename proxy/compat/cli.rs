@@ -8,7 +8,6 @@ pub use gate::policy::{LimitSpecError, SizeError, group_spec, limit_spec};
 
 pub use super::args::Args;
 use crate::cli::{EarlyExit, Flags, Invocation, TypedFlag, conclude, read};
-use crate::config::{Config, Problems};
 
 /// A command line with valid flags.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +25,7 @@ impl CommandLine {
     }
 
     /// A program may have changed both fields. The last typed value of a flag wins, and an invalid one means the default.
-    fn resolve(&self) -> Invocation {
+    pub(super) fn resolve(&self) -> Invocation {
         let mut line = Invocation::default();
         for typed in &self.typed {
             if line.add(typed.clone()).is_err() && typed.is_common() {
@@ -52,18 +51,6 @@ pub fn parse(argv: impl Iterator<Item = OsString>) -> Result<CommandLine, EarlyE
 pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<String>) {
     let (merged, faults) = line.resolve().with_limits_file(text);
     (CommandLine::of(merged), faults)
-}
-
-impl Config {
-    /// Checks a command line, and returns either a configuration or all problems.
-    pub fn new(line: &CommandLine) -> Result<Self, Problems> {
-        Self::check(&line.resolve())
-    }
-
-    #[deprecated = "use `new`"]
-    pub fn from_args(line: &CommandLine) -> Result<Self, Problems> {
-        Self::new(line)
-    }
 }
 
 #[deprecated = "use `AdminAddress`"]

@@ -11,26 +11,15 @@
 
 mod args;
 pub(crate) mod cli;
+pub(crate) mod config;
 pub(crate) mod listen;
+pub(crate) mod live;
 pub(crate) mod services;
 
 /// The interface between the relay and the protocols, from the crate `sizegate-gate`.
 pub mod gate {
     pub use ::gate::protocols::Opaque;
     pub use ::gate::*;
-}
-
-mod live {
-    use crate::tools::Suggestion;
-    use crate::tools::live::facts::{LiveFacts, Question};
-
-    impl LiveFacts {
-        /// The facts as JSON.
-        #[deprecated = "use `sizegate top --json`"]
-        pub async fn into_json(self) -> String {
-            self.answer(Question::Report(Suggestion::Included)).await
-        }
-    }
 }
 
 pub(crate) mod relay {
@@ -45,14 +34,16 @@ pub(crate) mod relay {
 pub(crate) mod telemetry {
     use std::io;
 
-    use gate::{Ending, Side, VerdictKind};
+    use gate::{Ending, Refusal, Side, VerdictKind};
+    use tokio::time::Instant;
 
     #[allow(deprecated, reason = "an even earlier name")]
     pub use self::tls_failed as broke;
     pub use crate::services::Services as Metrics;
     pub use crate::telemetry::current_panic as ending;
     use crate::telemetry::{
-        ConnectionFields, ConnectionSummary, Incident, ProtocolMetrics, closed_with_loss,
+        ConnectionFields, ConnectionSummary, Incident, ProtocolMetrics, RefusalLog,
+        closed_with_loss,
     };
 
     #[deprecated = "use `ActiveConnection`"]
@@ -81,6 +72,13 @@ pub(crate) mod telemetry {
                 true => self.certificates_reloaded(),
                 false => self.certificates_not_reloaded(),
             }
+        }
+    }
+
+    impl RefusalLog {
+        /// Logs a refused message, or counts it for a later line.
+        pub fn refused(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
+            self.refused_with(now, fields, refusal, Default::default());
         }
     }
 

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use gate::Direction;
+use gate::internal::SharedSettings;
+use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
 use gate::protocols::{OnUnknown, Protocol, ProtocolChoice, Settings};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -56,9 +58,8 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
             pending_clients: Arc::clone(&shared.client_counts.pending),
             quotas: Arc::clone(&shared.client_counts.quotas),
             memory: Arc::clone(&shared.client_counts.memory),
-            ..Services::clone(&shared.metrics)
+            ..shared.metrics.with_settings(&shared.settings)
         }),
-        settings: Arc::clone(&shared.settings),
         flags: Flags {
             protocol: shared.protocol,
             on_unknown: shared.on_unknown,
@@ -93,7 +94,19 @@ impl Metrics {
         vhosts: &[&str],
         groups: &[&str],
     ) -> prometheus::Result<Self> {
-        MetricRegistry::new(protocols, vhosts, groups).map(Self::around)
+        let registry = MetricRegistry::new(protocols.iter().map(|it| (it.name, it.metrics)))?;
+        registry.add_labels(vhosts, groups);
+        // Nothing reads these, because each released type that needs settings brings its own.
+        let none = Limit::new(ByteSize(0), "");
+        let unused = Settings::new(Policy::compile(&PolicySpec::new(none.clone(), none)));
+        Ok(Self::around(registry, SharedSettings::new(unused)))
+    }
+
+    pub(crate) fn with_settings(&self, settings: &Arc<Settings>) -> Self {
+        Self {
+            settings: SharedSettings::new(Arc::clone(settings)),
+            ..self.clone()
+        }
     }
 
     pub fn refusals(&self) -> &RefusalLog {

@@ -4,21 +4,61 @@ use std::fmt;
 use std::sync::Arc;
 
 use certs::ListenerTls;
+use certs::internal::ClientAuth;
 use ipnet::IpNet;
+use parsers::proxy_protocol::Version;
 
-use crate::cli::{Flags, ForListener, ListenAddress, Upstream};
+use super::UpstreamTls;
+use crate::cli::{ForListener, Invocation, ListenAddress, Upstream};
+use crate::memory::ClientCost;
 
-/// A listening address and the broker for its clients.
+/// A listener with all its settings.
 #[derive(Clone, Debug)]
-pub struct Listener {
-    /// The listening address, and how clients connect; port 0 picks a free port.
-    pub listen: ListenAddress,
-    /// The broker for its clients.
-    pub destination: Destination,
+pub(crate) struct ListenerConfig {
+    pub(crate) listen: ListenAddress,
+    pub(crate) destination: Destination,
     /// The networks whose clients must send a PROXY header.
-    pub proxies: Vec<IpNet>,
-    /// TLS with its clients; none is plain TCP.
-    pub tls: Option<Arc<ListenerTls>>,
+    pub(crate) proxies: Vec<IpNet>,
+    pub(crate) tls: Option<Arc<ListenerTls>>,
+    /// None if it asks for no client certificate.
+    pub(crate) client_auth: Option<ClientAuth>,
+    /// The header that the broker is sent.
+    pub(crate) proxy_header: Option<Version>,
+    pub(crate) upstream_tls: Option<UpstreamTls>,
+}
+
+/// The line in `--check`.
+impl fmt::Display for ListenerConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (listen, destination) = (self.listen, &self.destination);
+        let transport = match (listen.uses_tls, listen.uses_websocket) {
+            (false, false) => "plain TCP",
+            (true, false) => "TLS",
+            (false, true) => "WebSocket",
+            (true, true) => "WebSocket with TLS",
+        };
+        let certificates = match self.client_auth {
+            None => "no client certificates",
+            Some(ClientAuth::Required) => "client certificates required",
+            Some(ClientAuth::Optional) => "client certificates optional",
+        };
+        let upstream = match &self.upstream_tls {
+            None => "by plain TCP",
+            Some(tls) if tls.certificates.has_issuer() && self.client_auth.is_some() => {
+                "by TLS with issued certificates"
+            }
+            Some(_) => "by TLS",
+        };
+        let header = match self.proxy_header {
+            None => "no PROXY header",
+            Some(Version::V1) => "PROXY header v1",
+            Some(Version::V2) => "PROXY header v2",
+        };
+        write!(
+            f,
+            "{listen}: {transport}, {certificates}; to {destination} {upstream}, {header}"
+        )
+    }
 }
 
 /// The broker for the clients of a listener.
@@ -53,23 +93,38 @@ impl fmt::Display for Destination {
 ///
 /// Each has a destination: the upstream at the same position, or if there is none, the original destination
 /// of its clients, or the only upstream.
-pub(super) fn listeners(flags: &Flags) -> Vec<Listener> {
+pub(super) fn listeners(line: &Invocation) -> Vec<ListenerConfig> {
+    let flags = &line.flags;
     let upstreams = || flags.upstream.iter().cloned().map(Destination::Upstream);
     let others = match flags.original_destination {
         true => vec![Destination::Original],
         false => upstreams().collect(),
     };
-    flags
-        .listen
-        .iter()
-        .zip(upstreams().chain(others.into_iter().cycle()))
-        .map(|(&listen, destination)| Listener {
+    let destinations = upstreams().chain(others.into_iter().cycle());
+    let configure = |(&listen, destination): (&ListenAddress, _)| {
+        let proxies = ForListener::of(&flags.proxy_protocol_from, listen.address);
+        let tls = listen.uses_tls.then(|| line.tls_of(listen.address));
+        let header = line.for_listener(listen.address, "--send-proxy-protocol");
+        ListenerConfig {
             listen,
             destination,
-            proxies: ForListener::of(&flags.proxy_protocol_from, listen.address)
-                .copied()
-                .collect(),
+            proxies: proxies.copied().collect(),
             tls: None,
-        })
-        .collect()
+            client_auth: tls.and_then(|it| it.client_ca.and(Some(it.client_auth))),
+            proxy_header: header.unwrap_or(flags).send_proxy_protocol,
+            upstream_tls: None,
+        }
+    };
+    Vec::from_iter(flags.listen.iter().zip(destinations).map(configure))
+}
+
+/// The cost of a client of the most expensive listener.
+pub(crate) fn client_cost(listeners: &[ListenerConfig]) -> ClientCost {
+    let costs = listeners.iter().map(|listener| ClientCost {
+        has_client_tls: listener.tls.is_some(),
+        has_broker_tls: listener.upstream_tls.is_some(),
+    });
+    // TLS with the client costs at least as much as TLS with the broker.
+    let highest = costs.max_by_key(|cost| (cost.has_client_tls, cost.has_broker_tls));
+    highest.unwrap_or_default()
 }

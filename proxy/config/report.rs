@@ -3,39 +3,52 @@
 use std::collections::HashSet;
 
 use gate::internal::tolerates_unknown;
-use gate::policy::Mode;
+use gate::policy::{Mode, Policy, PolicySpec};
 
-use super::Config;
-use crate::cli::{TLS_CLIENT_AUTH, in_effect, typed_flags};
+use super::{LimitsFile, ListenerConfig, Warning};
+use crate::cli::{Invocation, TLS_CLIENT_AUTH, in_effect, typed_flags};
 
-impl Config {
+/// What the operator has written. It serves reports, and is freed at the start.
+#[derive(Debug)]
+pub(crate) struct Declaration {
+    /// The command line with the flags of the limits file.
+    pub(crate) line: Invocation,
+    /// The limits and groups from which the policy was compiled.
+    pub(crate) limits: PolicySpec,
+    pub(crate) warnings: Vec<Warning>,
+}
+
+impl Declaration {
     /// Every setting as a flag, followed by the table of limits; without a final line feed.
     ///
     /// The flags can be copied to a command line and result in the same configuration.
-    pub fn report(&self) -> String {
+    pub(crate) fn report(
+        &self,
+        listeners: &[ListenerConfig],
+        policy: &Policy,
+        file: Option<&LimitsFile>,
+    ) -> String {
         let of_file = self.line.typed.iter().filter(|typed| typed.line.is_some());
         let of_file = typed_flags(&of_file.cloned().collect::<Vec<_>>());
         let is_of_file: HashSet<_> = of_file.iter().collect();
         let mut flags = in_effect(&self.line.typed);
         flags.retain(|flag| flag != "--check" && !is_of_file.contains(flag));
         // No value of the flag means this. If it were typed, `close` would apply at once, and `forward` under a limit too.
-        let forwards_unknown = tolerates_unknown(&self.settings.policy);
+        let forwards_unknown = tolerates_unknown(policy);
         flags.retain(|flag| !(forwards_unknown && flag.starts_with("--on-unknown ")));
         // Without a CA, this default requires nothing.
-        if self.listener_configs().all(|it| it.client_auth.is_none())
-            && !self.line.has(TLS_CLIENT_AUTH)
-        {
+        if listeners.iter().all(|it| it.client_auth.is_none()) && !self.line.has(TLS_CLIENT_AUTH) {
             flags.retain(|flag| !flag.starts_with("--tls-client-auth "));
         }
         let mut lines = vec!["flags in effect:".to_owned()];
         lines.extend(flags.iter().map(|flag| format!("  {flag}")));
-        if let Some(file) = &self.limits_file {
+        if let Some(file) = file {
             lines.extend([String::new(), format!("{}:", file.path().display())]);
             lines.extend(of_file.iter().map(|flag| format!("  {flag}")));
         }
-        if !self.listeners.is_empty() {
+        if !listeners.is_empty() {
             lines.extend([String::new(), "listeners:".to_owned()]);
-            lines.extend(self.listener_configs().map(|route| format!("  {route}")));
+            lines.extend(listeners.iter().map(|route| format!("  {route}")));
         }
         lines.extend([
             String::new(),
@@ -48,7 +61,7 @@ impl Config {
                 "clients with an unknown protocol are forwarded, because no limit is enforced";
             lines.extend([String::new(), remark.to_owned()]);
         }
-        let mut warnings = Vec::from_iter(self.warnings().iter().map(ToString::to_string));
+        let mut warnings = Vec::from_iter(self.warnings.iter().map(ToString::to_string));
         let deprecated = self.deprecated_flags();
         warnings.extend(
             deprecated.map(|(flag, hint)| format!("warning: {flag} is deprecated: {hint}")),
@@ -67,7 +80,7 @@ impl Config {
     }
 
     /// The limits as flags, for one field of a log line.
-    pub fn limits(&self) -> String {
+    pub(crate) fn limits(&self) -> String {
         let is_limit = |flag: &String| {
             let name = flag.split(' ').next().unwrap_or_default();
             LIMITS.contains(&name) && !flag.ends_with(" 0")

@@ -21,7 +21,7 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
     problems.extend(upstream_count(flags));
     problems.extend(upstream_ports(flags));
     problems.extend(conflicting_listeners(flags));
-    problems.extend(loops(flags));
+    problems.extend(loops(line));
     problems.extend(taken("--admin", flags.admin, flags));
     problems.extend(taken("--live", flags.live, flags));
     problems.extend(unused_websocket_flags(flags));
@@ -111,8 +111,8 @@ fn conflicting_listeners(flags: &Flags) -> impl Iterator<Item = Problem> {
     })
 }
 
-fn loops(flags: &Flags) -> impl Iterator<Item = Problem> {
-    listeners(flags).into_iter().filter_map(|listener| {
+fn loops(line: &Invocation) -> impl Iterator<Item = Problem> {
+    listeners(line).into_iter().filter_map(|listener| {
         let listen = listener.listen.address;
         let upstream = listener.destination.upstream()?;
         leads_to(upstream, listen).then(|| Problem::Setting {

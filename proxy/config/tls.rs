@@ -17,7 +17,7 @@ use certs::{
 };
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::{Listener, Problem, Warning};
+use super::{ListenerConfig, Problem, Warning};
 use crate::cli::{Flags, ForListener, Invocation, ListenerTlsFlags, TLS_CLIENT_AUTH};
 
 /// TLS with the broker.
@@ -32,18 +32,22 @@ pub struct UpstreamTls {
 /// Checks the flags, loads the files for both sides, and adds any problems to `problems`.
 pub(super) fn load(
     line: &Invocation,
-    listeners: &mut [Listener],
+    listeners: &mut [ListenerConfig],
     problems: &mut Vec<Problem>,
 ) -> Option<UpstreamTls> {
     problems.extend(super::tls_rules::violations(line));
     load_clients(line, listeners, problems);
-    upstream(line, problems)
+    let (tls, plain) = (upstream(line, problems), line.plain_upstreams_of_mix());
+    for (position, listener) in listeners.iter_mut().enumerate() {
+        listener.upstream_tls = tls.clone().filter(|_| !plain.contains(&position));
+    }
+    tls
 }
 
 /// Warnings about usable TLS files.
 pub(super) fn warnings(
     line: &Invocation,
-    listeners: &[Listener],
+    listeners: &[ListenerConfig],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
     const OLD_ROOT: &str = "a self-signed certificate has X.509 version 1, so it works as a CA, and \
@@ -111,7 +115,7 @@ pub(super) fn warnings(
 /// Warnings about the entries of CA files that sign nothing. Only `--check` lists a whole fleet.
 fn distrusted(
     flags: &Flags,
-    listeners: &[Listener],
+    listeners: &[ListenerConfig],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
     let clients = listeners.iter().filter_map(|it| {
@@ -144,7 +148,7 @@ fn distrusted(
 
 /// Loads the files for TLS with clients, if both flags are present. Only listeners with the same flags share
 /// them, and with them the keys of session tickets.
-fn load_clients(line: &Invocation, listeners: &mut [Listener], problems: &mut Vec<Problem>) {
+fn load_clients(line: &Invocation, listeners: &mut [ListenerConfig], problems: &mut Vec<Problem>) {
     let flags = &line.flags;
     let tickets = match flags.no_tls_tickets {
         true => Tickets::Withheld,

@@ -5,67 +5,61 @@ use std::net::{IpAddr, UdpSocket};
 use certs::internal::ClientAuth;
 use parsers::proxy_protocol::Version;
 
-use super::{Config, ListenerConfig, Upstream, Warning};
+use super::{ListenerConfig, Upstream, UpstreamTls, Warning};
 
-impl Config {
-    pub(super) fn upstream_warnings(&self) -> Vec<Warning> {
-        let warning = |upstream: &Upstream, hint: &str| {
-            Warning::effect(&format!("--upstream {upstream}"), hint)
-        };
-        let mut warnings = Vec::new();
-        for (upstream, routes) in self.by_upstream() {
-            let differ = |has: fn(&ListenerConfig<'_>) -> bool| {
-                routes.iter().any(has) && !routes.iter().all(has)
-            };
-            for (is_mixed, what) in [
-                (differ(|it| it.upstream_tls.is_some()), "TLS"),
-                (differ(|it| it.proxy_header.is_some()), "a PROXY header"),
-            ] {
-                let hint = format!(
-                    "is reached both with and without {what}, but a broker's port usually takes only one of these; give each kind a port of its own"
-                );
-                warnings.extend(is_mixed.then(|| warning(upstream, &hint)));
-            }
-            // That is not certain, because a packet filter may send the connection elsewhere.
-            if let Some(route) = routes.iter().find(|it| may_loop(it, upstream)) {
-                let hint = format!(
-                    "is this host's own address, so sizegate would connect to itself (--listen {}) in a loop; move the broker to another port",
-                    route.listener.listen
-                );
-                warnings.push(warning(upstream, &hint));
-            }
+pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
+    let warning =
+        |upstream: &Upstream, hint: &str| Warning::effect(&format!("--upstream {upstream}"), hint);
+    let mut warnings = Vec::new();
+    for (upstream, routes) in by_upstream(listeners) {
+        let differ =
+            |has: fn(&&ListenerConfig) -> bool| routes.iter().any(has) && !routes.iter().all(has);
+        for (is_mixed, what) in [
+            (differ(|it| it.upstream_tls.is_some()), "TLS"),
+            (differ(|it| it.proxy_header.is_some()), "a PROXY header"),
+        ] {
+            let hint = format!(
+                "is reached both with and without {what}, but a broker's port usually takes only one of these; give each kind a port of its own"
+            );
+            warnings.extend(is_mixed.then(|| warning(upstream, &hint)));
         }
-        warnings
-    }
-
-    /// The upstreams that cannot tell the clients of a listener with certificates from those of one without.
-    pub(crate) fn upstreams_blind_to_certificates(&self) -> Vec<String> {
-        let is_unmarked = |it: &ListenerConfig<'_>| {
-            it.proxy_header != Some(Version::V2)
-                && !it
-                    .upstream_tls
-                    .is_some_and(|tls| tls.certificates.has_issuer())
-        };
-        let requires = |it: &ListenerConfig<'_>| it.client_auth == Some(ClientAuth::Required);
-        let blind = self.by_upstream().into_iter().filter(|(_, routes)| {
-            routes.iter().any(|it| requires(it) && is_unmarked(it)) && !routes.iter().all(requires)
-        });
-        blind.map(|(upstream, _)| upstream.to_string()).collect()
-    }
-
-    fn by_upstream(&self) -> Vec<(&Upstream, Vec<ListenerConfig<'_>>)> {
-        let mut all = Vec::<(&Upstream, Vec<_>)>::new();
-        for route in self.listener_configs() {
-            let Some(upstream) = route.listener.destination.upstream() else {
-                continue;
-            };
-            match all.iter_mut().find(|(known, _)| is_same(known, upstream)) {
-                Some((_, routes)) => routes.push(route),
-                None => all.push((upstream, vec![route])),
-            }
+        // That is not certain, because a packet filter may send the connection elsewhere.
+        if let Some(route) = routes.iter().find(|it| may_loop(it, upstream)) {
+            let hint = format!(
+                "is this host's own address, so sizegate would connect to itself (--listen {}) in a loop; move the broker to another port",
+                route.listen
+            );
+            warnings.push(warning(upstream, &hint));
         }
-        all
     }
+    warnings
+}
+
+/// The upstreams that cannot tell the clients of a listener with certificates from those of one without.
+pub(crate) fn blind_to_certificates(listeners: &[ListenerConfig]) -> Vec<String> {
+    let is_unmarked = |it: &&ListenerConfig| {
+        let issues = |tls: &UpstreamTls| tls.certificates.has_issuer();
+        it.proxy_header != Some(Version::V2) && !it.upstream_tls.as_ref().is_some_and(issues)
+    };
+    let requires = |it: &&ListenerConfig| it.client_auth == Some(ClientAuth::Required);
+    let blind = by_upstream(listeners).into_iter().filter(|(_, routes)| {
+        routes.iter().any(|it| requires(it) && is_unmarked(it)) && !routes.iter().all(requires)
+    });
+    blind.map(|(upstream, _)| upstream.to_string()).collect()
+}
+
+fn by_upstream(listeners: &[ListenerConfig]) -> Vec<(&Upstream, Vec<&ListenerConfig>)> {
+    let mut all = Vec::<(&Upstream, Vec<_>)>::new();
+    for route in listeners {
+        let Some(upstream) = route.destination.upstream() else {
+            continue;
+        };
+        match all.iter_mut().find(|(known, _)| is_same(known, upstream)) {
+            Some((_, routes)) => routes.push(route),
+            None => all.push((upstream, vec![route])),
+        }
+    }
+    all
 }
 
 /// A certificate often names `localhost`, where a plain upstream has the address.
@@ -76,8 +70,8 @@ fn is_same(one: &Upstream, other: &Upstream) -> bool {
 }
 
 /// Whether a wildcard listener takes the connections to its own upstream. No name is resolved, because that can hang.
-fn may_loop(route: &ListenerConfig<'_>, upstream: &Upstream) -> bool {
-    let listen = route.listener.listen.address;
+fn may_loop(route: &ListenerConfig, upstream: &Upstream) -> bool {
+    let listen = route.listen.address;
     if !listen.ip().is_unspecified() || listen.port() != upstream.port {
         return false;
     }

@@ -16,7 +16,7 @@ use tracing::warn;
 
 use super::limits::Rules;
 use super::listener::listeners;
-use super::{Config, Destination, ProtocolChoice};
+use super::{Destination, ProtocolChoice};
 use crate::cli::{self, Flags, Invocation, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted};
 
 /// An effect of a setting.
@@ -75,13 +75,6 @@ impl Warning {
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "warning: {}: {}", self.flag, self.hint)
-    }
-}
-
-impl Config {
-    /// All warnings.
-    pub(crate) fn warnings(&self) -> &[Warning] {
-        &self.warnings
     }
 }
 
@@ -146,7 +139,7 @@ fn ports_that_stay_open(line: &Invocation) -> Vec<Warning> {
     if line.flags.on_broker_down == OnBrokerDown::Wait {
         return Vec::new();
     }
-    let listeners = listeners(&line.flags).into_iter();
+    let listeners = listeners(line).into_iter();
     let redirected = listeners.filter(|listener| listener.destination == Destination::Original);
     let warnings = redirected.map(|listener| {
         let hint = format!(

@@ -65,13 +65,15 @@ pub mod internal {
     pub use crate::contract::hints::{Hints, MissedAnswer, Remedy};
     pub use crate::contract::info::*;
     pub use crate::contract::pacing::QuotaNames;
-    pub use crate::contract::recorder::{Observer, Recorder};
+    pub use crate::contract::recorder::{ControlExcess, Observer, Recorder};
     pub use crate::contract::relay_gate::RelayGate;
     pub use crate::contract::shutdown::*;
     pub use crate::guard::token::find_signature;
     use crate::policy::AddressSyntax;
     pub use crate::policy::internal::*;
-    use crate::protocols::{Opening, Protocol, ProtocolChoice};
+    use crate::protocols::ProtocolChoice;
+    pub use crate::protocols::list::*;
+    pub use crate::settings::SharedSettings;
 
     /// The address syntaxes of the chosen protocols.
     pub fn syntaxes_of(choice: ProtocolChoice) -> Vec<AddressSyntax> {
@@ -80,15 +82,6 @@ pub mod internal {
             .into_iter()
             .filter(|&(name, _)| is_chosen(name));
         chosen.map(|(_, syntax)| syntax).collect()
-    }
-
-    /// Makes the gate of a connection for the relay, with a protocol from [`PROTOCOLS`](crate::protocols::PROTOCOLS).
-    pub fn open_gate(
-        protocol: &Protocol,
-        opening: &Opening<'_>,
-        sockets: SocketFacts,
-    ) -> Box<dyn RelayGate> {
-        crate::protocols::open(protocol, opening, sockets)
     }
 }
 

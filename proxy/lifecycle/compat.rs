@@ -4,10 +4,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
+use certs::{BrokerTls, ListenerTls};
+use gate::protocols::Settings;
 use tokio::time::Instant;
 
-use super::{FileReloader, Lifecycle, ReloadSignal};
+use super::{Lifecycle, ReloadSignal, Reloader};
+use crate::config::LimitsFile;
 use crate::telemetry::Metrics;
 
 #[deprecated = "use `FileReloader`"]
@@ -40,7 +44,37 @@ impl Lifecycle {
     }
 }
 
+/// The files that may change. Without an interval, they are checked only after SIGHUP.
+#[derive(Debug)]
+pub struct FileReloader {
+    pub clients: Vec<Arc<ListenerTls>>,
+    pub upstream: Option<Arc<BrokerTls>>,
+    pub limits: Option<LiveLimits>,
+    pub interval: Option<Duration>,
+}
+
+/// A limits file, and the first of the settings that it replaces.
+#[derive(Debug)]
+pub struct LiveLimits {
+    pub file: LimitsFile,
+    pub settings: Arc<Settings>,
+}
+
 impl FileReloader {
+    /// Checks and reloads the files until the program ends.
+    pub async fn run(self, signal: ReloadSignal, mut metrics: Arc<Metrics>) {
+        if let Some(limits) = &self.limits {
+            metrics = Arc::new(metrics.with_settings(&limits.settings));
+        }
+        let reloader = Reloader {
+            clients: self.clients,
+            upstream: self.upstream,
+            limits: self.limits.map(|it| it.file),
+            interval: self.interval,
+        };
+        reloader.run(signal, metrics).await;
+    }
+
     #[deprecated = "use `run`"]
     pub async fn keep(self, signal: ReloadSignal, metrics: Arc<Metrics>) {
         self.run(signal, metrics).await;

@@ -33,7 +33,7 @@ pub(crate) use expiry::{Expiry, certificate_lifetimes};
 pub(crate) use job_barrier::BarrierMember;
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;
-pub use reload::{FileReloader, LiveLimits};
+pub(crate) use reload::Reloader;
 pub(crate) use seniority::Enrolment;
 pub use signals::{ReloadSignal, Signals};
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use certs::{BrokerTls, ListenerTls, Reload};
-use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -21,24 +20,15 @@ use crate::traffic::ProblemKind;
 
 /// The files that may change.
 #[derive(Debug)]
-pub struct FileReloader {
+pub(crate) struct Reloader {
     /// The certificates for clients.
-    pub clients: Vec<Arc<ListenerTls>>,
+    pub(crate) clients: Vec<Arc<ListenerTls>>,
     /// The certificates for the broker.
-    pub upstream: Option<Arc<BrokerTls>>,
+    pub(crate) upstream: Option<Arc<BrokerTls>>,
     /// The limits file, if there is one.
-    pub limits: Option<LiveLimits>,
+    pub(crate) limits: Option<LimitsFile>,
     /// The time between two checks; none checks only after SIGHUP.
-    pub interval: Option<Duration>,
-}
-
-/// A limits file, and the settings that it replaces.
-#[derive(Debug)]
-pub struct LiveLimits {
-    /// The file.
-    pub file: LimitsFile,
-    /// The settings from the start of the program.
-    pub settings: Arc<Settings>,
+    pub(crate) interval: Option<Duration>,
 }
 
 /// The reason for a check.
@@ -50,18 +40,18 @@ enum ReloadTrigger {
     Signal,
 }
 
-impl FileReloader {
+impl Reloader {
     /// Checks and reloads the files until the program ends, and notifies the connections of new limits.
-    pub async fn run(mut self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
+    pub(crate) async fn run(mut self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
         let mut expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &services);
         if let Some(limits) = &self.limits {
             services.metrics.limits_read();
-            limits.log_if_empty();
+            log_if_empty(limits);
         }
         let has_tls = !self.clients.is_empty() || self.upstream.is_some();
         let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
         loop {
-            let recheck = self.limits.as_ref().and_then(|it| it.file.recheck_after());
+            let recheck = self.limits.as_ref().and_then(LimitsFile::recheck_after);
             let trigger = tokio::select! {
                 () = reload_signal.next() => ReloadTrigger::Signal,
                 () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
@@ -77,7 +67,7 @@ impl FileReloader {
                 let reloads: Vec<_> = clients.chain(upstream).collect();
                 let reload = limits
                     .as_mut()
-                    .map(|limits| limits.reload(trigger, &shared));
+                    .map(|it| reload_limits(it, trigger, &shared));
                 (reloads, limits, reload)
             });
             if let Ok((reloads, limits, reload)) = reading.await {
@@ -94,7 +84,7 @@ impl FileReloader {
                     if matches!(reload, LimitsReload::Reloaded { .. }) {
                         services.lifecycle.notify_connections().wake_in_turn().await;
                     }
-                    limits.log(reload, trigger, &services);
+                    log_limits(limits, reload, trigger, &services);
                 }
                 self.limits = limits;
             }
@@ -136,64 +126,66 @@ impl FileReloader {
     }
 }
 
-impl LiveLimits {
-    fn reload(&mut self, trigger: ReloadTrigger, services: &Services) -> LimitsReload {
-        let old = self
-            .settings
-            .replacement()
-            .unwrap_or_else(|| Arc::clone(&self.settings));
-        let reload = match trigger {
-            ReloadTrigger::Timer => self.file.reload_when_stable(&self.settings, Instant::now()),
-            ReloadTrigger::Signal => self.file.reload(&self.settings),
-        };
-        if let (LimitsReload::Reloaded { .. }, Some(settings)) =
-            (&reload, self.settings.replacement())
-        {
-            services.apply_reload(&old.policy, &settings.policy);
-        }
-        reload
+fn reload_limits(
+    file: &mut LimitsFile,
+    trigger: ReloadTrigger,
+    services: &Services,
+) -> LimitsReload {
+    let old = services.settings.current();
+    let reload = match trigger {
+        ReloadTrigger::Timer => file.reload_when_stable(&old, Instant::now()),
+        ReloadTrigger::Signal => file.reload(&old),
+    };
+    if let LimitsReload::Reloaded { .. } = reload {
+        services.apply_reload(&old.policy, &services.settings.current().policy);
     }
+    reload
+}
 
-    /// Logs and counts the result of a check.
-    fn log(&self, reload: LimitsReload, trigger: ReloadTrigger, services: &Services) {
-        let file = self.file.path().display();
-        let list_problems = |problems: &[Problem]| {
-            let errors = problems.iter().map(ToString::to_string);
-            services
-                .traffic
-                .problems()
-                .replace(&ProblemKind::LimitsNotReloaded, errors);
-        };
-        match reload {
-            LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
-                info!(signal = "SIGHUP", %file, "limits unchanged");
-                Warning::log(self.file.warnings());
-            }
-            LimitsReload::Unchanged => {}
-            LimitsReload::Reloaded { added, removed, .. } => {
-                services.limits_reloaded();
-                list_problems(&[]);
-                let (added, removed) = (listed(&added), listed(&removed));
-                info!(%file, added, removed, "limits reloaded");
-                Warning::log(self.file.warnings());
-                self.log_if_empty();
-            }
-            LimitsReload::Failed(problems) => {
-                services.metrics.limits_not_reloaded();
-                list_problems(&problems.0);
-                log_problems(&problems);
-            }
-            LimitsReload::StillFailing(problems) if trigger == ReloadTrigger::Signal => {
-                log_problems(&problems);
-            }
-            LimitsReload::StillFailing(_) => {}
+/// Logs and counts the result of a check.
+fn log_limits(
+    limits: &LimitsFile,
+    reload: LimitsReload,
+    trigger: ReloadTrigger,
+    services: &Services,
+) {
+    let file = limits.path().display();
+    let list_problems = |problems: &[Problem]| {
+        let errors = problems.iter().map(ToString::to_string);
+        services
+            .traffic
+            .problems()
+            .replace(&ProblemKind::LimitsNotReloaded, errors);
+    };
+    match reload {
+        LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
+            info!(signal = "SIGHUP", %file, "limits unchanged");
+            Warning::log(limits.warnings());
         }
+        LimitsReload::Unchanged => {}
+        LimitsReload::Reloaded { added, removed, .. } => {
+            services.limits_reloaded();
+            list_problems(&[]);
+            let (added, removed) = (listed(&added), listed(&removed));
+            info!(%file, added, removed, "limits reloaded");
+            Warning::log(limits.warnings());
+            log_if_empty(limits);
+        }
+        LimitsReload::Failed(problems) => {
+            services.metrics.limits_not_reloaded();
+            list_problems(&problems.0);
+            log_problems(&problems);
+        }
+        LimitsReload::StillFailing(problems) if trigger == ReloadTrigger::Signal => {
+            log_problems(&problems);
+        }
+        LimitsReload::StillFailing(_) => {}
     }
+}
 
-    fn log_if_empty(&self) {
-        if self.file.is_empty() {
-            info!(file = %self.file.path().display(), "limits file empty");
-        }
+fn log_if_empty(limits: &LimitsFile) {
+    if limits.is_empty() {
+        info!(file = %limits.path().display(), "limits file empty");
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
+use gate::internal::{ALL_PROTOCOLS, ProtocolEntry};
 use gate::policy::Policy;
-use gate::protocols::{Opening, PROTOCOLS, Protocol, Recognition};
+use gate::protocols::{Opening, Recognition};
 
 use super::record::ConnectionRecord;
 use crate::listen::{ProxyHeaderMatch, match_proxy_header};
@@ -13,7 +14,7 @@ use crate::transport::ClientOrigin;
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Detection {
     /// The bytes belong to this protocol.
-    Known(&'static Protocol),
+    Known(&'static ProtocolEntry),
     /// More bytes are needed.
     NeedMore,
     /// The bytes begin a PROXY header that is not allowed. An expected header has been removed before.
@@ -29,7 +30,7 @@ pub(super) fn detect(bytes: &[u8], only: Option<&str>) -> Detection {
         ProxyHeaderMatch::Undecided => Detection::NeedMore,
         ProxyHeaderMatch::Other => Detection::Unknown,
     };
-    let allowed = PROTOCOLS
+    let allowed = ALL_PROTOCOLS
         .iter()
         .filter(|protocol| only.is_none_or(|name| name == protocol.name));
     for protocol in allowed {

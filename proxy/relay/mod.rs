@@ -66,8 +66,6 @@ use crate::upstream::{ConnectError, Route};
 #[derive(Debug)]
 pub(crate) struct Relay {
     pub(crate) services: Arc<Services>,
-    /// The first settings for gates. The method of the same name returns those in force.
-    pub(crate) settings: Arc<Settings>,
     /// The command line. What a reload can change is in the settings.
     pub(crate) flags: Flags,
 }
@@ -75,8 +73,7 @@ pub(crate) struct Relay {
 impl Relay {
     /// The settings for new gates.
     fn settings(&self) -> Arc<Settings> {
-        let replacement = self.settings.replacement();
-        replacement.unwrap_or_else(|| Arc::clone(&self.settings))
+        self.services.settings.current()
     }
 
     #[inline]

@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use gate::internal::{Recorder, RelayEvent, RelayGate};
-use gate::{Ending, Meter, PerSide, Phase, Reason, Report, Side};
+use gate::{Ending, Meter, PerSide, Phase, Reason, Side};
 use tokio::time::Instant;
 
 use super::closing::{Closing, ClosingEvent, StreamState};
@@ -158,7 +158,7 @@ impl<S: Socket> Pump<S> {
         self.directions
             .record_messages(&meter, |from| self.record.may_widen(from));
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
-        self.record.add_turn(&mut meter, carried, &mut *self.gate);
+        self.record.add_turn(&meter, carried, &mut *self.gate);
         if self.record.is_traced() {
             self.trace(cx);
         }
@@ -200,7 +200,7 @@ impl<S: Socket> Pump<S> {
         let mut meter = self.record.meter();
         self.gate
             .finish(&mut Recorder::new(&mut meter, &mut self.record));
-        self.record.add_turn(&mut meter, [0; 2], &mut *self.gate);
+        self.record.add_turn(&meter, [0; 2], &mut *self.gate);
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_broker(&PerSide { client, broker }, ending, lost, &*self.gate);
@@ -313,7 +313,7 @@ impl<S: Socket> Pump<S> {
         match stage {
             ShutdownStage::Running => {
                 // A silent connection would otherwise keep the old rules in memory.
-                self.gate.refresh(meter);
+                self.gate.refresh();
                 self.record.limits_reloaded(meter);
                 let (connection, _) = self.record.client();
                 let pacer = self.directions.pacer();
@@ -342,7 +342,7 @@ impl<S: Socket> Pump<S> {
                 closing,
                 memory: &mut self.rest.for_turn(self.shared.memory()),
             });
-            if let Some(fault) = self.report_faults(meter) {
+            if let Some(fault) = self.report_faults() {
                 return Err(fault);
             }
             // Each of these may change what the directions can do, so the later ones wait for the next round.
@@ -359,13 +359,12 @@ impl<S: Socket> Pump<S> {
     /// Logs the errors of TLS and WebSocket. Returns that of a broker that has not sent any data, because such a
     /// broker counts as unreachable.
     #[inline]
-    fn report_faults(&mut self, meter: &mut Meter) -> Option<io::Error> {
+    fn report_faults(&mut self) -> Option<io::Error> {
         for side in SIDES {
             match self.directions.of(side).source().take_fault() {
                 None => {}
                 Some(fault) if transport::is_websocket_fault(&fault) => {
-                    let what = fault.to_string();
-                    meter.reports.push(Report::Malformed { side, what });
+                    self.record.malformed(side, fault.to_string());
                 }
                 Some(fault) if side == Side::Broker && !self.has_broker_spoken() => {
                     self.handle(ClosingEvent::TlsRefused);

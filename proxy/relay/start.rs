@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use gate::internal::{RelayGate, SocketFacts, open_gate, tolerates_unknown};
+use gate::internal::{RelayGate, SocketFacts, tolerates_unknown};
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
 use gate::{Ending, PerSide, Reason, Side};
@@ -394,7 +394,7 @@ async fn detect_protocol<S: Socket>(
         let reason = match (detect(source.input(), only), shared.flags.on_unknown) {
             (Detection::Known(protocol), _) => {
                 sockets.has_client_paused = has_paused(client, connected.elapsed());
-                return Ok((Some(protocol.name), open_gate(protocol, opening, sockets)));
+                return Ok((Some(protocol.name), (protocol.open)(opening, sockets)));
             }
             (Detection::NeedMore, _) => continue,
             (Detection::ProxyHeader, _) => Reason::ProxyProtocol,

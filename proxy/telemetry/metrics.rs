@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use gate::OwnMetric;
+use gate::internal::SharedSettings;
 use gate::policy::{Direction, Policy};
-use gate::protocols::{Protocol, Settings};
 use prometheus::core::Collector;
 use prometheus::{
     Error, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
@@ -54,13 +55,11 @@ pub(crate) struct MetricRegistry {
 }
 
 impl MetricRegistry {
-    /// Metrics for these protocols, and for the configured vhosts and groups as label values.
+    /// Metrics for these protocols, each with its name and the metrics that only it has.
     ///
     /// Fails if two different metrics have the same name, which would be a programming error.
     pub(crate) fn new(
-        protocols: &[Protocol],
-        vhosts: &[&str],
-        groups: &[&str],
+        known: impl Iterator<Item = (&'static str, &'static [OwnMetric])>,
     ) -> Result<Self, Error> {
         let registry = Registry::new();
         let mut vecs = MetricVecs {
@@ -73,7 +72,6 @@ impl MetricRegistry {
             malformed: MALFORMED.counters(&registry)?,
         };
         let unknown = (UNKNOWN, &[][..]);
-        let known = protocols.iter().map(|it| (it.name, it.metrics));
         let mut series = HashMap::new();
         let protocols = known.chain([unknown]).map(|(name, own)| {
             let own = own.iter().map(|metric| {
@@ -139,7 +137,6 @@ impl MetricRegistry {
         for event in ["delayed", "held"] {
             metrics.throttled.with_label_values(&[event, OTHER]);
         }
-        metrics.add_labels(vhosts, groups);
         Ok(metrics)
     }
 
@@ -157,9 +154,9 @@ impl MetricRegistry {
     }
 
     /// Returns the metrics, which then show the rules of these settings and of those that replace them.
-    pub(crate) fn with_settings(self, settings: &Arc<Settings>) -> Self {
-        self.replace_labels(&settings.replacement().as_ref().unwrap_or(settings).policy);
-        let rules = self.rules.following(Arc::clone(settings));
+    pub(crate) fn with_settings(self, settings: &SharedSettings) -> Self {
+        self.replace_labels(&settings.current().policy);
+        let rules = self.rules.following(settings.clone());
         // Otherwise a reload before the first scrape would find no sizes to carry over.
         rules.update(Duration::ZERO);
         Self { rules, ..self }

@@ -101,11 +101,6 @@ pub(crate) struct RefusalRemarks<Text> {
 }
 
 impl RefusalLog {
-    /// Logs a refused message, or counts it for a later line.
-    pub fn refused(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
-        self.refused_with(now, fields, refusal, RefusalRemarks::default());
-    }
-
     /// Logs a refused message with further fields, or counts it for a later line. Returns whether it has logged it.
     pub(crate) fn refused_with(
         &self,

@@ -8,9 +8,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use gate::internal::{RuleName, provenance, take_largest};
+use gate::internal::{RuleName, SharedSettings, provenance, take_largest};
 use gate::policy::{Direction, Mode, Policy};
-use gate::protocols::Settings;
 use gate::{Refusal, VerdictKind};
 use prometheus::{IntCounterVec, IntGaugeVec};
 use tokio::time::Instant;
@@ -25,8 +24,8 @@ use crate::traffic::{DatedSize, RULE_PERIOD, RuleSizes};
 #[derive(Debug)]
 pub(crate) struct RuleMetrics {
     vecs: RuleVecs,
-    /// The settings from the start, which lead to those in force; none if a program has made the metrics by itself.
-    settings: Option<Arc<Settings>>,
+    /// None if a program has made the metrics by itself.
+    settings: Option<SharedSettings>,
     table: Mutex<RuleTable>,
 }
 
@@ -68,7 +67,7 @@ impl RuleMetrics {
     }
 
     /// Returns the metrics, which then follow these settings through each reload.
-    pub(super) fn following(self, settings: Arc<Settings>) -> Self {
+    pub(super) fn following(self, settings: SharedSettings) -> Self {
         let settings = Some(settings);
         Self { settings, ..self }
     }
@@ -139,9 +138,8 @@ impl RuleMetrics {
     /// The table for the policy in force. A connection may use a new policy before the reload has been announced.
     fn current_table(&self) -> MutexGuard<'_, RuleTable> {
         let mut table = lock(&self.table);
-        if let Some(first) = &self.settings {
-            let replacement = first.replacement();
-            let policy = &replacement.as_ref().unwrap_or(first).policy;
+        if let Some(settings) = &self.settings {
+            let policy = &settings.current().policy;
             if table
                 .policy
                 .as_ref()

@@ -15,7 +15,7 @@ use crate::cli::subcommands::RUNNING;
 use crate::cli::{self, EarlyExit, counted};
 use crate::config::report::LIMITS;
 use crate::config::selectors::corrected;
-use crate::config::{Config, ProtocolChoice, limits_file};
+use crate::config::{ProtocolChoice, Setup, limits_file};
 use crate::names::without_signatures;
 
 /// The output for the words after `explain`.
@@ -74,10 +74,10 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         let protocol = line.has("--protocol").then_some(line.flags.protocol);
         return explain_running(listen, protocol, &message);
     }
-    let config = Config::check(&line)?;
+    let setup = Setup::check(&line)?;
     let mut limits = LIMITS.into_iter().chain([cli::ON_OVERSIZE_FOR]);
-    Ok(match limits.any(|flag| config.line.has(flag)) {
-        true => config.explain(&message),
+    Ok(match limits.any(|flag| setup.declaration.line.has(flag)) {
+        true => setup.explain(&message),
         false => MISSING_LIMITS.to_owned(),
     })
 }
@@ -96,7 +96,7 @@ fn explain_running(
     let mut line = limits_file::line_of(&flags, file.as_deref())
         .map_err(|fault| EarlyExit::failed(format!("another version is running: {fault}")))?;
     line.flags.protocol = protocol;
-    Ok(Config::check(&line)?.explain(message) + unloaded_edit.map_or("", |_| NOT_RELOADED))
+    Ok(Setup::check(&line)?.explain(message) + unloaded_edit.map_or("", |_| NOT_RELOADED))
 }
 
 /// The names of a message and its client, by selector.
@@ -151,10 +151,10 @@ impl Message {
     }
 }
 
-impl Config {
+impl Setup {
     /// One paragraph for each direction with limits, and for each protocol if their limits differ.
     fn explain(&self, message: &Message) -> String {
-        let spec = &self.limits;
+        let spec = &self.declaration.limits;
         let receives = spec.receive.size.0 > 0 || !spec.receive_rules.is_empty();
         let sends = spec.send.size.0 > 0 || !spec.send_rules.is_empty() || !receives;
         let directions = [
@@ -177,7 +177,7 @@ impl Config {
                     .map(|(answer, protocol)| paragraph(answer, protocol)),
             );
         }
-        let syntax = syntaxes_of(self.protocol)
+        let syntax = syntaxes_of(self.flags.protocol)
             .first()
             .copied()
             .unwrap_or(AddressSyntax::Topic);
@@ -211,7 +211,12 @@ impl Config {
 
     /// A few warnings about rules. Those about a rule that the answer names come first.
     fn first_warnings(&self, answer: &str) -> Vec<String> {
-        let mut warnings = Vec::from_iter(self.warnings.iter().filter(|it| it.is_about_rule()));
+        let mut warnings = Vec::from_iter(
+            self.declaration
+                .warnings
+                .iter()
+                .filter(|it| it.is_about_rule()),
+        );
         warnings.sort_by_cached_key(|it| !answer.contains(it.flag()));
         let more = warnings.len().saturating_sub(MAX_WARNINGS);
         let first = warnings.iter().take(MAX_WARNINGS).map(ToString::to_string);
@@ -232,9 +237,14 @@ impl Config {
                 AddressSyntax::Node => " (AMQP 1.0)",
             };
             let question = self.question(message, direction, syntax);
-            (self.settings.policy.explain(&self.limits, &question), label)
+            (
+                self.settings
+                    .policy
+                    .explain(&self.declaration.limits, &question),
+                label,
+            )
         };
-        let mut answers = Vec::from_iter(syntaxes_of(self.protocol).into_iter().map(answer));
+        let mut answers = Vec::from_iter(syntaxes_of(self.flags.protocol).into_iter().map(answer));
         if let [_, (amqp091, _), (amqp10, label)] = &mut answers[..]
             && amqp091.limit == amqp10.limit
         {

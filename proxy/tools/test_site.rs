@@ -46,9 +46,14 @@ impl TestSite {
         let who = &mut fields.identity;
         [who.vhost, who.user, who.client] = names.map(|it| Some(it).filter(|it| !it.is_empty()));
         let Node(facts) = &self.node;
-        let limits = &facts.settings_in_force().policy.identify(who, self.syntax);
+        let limits = &facts
+            .services
+            .settings
+            .current()
+            .policy
+            .identify(who, self.syntax);
         let limit = limits.limit(direction, address.as_bytes());
-        let traffic = facts.metrics.traffic();
+        let traffic = facts.services.traffic();
         let mut meter = traffic.meter(connection);
         for &size in sizes {
             let verdict = match limits.weigh(limit, size) {
@@ -70,7 +75,7 @@ impl TestSite {
                 meter.noted_from[direction as usize] = traffic.observe(connection, &message);
             }
         }
-        facts.metrics.protocol("mqtt").add_turn(&meter);
+        facts.services.protocol("mqtt").add_turn(&meter);
         traffic.add(connection, &meter, || fields);
         traffic.add_samples(connection, || fields);
     }
@@ -82,7 +87,7 @@ impl TestSite {
     pub(crate) fn add_problem(&self, kind: ProblemKind, user: &str, text: &str) {
         self.node
             .0
-            .metrics
+            .services
             .traffic()
             .problems()
             .add(kind, &fields_of(user), text);
@@ -91,7 +96,7 @@ impl TestSite {
     /// Moves the paused clock, and then begins a second.
     pub(crate) async fn skip(&self, seconds: u64) {
         advance(Duration::from_secs(seconds)).await;
-        let metrics = &self.node.0.metrics;
+        let metrics = &self.node.0.services;
         metrics
             .traffic()
             .begin_second(Instant::now(), || metrics.sums());

@@ -22,9 +22,9 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gate::internal::{Hints, JudgedMessage, Observer, Recorder, RelayGate, open_gate};
+use gate::internal::{ALL_PROTOCOLS, Hints, JudgedMessage, Observer, Recorder, RelayGate};
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
-use gate::protocols::{Opening, PROTOCOLS, Recognition, Settings};
+use gate::protocols::{Opening, Recognition, Settings};
 use gate::{Meter, Refusal, Side, Step};
 use wire::mqtt::Version::{V5, V311};
 
@@ -99,13 +99,11 @@ fn run(name: &str, messages: u64) {
         subject: None,
     };
     let first = &traffic.greeting[0][0];
-    let ours =
-        |protocol: &&gate::protocols::Protocol| (protocol.recognise)(first) == Recognition::Ours;
-    let mut gate = open_gate(
-        PROTOCOLS.iter().find(ours).expect("a protocol"),
-        &opening,
-        Default::default(),
-    );
+    let ours = |protocol: &&gate::internal::ProtocolEntry| {
+        (protocol.recognise)(first) == Recognition::Ours
+    };
+    let mut gate =
+        (ALL_PROTOCOLS.iter().find(ours).expect("a protocol").open)(&opening, Default::default());
     let now = Instant::now();
     let batches = batches.iter().take((messages / batch) as usize);
     let greeting = traffic

@@ -6,10 +6,14 @@ mod warnings;
 
 use std::ffi::OsString;
 use std::iter;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
 
 use gate::policy::{
     AddressSyntax, ByteSize, Direction, Identity, Limit, Mode, OnOversize, Verdict,
 };
+use parsers::proxy_protocol::Version;
 
 use super::*;
 use crate::cli::{self, EarlyExit, OutputStream, flags};
@@ -462,9 +466,10 @@ fn a_reload_frees_the_first_rules() {
     };
     let first = settings();
     let rules = Arc::downgrade(&first.policy);
-    let kept = replaceable(first);
+    let kept = gate::internal::SharedSettings::new(first);
     assert_eq!(rules.strong_count(), 1);
-    kept.replace(settings());
+    kept.current().replace(settings());
+    assert!(kept.current().replacement().is_none());
     assert_eq!(rules.strong_count(), 0);
 }
 

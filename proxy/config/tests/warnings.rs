@@ -11,9 +11,11 @@ fn warnings(words: &str) -> Vec<String> {
             format!("--limit={word}=1Ki")
         }
     };
-    let flags = Vec::from_iter(words.split(' ').map(flag)).join(" ");
-    let config = config(&format!("--listen :1884 --upstream broker:1883 {flags}")).unwrap();
-    config.warnings().iter().map(ToString::to_string).collect()
+    let flags = format!("--listen=:1884 --upstream=broker:1883 {words}");
+    let (line, faults) = crate::cli::read(flags.split(' ').map(flag).map(Into::into));
+    assert_eq!(faults, [""; 0]);
+    let warnings = super::Setup::check(&line).unwrap().declaration.warnings;
+    warnings.iter().map(ToString::to_string).collect()
 }
 
 #[test]

@@ -13,18 +13,16 @@ macro_rules! pass_on {
 }
 
 mod paced;
+mod reports;
 
 use std::time::{Duration, Instant};
 
 pub use self::paced::Paced;
-use crate::contract::recorder::Observer;
-use crate::contract::{
-    Ceiling, Direction, Ending, GateEvent, Hints, Identity, LargeMessage, Limits, LoginOutcome,
-    Meter, MissedAnswer, Notice, PeerClose, Phase, Recorder, Refusal, RelayEvent, RelayGate,
-    Remedy, Report, ShutdownCommand, Side, Step, VerdictKind,
-};
-use crate::policy::internal::JudgedMessage;
-use crate::protocols::Opaque;
+use self::reports::Reporter;
+pub use self::reports::{LargeMessage, Report};
+use crate::contract::*;
+use crate::guard::EventQueue;
+use crate::protocols::{OnUnknown, Opaque, Opening, Recognition, amqp10, amqp091, mqtt};
 use crate::walk::FrameHandler;
 
 /// Decides on each byte between the two sides of one connection.
@@ -192,53 +190,79 @@ pub trait Gate: Send {
     }
 }
 
-/// A [`RelayGate`] as a [`Gate`].
-pub(crate) fn adapt(gate: impl FrameHandler) -> Box<dyn Gate> {
-    let reporter = Reporter::default();
-    Box::new(Adapter { gate, reporter })
+/// One protocol.
+#[derive(Debug)]
+pub struct Protocol {
+    /// The name on the command line, in metrics and in logs.
+    pub name: &'static str,
+    /// Whether a client's first bytes belong to this protocol.
+    pub recognise: fn(&[u8]) -> Recognition,
+    /// Makes the gate of a connection.
+    pub open: fn(&Opening<'_>) -> Box<dyn Gate>,
+    /// The metrics that not all protocols have. Those with the same name are one series.
+    pub metrics: &'static [OwnMetric],
 }
 
+/// Lists protocols by their modules, with their metrics.
+macro_rules! adapted {
+    ($($module:ident: $metrics:expr),+) => {
+        &[$(Protocol {
+            name: stringify!($module),
+            recognise: $module::recognise,
+            open: |opening| Box::new(Adapter {
+                gate: $module::open(opening, Default::default()),
+                reporter: Reporter::default(),
+                events: EventQueue::default(),
+            }),
+            metrics: $metrics,
+        }),+]
+    };
+}
+
+/// Every protocol, in the order of detection.
+pub static PROTOCOLS: &[Protocol] =
+    adapted!(amqp10: amqp10::METRICS, amqp091: amqp091::METRICS, mqtt: &[]);
+
+/// A [`RelayGate`] as a [`Gate`].
 struct Adapter<P> {
     gate: P,
     reporter: Reporter,
+    /// The events that are no reports.
+    events: EventQueue,
 }
 
-/// Puts the messages that a gate shows into its meter's reports, where a caller of [`Gate::step`] expects them.
-#[derive(Default)]
-struct Reporter {
-    /// A report has no room for hints, so these are listed with the index of their report in the latest meter.
-    hints: Vec<(usize, Hints)>,
-}
-
-impl Observer for Reporter {
-    fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64 {
-        if message.verdict == VerdictKind::Allowed {
-            meter.report_if_large(message.direction, message.size, || message.address);
+impl<P: FrameHandler> Adapter<P> {
+    /// Moves the events of a step to where a caller expects them.
+    fn sort_events(&mut self, meter: &mut Meter) {
+        while let Some(event) = self.gate.poll_event() {
+            match event {
+                GateEvent::Malformed(side, what) => {
+                    meter.reports.push(Report::Malformed { side, what })
+                }
+                other => self.events.push(other),
+            }
         }
-        meter.threshold(message.direction)
-    }
-
-    fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {
-        let position = meter.reports.len();
-        // Later positions are from an earlier meter.
-        let kept = self.hints.partition_point(|(at, _)| *at < position);
-        self.hints.truncate(kept);
-        self.hints.push((position, hints));
-        meter.reports.push(Report::Refused(refusal));
-    }
-}
-
-impl<P> Adapter<P> {
-    fn hints_at(&self, position: usize) -> Hints {
-        let found = self.reporter.hints.iter().rfind(|(at, _)| *at == position);
-        found.map_or_else(Hints::default, |(_, hints)| *hints)
     }
 }
 
 impl<P: FrameHandler> Gate for Adapter<P> {
     fn step(&mut self, from: Side, input: &[u8], meter: &mut Meter, inject: &mut Vec<u8>) -> Step {
         let recorder = &mut Recorder::new(meter, &mut self.reporter);
-        self.gate.step(from, input, recorder, inject)
+        let step = self.gate.step(from, input, recorder, inject);
+        self.sort_events(meter);
+        step
+    }
+
+    fn step_observed(
+        &mut self,
+        from: Side,
+        input: &[u8],
+        recorder: &mut Recorder<'_>,
+        inject: &mut Vec<u8>,
+    ) -> Step {
+        let step = self.gate.step(from, input, recorder, inject);
+        self.sort_events(recorder);
+        step
     }
 
     fn finish(&mut self, meter: &mut Meter) {
@@ -251,15 +275,15 @@ impl<P: FrameHandler> Gate for Adapter<P> {
     }
 
     fn is_lower_bound(&self, position: usize) -> bool {
-        self.hints_at(position).is_lower_bound
+        self.reporter.hints_at(position).is_lower_bound
     }
 
     fn missed_answer(&self, position: usize, _: &Refusal) -> Option<MissedAnswer> {
-        self.hints_at(position).missed_answer
+        self.reporter.hints_at(position).missed_answer
     }
 
     fn remedy(&self, position: usize, _: &Refusal) -> Option<Remedy> {
-        self.hints_at(position).remedy
+        self.reporter.hints_at(position).remedy
     }
 
     fn paced(&mut self) -> Option<&mut dyn Paced> {
@@ -268,7 +292,8 @@ impl<P: FrameHandler> Gate for Adapter<P> {
 
     fn take_notice(&mut self) -> Option<Box<Notice>> {
         loop {
-            if let GateEvent::Notice(notice) = self.gate.poll_event()? {
+            let event = self.events.pop().or_else(|| self.gate.poll_event())?;
+            if let GateEvent::Notice(notice) = event {
                 return Some(Box::new(notice));
             }
         }
@@ -294,11 +319,9 @@ impl<P: FrameHandler> Gate for Adapter<P> {
 
     pass_on! {
         gate = &mut self,
-        step_observed(from: Side, input: &[u8], recorder: &mut Recorder<'_>, inject: &mut Vec<u8>) -> Step =
-            gate.step(from, input, recorder, inject);
         finish_observed(recorder: &mut Recorder<'_>) = RelayGate::finish(gate, recorder);
         hang_up() = RelayGate::shut_down(gate, ShutdownCommand::Drain);
-        refresh(meter: &mut Meter) = gate.refresh(meter);
+        refresh(_meter: &mut Meter) = gate.refresh();
         drop_unseen(from: Side, bytes: u64) -> u64 = gate.drop_unseen(from, bytes);
         lost_of(from: Side, seen: &[u8], len: u64) -> u64 = gate.lost_of(from, seen, len);
         discard(from: Side, unfinished: Option<Step>, bytes: &[u8]) -> u64 = gate.discard(from, unfinished, bytes);
@@ -339,58 +362,11 @@ impl Gate for Opaque {
     }
 }
 
-impl Meter {
-    /// Counts a message within its limit. The address is needed only if the message is large.
-    #[inline]
-    pub fn allowed<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
-        self.message(direction, VerdictKind::Allowed, size);
-        self.report_if_large(direction, size, address);
-    }
-
-    /// Copies an allowed message into a [`Report::Large`].
-    #[inline]
-    fn report_if_large<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
-        if !self.is_small(direction, size) {
-            self.report_large(direction, size, address().as_ref());
-        }
-    }
-
-    #[cold]
-    fn report_large(&mut self, direction: Direction, size: u64, address: &[u8]) {
-        let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);
-        let has_enough = match direction {
-            // Each address of large messages may need a rule.
-            Direction::ToBroker if size > Self::MAX_UNNOTED => false,
-            Direction::ToBroker => self.reports.len() >= MAX_SMALL_REPORTS,
-            Direction::ToClient => true,
-        };
-        if has_enough {
-            self.set_noted_from(direction, size.saturating_add(1));
-        }
-        self.reports.push(Report::Large(LargeMessage {
-            direction,
-            size,
-            address: String::from_utf8_lossy(address).into_owned(),
-        }));
-    }
-}
-
-/// The reports of a meter after which a small message is reported only if it is larger than the one before.
-const MAX_SMALL_REPORTS: usize = 32;
-/// The most bytes of an address that a [`LargeMessage`] has.
-const LONGEST_ADDRESS: usize = 1024;
-
 /// Has no effect. The gate no longer recognizes repeated messages across meters.
 #[doc(hidden)]
 #[deprecated = "skip repeated reports where they are read"]
 pub fn set_note_scope(_scope: u64) {}
+
+/// The earlier name of [`OnUnknown`].
+#[deprecated = "use `OnUnknown`"]
+pub type OnOpaque = OnUnknown;

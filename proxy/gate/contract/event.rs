@@ -1,6 +1,6 @@
 //! The rare events that the relay and a gate report to each other.
 
-use super::{Ending, LoginOutcome};
+use super::{Ending, LoginOutcome, Side};
 
 /// What only the relay can see.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +24,8 @@ pub enum GateEvent {
     Login(LoginReport),
     /// The broker has shown its size limit.
     BrokerLimit(BrokerLimit),
+    /// A side has sent something that its protocol does not allow. The text says what, and where.
+    Malformed(Side, String),
     /// The operator should know this.
     Notice(Notice),
 }

@@ -1,4 +1,4 @@
-//! What a gate records: counts of messages, and reports for the log.
+//! What a gate records about messages.
 //!
 //! The relay makes a meter for each turn of a connection and adds it to the shared metrics afterwards. A
 //! run of small messages then costs plain additions, and no access to shared memory. The protocols record their
@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::Side;
+use super::Report;
 use crate::policy::rules::limit::VerdictKind;
 use crate::policy::{Action, Direction};
 
@@ -21,7 +21,7 @@ pub struct Meter {
     pub released: [u64; 2],
     /// Changes to the protocol's own metrics.
     pub own: OwnChanges,
-    /// Events for the log, and the largest messages. Usually empty.
+    /// Events for the log, and the largest messages. Only [`Gate`](super::Gate) fills this list.
     pub reports: Vec<Report>,
     /// The size in bytes from which allowed messages are noted with their address, by direction; 0 notes
     /// none.
@@ -140,35 +140,6 @@ impl Histogram {
     }
 }
 
-/// An event for the log, with a metric of its own.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Report {
-    /// A message was over its limit.
-    Refused(Refusal),
-    /// An allowed message was at least as large as [`Meter::noted_from`].
-    Large(LargeMessage),
-    /// A packet or frame that is not a message was over `--max-control-size`.
-    ControlOversize {
-        /// The side that sent it.
-        side: Side,
-        /// Denied, or would-deny in a dry run.
-        verdict: VerdictKind,
-        /// Its size in bytes.
-        size: u64,
-        /// The limit in bytes.
-        limit: u64,
-    },
-    /// A side sent something that its protocol does not allow.
-    Malformed {
-        /// The side at fault.
-        side: Side,
-        /// What was wrong, and where.
-        what: String,
-    },
-    /// The broker did not accept messages, and their sender cannot be informed.
-    NotAccepted(NotAccepted),
-}
-
 /// Messages that the broker did not accept, and whose sender expects no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotAccepted {
@@ -178,17 +149,6 @@ pub struct NotAccepted {
     pub messages: u64,
     /// Their address, if it is known.
     pub address: Option<String>,
-}
-
-/// A large message within its limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LargeMessage {
-    /// The direction of the message.
-    pub direction: Direction,
-    /// Its size in bytes.
-    pub size: u64,
-    /// Its address; empty if it has none.
-    pub address: String,
 }
 
 /// A message over its limit.

@@ -2,8 +2,7 @@
 //!
 //! Each connection has a gate, made once its protocol is known. It does no I/O: the relay passes it
 //! bytes of one [`Side`], and it returns the next [`Step`]. The gate knows no sockets and no clock; the
-//! relay knows no frames and no limits. Events are recorded in a [`Meter`], from which the relay writes
-//! metrics and log lines.
+//! relay knows no frames and no limits. Messages are counted in a [`Meter`].
 //!
 //! The relay calls a gate through `relay_gate`, and other programs through [`Gate`].
 
@@ -26,14 +25,11 @@ pub(crate) use hints::{Hints, MissedAnswer, Remedy};
 pub(crate) use info::{GateInfo, SocketFacts};
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};
-pub use meter::{
-    Histogram, LargeMessage, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal,
-    Report,
-};
+pub use meter::{Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal};
 pub(crate) use pacing::QuotaNames;
 #[doc(hidden)]
 pub use pacing::{FrameKind, FrameRole, Outline, Standing};
-pub(crate) use recorder::Recorder;
+pub(crate) use recorder::{ControlExcess, Recorder};
 pub(crate) use relay_gate::RelayGate;
 pub(crate) use shutdown::{ConsumedQueues, ConsumerStatus, QueueId, ShutdownCommand};
 pub(crate) use step::SIDES;
@@ -42,6 +38,6 @@ pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 #[doc(hidden)]
 pub use crate::compat::Paced;
 #[allow(deprecated, reason = "it only passes the item on")]
-pub use crate::compat::{Gate, set_note_scope};
+pub use crate::compat::{Gate, LargeMessage, Report, set_note_scope};
 pub use crate::policy::rules::limit::VerdictKind;
 pub use crate::policy::{Direction, Identity, Limits};

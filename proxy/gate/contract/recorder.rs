@@ -6,18 +6,18 @@
 
 use std::ops::{Deref, DerefMut};
 
-use super::{Direction, Hints, Limits, Meter, Refusal, VerdictKind};
+use super::{Direction, Hints, Limits, Meter, NotAccepted, Refusal, Report, Side, VerdictKind};
 use crate::policy::internal::JudgedMessage;
 use crate::policy::{ByteSize, Limit};
 
-/// Where a gate records the events of a step.
+/// Where a gate records the messages of a step.
 pub struct Recorder<'a> {
     meter: &'a mut Meter,
     observer: &'a mut dyn Observer,
 }
 
-/// Is shown judged messages while the gate reads them. `meter` is that of the step, for an observer that keeps its
-/// findings in order with the gate's other reports.
+/// Is shown judged messages while the gate reads them. Each frame can cause such a call, and none may be lost,
+/// so they do not wait in the bounded queue of events. `meter` is that of the step.
 pub trait Observer {
     /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
     fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64;
@@ -27,6 +27,29 @@ pub trait Observer {
 
     /// Learns of a message of any size that is dropped because sizegate has closed its channel or link.
     fn dropped_after_detach(&mut self, _direction: Direction, _address: Option<&str>) {}
+
+    /// Learns of pre-settled messages that are lost.
+    fn not_accepted(&mut self, messages: NotAccepted, meter: &mut Meter) {
+        meter.reports.push(Report::NotAccepted(messages));
+    }
+
+    /// Learns of control data over `--max-control-size`.
+    fn control_over_limit(&mut self, excess: ControlExcess, meter: &mut Meter) {
+        meter.reports.push(excess.into());
+    }
+}
+
+/// A packet or frame that is no message, and is over its limit.
+#[derive(Clone, Copy, Debug)]
+pub struct ControlExcess {
+    /// The side that sent it.
+    pub side: Side,
+    /// Denied, or would-deny if it was forwarded.
+    pub verdict: VerdictKind,
+    /// Its size in bytes.
+    pub size: u64,
+    /// The limit in bytes.
+    pub limit: u64,
 }
 
 impl<'a> Recorder<'a> {
@@ -112,6 +135,16 @@ impl<'a> Recorder<'a> {
     #[cold]
     pub(crate) fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
         self.observer.dropped_after_detach(direction, address);
+    }
+
+    #[cold]
+    pub(crate) fn not_accepted(&mut self, messages: NotAccepted) {
+        self.observer.not_accepted(messages, self.meter);
+    }
+
+    #[cold]
+    pub(crate) fn control_over_limit(&mut self, excess: ControlExcess) {
+        self.observer.control_over_limit(excess, self.meter);
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {

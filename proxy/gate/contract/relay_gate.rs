@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use super::{
     ConsumedQueues, ConsumerStatus, Ending, FrameKind, GateEvent, GateInfo, Identity, Limits,
-    Meter, Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
+    Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
 };
 
 /// Decides on each byte between the two sides of one connection.
@@ -23,7 +23,7 @@ use super::{
 /// | at a shutdown, or when the client has gone | `shut_down` or `client_left`; further steps follow |
 /// | once at the end, in this order | `discard`, `handle_event` with the ending, `finish` |
 ///
-/// What a step finds in its bytes goes to the [`Recorder`] of that step. All other news is a [`GateEvent`].
+/// The sizes and the fates of single messages go to the [`Recorder`] of their step. All other news is a [`GateEvent`].
 pub trait RelayGate: Send {
     /// Returns the next step of the stream from `from`.
     ///
@@ -41,7 +41,7 @@ pub trait RelayGate: Send {
     fn pending(&self, from: Side) -> bool;
 
     /// Applies the settings in force. A step does that too.
-    fn refresh(&mut self, _meter: &mut Meter) {}
+    fn refresh(&mut self) {}
 
     /// Learns of something that only the relay can see.
     fn handle_event(&mut self, _event: RelayEvent) {}

@@ -4,7 +4,7 @@
 //! the broker accepts it. With `auto`, frames that no protocol has to read may be as large as messages.
 
 use super::{Breach, Guard};
-use crate::contract::{Meter, Phase, Report, Side, VerdictKind};
+use crate::contract::{ControlExcess, Phase, Recorder, Side, VerdictKind};
 
 /// The handshake of a connection.
 #[derive(Debug, Default)]
@@ -93,13 +93,18 @@ impl Guard {
 
     /// Counts a forwarded frame.
     #[inline]
-    pub(crate) fn admitted(&mut self, from: Side, len: usize, meter: &mut Meter) {
+    pub(crate) fn admitted(&mut self, from: Side, len: usize, recorder: &mut Recorder<'_>) {
         if self.is_unaccepted(from) {
             let before = self.admission.passed;
             self.admission.passed = before.saturating_add(len);
             // The total is reported once. A frame that is too long by itself has its own report.
             if before.max(len) <= self.max_control_size() {
-                observe_control(from, self.admission.passed, self.max_control_size(), meter);
+                observe_control(
+                    from,
+                    self.admission.passed,
+                    self.max_control_size(),
+                    recorder,
+                );
             }
         }
     }
@@ -119,7 +124,7 @@ impl Guard {
     #[inline]
     pub(crate) fn streamed_ceiling(&self, len: usize) -> usize {
         let is_auto = len > self.max_control_size()
-            && self.settings.policy.has_auto_control_size()
+            && self.settings.policy.options.has_auto_control_size
             && self.admission.is_accepted();
         let limits = self.limits().filter(|_| is_auto);
         let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
@@ -134,10 +139,10 @@ impl Guard {
         from: Side,
         len: usize,
         limit: usize,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<(), Breach> {
         self.check_control(from, len, limit)?;
-        observe_control(from, len, limit, meter);
+        observe_control(from, len, limit, recorder);
         Ok(())
     }
 
@@ -164,9 +169,9 @@ impl Guard {
 
 /// Reports forwarded control data if it is over its ceiling. Call this once the frame cannot be read again.
 #[inline]
-pub(crate) fn observe_control(side: Side, size: usize, limit: usize, meter: &mut Meter) {
+pub(crate) fn observe_control(side: Side, size: usize, limit: usize, recorder: &mut Recorder<'_>) {
     if size > limit {
-        meter.reports.push(Report::ControlOversize {
+        recorder.control_over_limit(ControlExcess {
             side,
             verdict: VerdictKind::WouldDeny,
             size: size as u64,

@@ -6,10 +6,10 @@ use crate::contract::GateEvent;
 
 /// At most [`MAX_EVENTS`], the oldest first. An empty queue takes no memory.
 #[derive(Debug, Default)]
-pub(super) struct EventQueue(VecDeque<GateEvent>);
+pub(crate) struct EventQueue(VecDeque<GateEvent>);
 
 impl EventQueue {
-    pub(super) fn push(&mut self, event: GateEvent) {
+    pub(crate) fn push(&mut self, event: GateEvent) {
         let is_limit = |event: &&GateEvent| matches!(event, GateEvent::BrokerLimit(_));
         let has_enough = || self.0.iter().filter(is_limit).count() == MAX_BROKER_LIMITS;
         if is_limit(&&event) && (self.0.contains(&event) || has_enough()) {
@@ -22,7 +22,7 @@ impl EventQueue {
     }
 
     #[inline]
-    pub(super) fn pop(&mut self) -> Option<GateEvent> {
+    pub(crate) fn pop(&mut self) -> Option<GateEvent> {
         let event = self.0.pop_front()?;
         if self.0.is_empty() {
             self.0 = VecDeque::new();

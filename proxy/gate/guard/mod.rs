@@ -28,7 +28,7 @@ use std::sync::Arc;
 use self::admission::Admission;
 pub(crate) use self::admission::{Unadmitted, observe_control};
 pub(crate) use self::escalation::{Circumstances, Escalation};
-use self::events::EventQueue;
+pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
 pub(crate) use self::job_supply::{JobSupply, StopScope};
 pub(crate) use self::keep_alive::KeepAlive;
@@ -38,8 +38,8 @@ use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
 use crate::contract::{
     BrokerLimit, Ceiling, Ending, GateEvent, Hints, Identity, Limits, LoginRefusal, LoginReport,
-    Meter, Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Report, Side,
-    SocketFacts, Standing, VerdictKind,
+    Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Side, SocketFacts,
+    Standing, VerdictKind,
 };
 use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::quirks::amqp10_brokers::BrokerKind;
@@ -373,17 +373,9 @@ impl Guard {
     }
 
     /// Records a breach by a side, and returns how the connection ends.
-    pub(crate) fn record(&mut self, from: Side, breach: Breach, meter: &mut Meter) -> Ending {
+    pub(crate) fn record(&mut self, from: Side, breach: Breach) -> Ending {
         match breach {
-            Breach::ControlSize { size, limit } => {
-                meter.reports.push(Report::ControlOversize {
-                    side: from,
-                    verdict: VerdictKind::Denied,
-                    size,
-                    limit,
-                });
-                Ending::by(from, Reason::Oversize)
-            }
+            Breach::ControlSize { .. } => Ending::by(from, Reason::Oversize),
             Breach::Login(why) => {
                 self.login = LoginState::Refused(why);
                 Ending::ours(Reason::Closed)
@@ -417,6 +409,11 @@ impl Guard {
     #[cold]
     pub(crate) fn notify(&mut self, notice: Notice) {
         self.events.push(GateEvent::Notice(notice));
+    }
+
+    /// Records bytes of a side that cannot be read.
+    pub(crate) fn report_malformed(&mut self, side: Side, what: String) {
+        self.events.push(GateEvent::Malformed(side, what));
     }
 
     /// Records what the broker has shown about its size limit.

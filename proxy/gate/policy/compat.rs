@@ -176,3 +176,12 @@ pub fn unite(lists: &[(&[Rule], Option<u64>)]) -> Vec<Rule> {
         .map(|it| it.rule)
         .collect()
 }
+
+/// Parses the value of `--no-advertise-to`: a rule of which only the selectors matter.
+pub fn unadvertised_spec(text: &str) -> Result<Rule, super::LimitSpecError> {
+    internal::clients_spec("--no-advertise-to", text)
+}
+
+/// The earlier name of [`internal::KeeperRule`].
+#[deprecated = "use `KeeperRule`"]
+pub type Guard = internal::KeeperRule;

@@ -5,6 +5,8 @@ pub use super::analysis::{
     Relevance, RuleList, RuleReach, RulesInForce, Surplus, UnitedRule, differences, explain_action,
     explain_quotas, lifted_quotas, mistake, shadowed_client_rules, shadowed_ids, united,
 };
+#[allow(deprecated, reason = "it stays available")]
+pub use super::compat::{Guard, Guard as GuardRule};
 use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
 pub use super::decide::quota::Share;
@@ -120,13 +122,6 @@ pub const PROTOCOL_SYNTAXES: [(&str, AddressSyntax); 3] = [
 pub fn all_syntaxes() -> [AddressSyntax; PROTOCOL_SYNTAXES.len()] {
     PROTOCOL_SYNTAXES.map(|(_, syntax)| syntax)
 }
-
-#[allow(missing_docs, reason = "it names its successor")]
-#[deprecated = "use `KeeperRule`"]
-pub type Guard = KeeperRule;
-#[allow(missing_docs, reason = "it names its successor")]
-#[deprecated = "use `KeeperRule`"]
-pub type GuardRule = KeeperRule;
 
 /// Whether `--local-user` is set.
 pub fn has_local_users(policy: &Policy) -> bool {

@@ -35,7 +35,7 @@ use std::sync::{Arc, OnceLock};
 pub use analysis::{Explanation, Question};
 #[doc(hidden)]
 #[allow(deprecated, reason = "it stays available")]
-pub use compat::unite;
+pub use compat::{unadvertised_spec, unite};
 pub use decide::limits::Limits;
 #[doc(hidden)]
 pub use decide::quota::{Quota, QuotaKind, Quotas};
@@ -44,7 +44,7 @@ pub use decide::usage::{RuleUsage, Volume};
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rules::action::{Action, Mode, OnOversize};
 pub use rules::limit::{ByteSize, Limit, Verdict};
-pub use rules::limit_spec::{LimitSpecError, group_spec, limit_spec, network, unadvertised_spec};
+pub use rules::limit_spec::{LimitSpecError, group_spec, limit_spec, network};
 pub use rules::rule::{Group, GroupName, GroupNameError, Rule, Selector};
 pub use rules::size::SizeError;
 pub use rules::spec::{PolicySpec, UndeclaredGroup};
@@ -58,7 +58,7 @@ use decide::size_rules::SizeRules;
 use matcher::clients::{Clients, Reading};
 use matcher::rule_set::RuleSet;
 use options::{ClientRules, PolicyOptions};
-use rules::subject::{AmqpSize, Both};
+use rules::subject::Both;
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ pub struct Policy {
     unadvertised: Option<RuleSet<ClientRule<()>>>,
     /// The rules for the clients whose messages are all logged.
     debugged: Option<RuleSet<ClientRule<()>>>,
-    options: PolicyOptions,
+    pub(crate) options: PolicyOptions,
     /// Only for `compat`.
     actions_as_sizes: OnceLock<Box<compat::AsSizes>>,
 }
@@ -119,17 +119,6 @@ impl Policy {
             options,
             actions_as_sizes: OnceLock::new(),
         }
-    }
-
-    /// Whether control data that is only streamed may be as large as the messages of its client.
-    pub(crate) fn has_auto_control_size(&self) -> bool {
-        self.options.has_auto_control_size
-    }
-
-    /// Which bytes of an AMQP 0-9-1 message are its size.
-    #[inline]
-    pub(crate) fn amqp_size(&self) -> AmqpSize {
-        self.options.amqp_size
     }
 
     /// Whether the broker sees the names in the certificates of clients.

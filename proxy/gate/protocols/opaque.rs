@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Settings;
-use crate::contract::{Ending, Meter, Reason, Recorder, RelayGate, ShutdownCommand, Side, Step};
+use crate::contract::{Ending, Reason, Recorder, RelayGate, ShutdownCommand, Side, Step};
 
 /// Forwards everything unread (`--on-unknown forward`).
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ impl RelayGate for Opaque {
         self.ending.is_some()
     }
 
-    fn refresh(&mut self, _: &mut Meter) {
+    fn refresh(&mut self) {
         self.apply_settings();
     }
 

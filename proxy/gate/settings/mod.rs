@@ -112,6 +112,26 @@ impl LatestSettings {
     }
 }
 
+/// Leads to the settings in force, for the tasks that outlive a reload. It keeps no replaced rules in memory.
+#[derive(Clone, Debug)]
+pub struct SharedSettings(Arc<Mutex<Arc<Settings>>>);
+
+impl SharedSettings {
+    /// Begins with these settings.
+    pub fn new(first: impl Into<Arc<Settings>>) -> Self {
+        Self(Arc::new(Mutex::new(first.into())))
+    }
+
+    /// The settings in force.
+    pub fn current(&self) -> Arc<Settings> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(next) = known.replacement() {
+            *known = next;
+        }
+        Arc::clone(&known)
+    }
+}
+
 /// Whether limits are advertised to clients: by Maximum Packet Size in MQTT 5.0, and by max-message-size
 /// in AMQP 1.0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use parsers::Parsed;
 
 use super::leftovers::{Leftover, Leftovers};
 use super::{EndHandler, PacedHandler, Unfinished};
-use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Report, Side, Step};
+use crate::contract::{Ceiling, Ending, Meter, Reason, Recorder, Side, Step};
 use crate::guard::{Breach, Guard, KeepAlive, Unadmitted};
 
 /// The part of a protocol that the walker calls.
@@ -129,8 +129,8 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
     }
 
     /// Reports bytes that cannot be read, and then tries [`FrameHandler::forward_unread`].
-    fn tolerate(&mut self, side: Side, what: String, meter: &mut Meter) -> bool {
-        meter.reports.push(Report::Malformed { side, what });
+    fn tolerate(&mut self, side: Side, what: String) -> bool {
+        self.guard_mut().report_malformed(side, what);
         self.forward_unread()
     }
 

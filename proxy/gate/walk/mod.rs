@@ -22,7 +22,7 @@ pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
 pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::protocol::{EndHandler, PacedHandler};
 pub(crate) use self::unfinished::{LastFrame, Unfinished};
-use crate::contract::{Meter, Recorder, Side, Step};
+use crate::contract::{ControlExcess, Meter, Recorder, Side, Step, VerdictKind};
 use crate::guard::Breach;
 use crate::settings::Settings;
 
@@ -37,7 +37,7 @@ fn step<P: FrameHandler>(
 ) -> Step {
     // New limits have to apply to the very next message, even if the relay has not yet heard of the reload.
     if !input.is_empty() {
-        refresh(protocol, recorder);
+        refresh(protocol);
     }
     // `walk` can store a decision instead of returning a step, and the next pass carries it out. sizegate's own frames
     // never interrupt a forwarded frame, and go out before the stream ends.
@@ -71,25 +71,25 @@ fn last_step<P: FrameHandler>(protocol: &mut P, from: Side, input: &[u8]) -> Opt
 
 /// Applies the settings in force.
 #[inline(always)]
-fn refresh<P: FrameHandler>(protocol: &mut P, meter: &mut Meter) {
+fn refresh<P: FrameHandler>(protocol: &mut P) {
     if let Some(settings) = protocol.guard().settings().replacement() {
-        replace_settings(protocol, settings, meter);
+        replace_settings(protocol, settings);
     }
 }
 
 #[cold]
 #[inline(never)]
-fn replace_settings<P: FrameHandler>(protocol: &mut P, settings: Arc<Settings>, meter: &mut Meter) {
+fn replace_settings<P: FrameHandler>(protocol: &mut P, settings: Arc<Settings>) {
     match protocol.guard_mut().replace_settings(settings) {
         Ok(()) => protocol.apply_limits(),
-        Err(breach) => close_for(protocol, Side::Client, breach, meter),
+        Err(breach) => close_for(protocol, Side::Client, breach),
     }
 }
 
 /// Records a breach and ends the connection.
 #[cold]
-fn close_for<P: FrameHandler>(protocol: &mut P, from: Side, breach: Breach, meter: &mut Meter) {
-    let ending = protocol.guard_mut().record(from, breach, meter);
+fn close_for<P: FrameHandler>(protocol: &mut P, from: Side, breach: Breach) {
+    let ending = protocol.guard_mut().record(from, breach);
     protocol.close_for(breach, ending);
 }
 
@@ -281,13 +281,21 @@ fn walk<P: FrameHandler>(
         Halt::Malformed(_) | Halt::Breach(_) if run > 0 => None,
         Halt::Malformed(fault) => {
             match protocol.guard().check_unreadable(from) {
-                Ok(()) => protocol.malformed(from, fault, recorder),
-                Err(breach) => close_for(protocol, from, breach, recorder),
+                Ok(()) => protocol.malformed(from, fault),
+                Err(breach) => close_for(protocol, from, breach),
             }
             None
         }
         Halt::Breach(breach) => {
-            close_for(protocol, from, breach, recorder);
+            if let Breach::ControlSize { size, limit } = breach {
+                recorder.control_over_limit(ControlExcess {
+                    side: from,
+                    verdict: VerdictKind::Denied,
+                    size,
+                    limit,
+                });
+            }
+            close_for(protocol, from, breach);
             None
         }
         Halt::Over => None,

@@ -1,7 +1,7 @@
 //! What a protocol supplies beside its `FrameHandler`. `contract` explains the calls and fields with the same names.
 
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Ending, FrameKind, Meter, Outline, ShutdownCommand, Side,
+    ConsumedQueues, ConsumerStatus, Ending, FrameKind, Outline, ShutdownCommand, Side,
 };
 use crate::guard::Breach;
 
@@ -28,7 +28,7 @@ pub(crate) trait EndHandler {
     type Fault;
 
     /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
-    fn malformed(&mut self, from: Side, fault: Self::Fault, meter: &mut Meter);
+    fn malformed(&mut self, from: Side, fault: Self::Fault);
 
     /// Ends the connection because of a shared rule, in the words of the protocol.
     fn close_for(&mut self, breach: Breach, ending: Ending);

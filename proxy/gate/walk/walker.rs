@@ -7,8 +7,8 @@ use super::{
 };
 use crate::contract::{
     ConsumedQueues, ConsumerStatus, Ending, FrameKind, GateEvent, GateInfo, Identity, Limits,
-    Meter, Outline, Phase, QuotaNames, Recorder, RelayEvent, RelayGate, SIDES, ShutdownCommand,
-    Side, Step,
+    Outline, Phase, QuotaNames, Recorder, RelayEvent, RelayGate, SIDES, ShutdownCommand, Side,
+    Step,
 };
 use crate::timer::earliest;
 
@@ -42,8 +42,8 @@ impl<P: FrameHandler> RelayGate for P {
         is_pending(self, from) || self.has_due_reports()
     }
 
-    fn refresh(&mut self, meter: &mut Meter) {
-        refresh(self, meter);
+    fn refresh(&mut self) {
+        refresh(self);
     }
 
     fn handle_event(&mut self, event: RelayEvent) {

@@ -358,9 +358,9 @@ fn control_len(gate: &dyn RelayGate, input: &[u8], len: u64) -> u64 {
 mod tests {
     use std::time::Duration;
 
-    use gate::internal::{Recorder, SocketFacts, open_gate};
+    use gate::internal::{ALL_PROTOCOLS, Recorder, SocketFacts};
     use gate::policy::{Mode, QuotaKind};
-    use gate::protocols::{Opening, PROTOCOLS};
+    use gate::protocols::Opening;
 
     use super::*;
     use crate::relay::tests::{CONNECT_V311, tenant, with_rate};
@@ -381,8 +381,8 @@ mod tests {
             server_name: None,
             subject: None,
         };
-        let mqtt = PROTOCOLS.iter().find(|it| it.name == "mqtt").unwrap();
-        let gate = &mut *open_gate(mqtt, &opening, SocketFacts::default());
+        let mqtt = ALL_PROTOCOLS.iter().find(|it| it.name == "mqtt").unwrap();
+        let gate = &mut *(mqtt.open)(&opening, SocketFacts::default());
         let (mut pacer, meter, inject) = (None, &mut Meter::default(), &mut Vec::new());
         Pacer::apply_rules(&mut pacer, &shared, 2, gate);
         let (mut pacer, mut record) = (pacer.unwrap(), shared.new_record((opening.peer, 2).into()));

@@ -3,8 +3,8 @@
 //! A line needs the client's names, and the gate can be asked for them only after its step. So the lines wait for the
 //! end of the turn.
 
-use gate::internal::{Hints, RelayGate, is_debugged};
-use gate::{Direction, Limits, Refusal, Report, VerdictKind};
+use gate::internal::{ControlExcess, Hints, RelayGate, is_debugged};
+use gate::{Direction, Limits, NotAccepted, Refusal, Side, VerdictKind};
 use tokio::time::Instant;
 
 use crate::services::Services;
@@ -13,13 +13,16 @@ use crate::telemetry::{
 };
 use crate::traffic::ProblemKind;
 
-/// A message that waits for its line.
+/// A message or frame that waits for its line.
 #[derive(Debug)]
 pub(super) enum Unlogged {
     OverLimit(Refusal, Hints),
     Dropped(DroppedMessages),
     /// Only a traced client has these.
     Permitted(MessageLine),
+    NotAccepted(NotAccepted),
+    ControlOverLimit(ControlExcess),
+    Malformed(Side, String),
 }
 
 impl Unlogged {
@@ -36,6 +39,14 @@ impl Unlogged {
             }
             Self::Dropped(messages) => services.refusals.dropped(Instant::now(), fields, messages),
             Self::Permitted(line) => line.log(fields),
+            Self::NotAccepted(lost) => services.refusals.not_accepted(Instant::now(), fields, lost),
+            Self::ControlOverLimit(it) => {
+                Incident::ControlOversize(it.side, it.verdict, it.size, it.limit)
+                    .report(services, fields)
+            }
+            Self::Malformed(side, what) => {
+                Incident::Malformed(side, &what).report(services, fields)
+            }
         }
     }
 }
@@ -97,24 +108,6 @@ fn log_refusal(
     // Repeated refusals share a later warning, but a traced client needs a line for each message now.
     if !is_logged && let Some(line) = traced.and_then(MessageLine::over_limit) {
         line.log(fields);
-    }
-}
-
-pub(super) fn log_report(report: Report, services: &Services, fields: &ConnectionFields<'_>) {
-    let log = &services.refusals;
-    match report {
-        // The gate shows messages to its observer instead.
-        Report::Refused(_) | Report::Large(_) => {}
-        Report::ControlOversize {
-            side,
-            verdict,
-            size,
-            limit,
-        } => Incident::ControlOversize(side, verdict, size, limit).report(services, fields),
-        Report::NotAccepted(messages) => log.not_accepted(Instant::now(), fields, messages),
-        Report::Malformed { side, what } => {
-            Incident::Malformed(side, &what).report(services, fields)
-        }
     }
 }
 

@@ -14,10 +14,12 @@ use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
 use gate::internal::{
-    GateEvent, Hints, JudgedMessage, LimitSign, Observer, RelayGate, is_debugged, is_management,
+    ControlExcess, GateEvent, Hints, JudgedMessage, LimitSign, Observer, RelayGate, is_debugged,
+    is_management,
 };
 use gate::{
-    Direction, Ending, Limits, Meter, OwnChanges, PerSide, Reason, Refusal, Side, VerdictKind,
+    Direction, Ending, Limits, Meter, NotAccepted, OwnChanges, PerSide, Reason, Refusal, Side,
+    VerdictKind,
 };
 use tokio::time::Instant;
 
@@ -55,6 +57,8 @@ pub(super) struct ConnectionRecord {
     traffic: ConnectionTraffic,
     /// The messages of the current turn that get a line.
     unlogged: Vec<Unlogged>,
+    /// The lines that follow those: about faults of the peers, and pre-settled messages that were lost.
+    faults: Vec<Unlogged>,
     broker: BrokerEvidence,
     tracer: Tracer,
     /// Whether the client has a loopback address, but has dialled another one.
@@ -109,6 +113,7 @@ impl ConnectionRecord {
             specific: None,
             traffic: ConnectionTraffic::default(),
             unlogged: Vec::new(),
+            faults: Vec::new(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
             is_behind_mesh: false,
@@ -166,13 +171,8 @@ impl ConnectionRecord {
         self.tracer.trace_streams(streams, closing, gate, &fields)
     }
 
-    /// Adds the results of one turn: forwarded bytes, and the gate's counts, reports and events.
-    pub(super) fn add_turn(
-        &mut self,
-        meter: &mut Meter,
-        carried: [u64; 2],
-        gate: &mut dyn RelayGate,
-    ) {
+    /// Adds the results of one turn: forwarded bytes, and the gate's counts and events.
+    pub(super) fn add_turn(&mut self, meter: &Meter, carried: [u64; 2], gate: &mut dyn RelayGate) {
         self.details.is_accepted = self.details.is_accepted || gate.info().is_accepted;
         let mut events = Vec::new();
         while let Some(event) = gate.poll_event() {
@@ -201,8 +201,8 @@ impl ConnectionRecord {
                 *sum += bytes;
             }
         }
-        if !(events.is_empty() && self.unlogged.is_empty() && meter.reports.is_empty()) {
-            self.log_turn(&events, meter, gate);
+        if !(events.is_empty() && self.unlogged.is_empty() && self.faults.is_empty()) {
+            self.log_turn(&events, gate);
         }
     }
 
@@ -229,6 +229,7 @@ impl ConnectionRecord {
                     self.traffic.broker_has_named(limit.size);
                 }
             }
+            GateEvent::Malformed(side, what) => self.malformed(*side, what.clone()),
             GateEvent::BrokerLimit(_) | GateEvent::Notice(_) => {}
         }
         Some(event)
@@ -236,19 +237,17 @@ impl ConnectionRecord {
 
     /// Writes the lines of a turn. Notices come last, because they are often the consequence of a refusal.
     #[cold]
-    fn log_turn(&mut self, events: &[GateEvent], meter: &mut Meter, gate: &dyn RelayGate) {
+    fn log_turn(&mut self, events: &[GateEvent], gate: &dyn RelayGate) {
         let (services, fields) = (&self.services, &self.details.fields(Some(gate)));
         for event in events {
             if let (GateEvent::BrokerLimit(shown), Some(limits)) = (event, gate.limits()) {
                 self.broker.record_limit(shown, limits, services, fields);
             }
         }
-        // Taking the list also frees it, so that an idle connection keeps no memory.
-        for message in std::mem::take(&mut self.unlogged) {
+        // Taking the lists also frees them, so that an idle connection keeps no memory.
+        let lists = [&mut self.unlogged, &mut self.faults].map(std::mem::take);
+        for message in lists.into_iter().flatten() {
             message.log(gate, &self.protocol, services, fields);
-        }
-        for report in meter.reports.drain(..) {
-            messages::log_report(report, services, fields);
         }
         for event in events {
             if let GateEvent::Notice(notice) = event {
@@ -356,6 +355,11 @@ impl ConnectionRecord {
         }
     }
 
+    /// Logs a protocol error of a side at the end of the turn.
+    pub(super) fn malformed(&mut self, side: Side, what: String) {
+        self.faults.push(Unlogged::Malformed(side, what));
+    }
+
     /// Logs the TLS error of a side.
     pub(super) fn tls_failed(&self, side: Side, fault: &io::Error, gate: &dyn RelayGate) {
         let explained = transport::fault(fault).map(|it| io::Error::other(certs::explain(it)));
@@ -442,6 +446,14 @@ impl Observer for ConnectionRecord {
 
     fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
         messages::add_dropped(&mut self.unlogged, direction, address);
+    }
+
+    fn not_accepted(&mut self, messages: NotAccepted, _: &mut Meter) {
+        self.faults.push(Unlogged::NotAccepted(messages));
+    }
+
+    fn control_over_limit(&mut self, excess: ControlExcess, _: &mut Meter) {
+        self.faults.push(Unlogged::ControlOverLimit(excess));
     }
 }
 

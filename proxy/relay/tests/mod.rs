@@ -28,7 +28,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use gate::policy::{ByteSize, Limit, Mode, OnOversize, Policy};
-use gate::protocols::{OnUnknown, mqtt};
+use gate::protocols::OnUnknown;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -101,19 +101,22 @@ impl Default for Setting {
 
 impl Setting {
     /// The context for relays with these settings.
-    fn shared(self) -> Arc<Relay> {
+    fn settings(self) -> Settings {
         let policy = Policy::new(
             Limit::new(ByteSize(self.max_message_size), "--max-message-size"),
             Limit::new(ByteSize(0), "--max-receive-size"),
             self.on_oversize,
             self.mode,
         );
+        Settings {
+            max_control_size: ByteSize(self.max_control_size),
+            ..Settings::new(policy)
+        }
+    }
+
+    fn shared(self) -> Arc<Relay> {
+        let settings = gate::internal::SharedSettings::new(self.settings());
         Arc::new(Relay {
-            settings: Arc::new(Settings {
-                max_control_size: ByteSize(self.max_control_size),
-                mqtt: mqtt::Settings::default(),
-                ..Settings::new(policy)
-            }),
             flags: Flags {
                 on_unknown: self.on_unknown,
                 max_connections: 1,
@@ -122,7 +125,7 @@ impl Setting {
                 linger: LINGER,
                 ..Flags::default()
             },
-            services: Arc::new(Services::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap()),
+            services: Arc::new(Services::for_settings(settings).unwrap()),
         })
     }
 
@@ -325,9 +328,8 @@ async fn unreadable_mqtt_and_amqp_are_forwarded_only_in_a_dry_run() {
                 let mut broker = bench.broker.recv().await.unwrap();
                 expect(&mut broker, first_bytes).await;
                 // The connection ends with the dry run.
-                let enforcing = Arc::into_inner(Setting::default().shared()).unwrap();
-                let settings = Arc::into_inner(enforcing.settings).unwrap();
-                bench.shared.settings.replace(settings);
+                let settings = Setting::default().settings();
+                bench.shared.settings().replace(settings);
                 bench.client.write_all(b"unread").await.unwrap();
                 assert_eq!(rest(&mut bench.client).await, NOTHING);
                 assert_eq!(rest(&mut broker).await, NOTHING);

@@ -32,7 +32,7 @@ pub(in crate::relay) fn with_rate(
         ..PolicyOptions::default()
     };
     let shared = Setting::default().shared();
-    shared.settings.replace(Settings::new(build_policy(
+    shared.settings().replace(Settings::new(build_policy(
         &spec,
         ClientRules::default(),
         options,
@@ -218,10 +218,7 @@ async fn a_reload_without_the_limit_lets_all_held_clients_in() {
     let _first = tenant(&shared).await;
     let reload = async {
         sleep(2 * SECOND).await;
-        let plain = Arc::into_inner(Setting::default().shared()).unwrap();
-        shared
-            .settings
-            .replace(Arc::into_inner(plain.settings).unwrap());
+        shared.settings().replace(Setting::default().settings());
         shared.services.lifecycle.notify_connections().wake_all();
     };
     // The first client gives up its place at the reload, so one more would fit even under the old limit.

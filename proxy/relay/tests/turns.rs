@@ -57,14 +57,9 @@ async fn a_silent_connection_does_not_keep_old_rules_in_memory() {
         let (bench, _broker) = protocol.greeted(Setting::default()).await;
         let mut policies = Vec::new();
         for _ in 0..3 {
-            let next = Arc::into_inner(Setting::default().shared())
-                .unwrap()
-                .settings;
+            let next = Setting::default().settings();
             policies.push(Arc::downgrade(&next.policy));
-            bench
-                .shared
-                .settings
-                .replace(Arc::into_inner(next).unwrap());
+            bench.shared.settings().replace(next);
             bench
                 .shared
                 .services

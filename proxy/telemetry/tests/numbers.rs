@@ -254,9 +254,7 @@ async fn the_largest_size_of_a_rule_lasts_for_an_hour() {
     let limits = settings
         .policy
         .identify(&Identity::default(), AddressSyntax::Topic);
-    let registry =
-        crate::telemetry::MetricRegistry::new(gate::protocols::PROTOCOLS, &["tenant-*"], &[]);
-    let metrics = Metrics::around(registry.unwrap().with_settings(&settings));
+    let metrics = Metrics::for_settings(gate::internal::SharedSettings::new(settings)).unwrap();
     for (size, minutes, expected) in [
         (900, 0, 900),
         (200, 30, 900),

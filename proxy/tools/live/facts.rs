@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use gate::internal::RuleName;
 use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
-use gate::protocols::Settings;
 use tokio::task::spawn_blocking;
 
 use crate::brokers::{RepeatedCut, RuleUse};
@@ -13,19 +12,16 @@ use crate::services::Services;
 use crate::tools::shared::collect::{Suggestion, full_report};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, Oversized};
-use crate::tools::shared::report::{FullReport, LiveReport, RuleReport, VolumeReport};
+use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::snapshot;
 use crate::traffic::ProblemReport;
 
 /// Where the facts come from.
 #[derive(Clone, Debug)]
-pub struct LiveFacts {
-    /// The shared services, under their released name.
-    pub metrics: Arc<Services>,
-    /// The settings that were in force at the start.
-    pub settings: Arc<Settings>,
+pub(crate) struct Facts {
+    pub(crate) services: Arc<Services>,
     /// The addresses for clients.
-    pub listen: Vec<String>,
+    pub(crate) listen: Vec<String>,
 }
 
 /// What a caller asks a running sizegate for.
@@ -37,11 +33,7 @@ pub(crate) enum Question {
     Checks,
 }
 
-impl LiveFacts {
-    pub(crate) fn services(&self) -> &Services {
-        &self.metrics
-    }
-
+impl Facts {
     /// The answer as JSON. It is made on another thread, because that takes several milliseconds.
     pub(crate) async fn answer(self, question: Question) -> String {
         let json = spawn_blocking(move || match question {
@@ -53,30 +45,19 @@ impl LiveFacts {
         json.await.expect("the runtime still runs")
     }
 
-    /// The facts of this moment.
-    pub fn report(&self) -> LiveReport {
-        self.full_report(Suggestion::Omitted).report
-    }
-
     pub(crate) fn full_report(&self, suggestion: Suggestion) -> FullReport {
-        let settings = self.settings_in_force();
+        let settings = self.services.settings.current();
         full_report(self.observe(&settings.policy), &settings, suggestion)
     }
 
     pub(crate) fn snapshot(&self) -> String {
-        let policy = &self.settings_in_force().policy;
-        snapshot::write(&self.observe(policy), policy, self.services().traffic.id())
-    }
-
-    pub(crate) fn settings_in_force(&self) -> Arc<Settings> {
-        self.settings
-            .replacement()
-            .unwrap_or_else(|| Arc::clone(&self.settings))
+        let policy = &self.services.settings.current().policy;
+        snapshot::write(&self.observe(policy), policy, self.services.traffic.id())
     }
 
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
-        let traffic = &self.services().traffic;
-        let (brokers, reloads) = (&self.services().brokers, traffic.reloads());
+        let traffic = &self.services.traffic;
+        let (brokers, reloads) = (&self.services.brokers, traffic.reloads());
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
@@ -93,15 +74,15 @@ impl LiveFacts {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             listen: self.listen.clone(),
             // No slot may begin after the uptime, so that is read later.
-            timeline: Some(traffic.timeline(self.services().metrics.sums())),
+            timeline: Some(traffic.timeline(self.services.metrics.sums())),
             uptime: traffic.uptime(),
             covered: traffic.covered(),
-            is_broker_reachable: self.services().metrics.is_upstream_up(),
+            is_broker_reachable: self.services.metrics.is_upstream_up(),
             is_dry_run: policy.mode() == Mode::DryRun,
-            connections: self.services().metrics.active_connections(),
+            connections: self.services.metrics.active_connections(),
             reloads,
             since_reload: traffic.since_reload(),
-            all: traffic.latest(self.services().metrics.sums()).into(),
+            all: traffic.latest(self.services.metrics.sums()).into(),
             over_default: traffic.over_default(),
             clients: traffic.clients_with_largest(),
             users: traffic.users(),
@@ -120,19 +101,17 @@ impl LiveFacts {
     }
 
     fn problems(&self, rules: &RuleUse<'_>) -> Vec<ProblemReport> {
-        let traffic = &self.services().traffic;
-        let brokers = self.services().brokers.unreachable().into_iter();
+        let traffic = &self.services.traffic;
+        let brokers = self.services.brokers.unreachable().into_iter();
         let brokers = brokers.map(|it| ProblemReport::new("broker unreachable", &it));
-        let ports = self.services().brokers.closed_ports().into_iter();
+        let ports = self.services.brokers.closed_ports().into_iter();
         let ports = ports.map(|(listen, reason)| {
             ProblemReport::new(
                 "port closed",
                 &format!("{listen} refuses clients; {reason}"),
             )
         });
-        let conflicts = rules
-            .conflicts(self.services().brokers.limits())
-            .into_iter();
+        let conflicts = rules.conflicts(self.services.brokers.limits()).into_iter();
         let limits = conflicts
             .filter(|(conflict, _)| !rules.excuses(conflict))
             .map(|(conflict, age)| conflict.problem(age));
@@ -141,7 +120,7 @@ impl LiveFacts {
                 .chain(brokers)
                 .chain(limits)
                 .chain(
-                    self.services()
+                    self.services
                         .brokers
                         .cuts()
                         .repeated()
@@ -155,7 +134,7 @@ impl LiveFacts {
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
     fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
         let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
-        let dated = self.services().dated_sizes();
+        let dated = self.services.dated_sizes();
         let size_rule = |it: RuleUsage<'_>| RuleReport {
             rule: it.limit.rule.to_string(),
             kind: "size".to_owned(),
@@ -183,7 +162,7 @@ impl LiveFacts {
             ..RuleReport::default()
         };
         let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
-        let events = self.services().metrics.throttled_by_rule();
+        let events = self.services.metrics.throttled_by_rule();
         let mut rules = Vec::new();
         for is_exceeded in [true, false] {
             let has_excess =

@@ -10,7 +10,8 @@ pub mod socket;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 pub mod socket {
     pub(crate) use super::no_socket::serve_site;
-    pub use super::no_socket::{ask, bind, find, serve};
+    pub use super::no_socket::{ask, bind, find};
+    pub use crate::compat::live::serve_socket as serve;
 }
 #[cfg(all(test, target_os = "linux", not(portable)))]
 mod tests;

@@ -4,7 +4,7 @@ use std::future::ready;
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::net::UnixListener;
 
-use super::facts::{LiveFacts, Question};
+use super::facts::{Facts, Question};
 use crate::tools::Site;
 
 /// There is no socket.
@@ -13,18 +13,8 @@ pub fn bind(_: &str) -> Result<UnixListener> {
 }
 
 /// Serves nothing.
-pub async fn serve(_: UnixListener, _: u32, _: LiveFacts) {
+pub(crate) async fn serve_site(_: UnixListener, _: u32, _: Facts, _: Option<Site>) {
     ready(()).await;
-}
-
-/// Serves nothing.
-pub(crate) async fn serve_site(
-    listener: UnixListener,
-    user: u32,
-    facts: LiveFacts,
-    _: Option<Site>,
-) {
-    serve(listener, user, facts).await;
 }
 
 /// There is no answer.

@@ -15,7 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::facts::{LiveFacts, Question};
+use super::facts::{Facts, Question};
+pub use crate::compat::live::serve_socket as serve;
 use crate::tools::Site;
 use crate::tools::shared::collect::Suggestion;
 
@@ -26,16 +27,11 @@ pub fn bind(listen: &str) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Sends the facts to each caller that is this user or root, until the task ends.
-pub async fn serve(listener: UnixListener, user: u32, facts: LiveFacts) {
-    serve_site(listener, user, facts, None).await;
-}
-
-/// Serves the facts as [`serve`] does, and the checks of a site.
+/// Sends the facts or the checks of a site to each caller that is this user or root, until the task ends.
 pub(crate) async fn serve_site(
     listener: UnixListener,
     user: u32,
-    facts: LiveFacts,
+    facts: Facts,
     site: Option<Site>,
 ) {
     let listener = match tokio::net::UnixListener::from_std(listener) {

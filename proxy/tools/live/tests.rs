@@ -16,7 +16,7 @@ async fn only_root_and_the_same_user_get_an_answer() {
     for (user, is_answered) in [(own, true), (own + 1, own == 0)] {
         let name = format!("test of user {user}");
         let listener = socket::bind(&name).expect("a free name");
-        spawn(socket::serve(listener, user, facts(&name)));
+        spawn(socket::serve_site(listener, user, facts(&name), None));
         let asked = spawn_blocking(move || socket::ask(&name));
         let answer = asked.await.expect("no panic").expect("an open socket");
         assert_eq!(!answer.is_empty(), is_answered, "{answer}");
@@ -34,7 +34,7 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
     let name = format!("test of process {}", std::process::id());
     let listener = socket::bind(&name).unwrap();
     let user = rustix::process::geteuid().as_raw();
-    tokio::spawn(socket::serve(listener, user, facts(&name)));
+    tokio::spawn(socket::serve_site(listener, user, facts(&name), None));
     let answers = tokio::task::spawn_blocking(move || {
         // As version 0.1.1 asks: without a request.
         let address = SocketAddr::from_abstract_name(format!("sizegate/{name}")).unwrap();

@@ -30,7 +30,12 @@ pub(crate) fn planned(processes: &[Process], file: &str) -> String {
 
 /// The user and the address of the messages that a node has found over their limit, each with its rule and its size.
 fn over_limit(node: &Node) -> BTreeMap<(String, String), (String, u64)> {
-    let refused = node.0.report().refused.into_iter();
+    let refused = node
+        .0
+        .full_report(Suggestion::Omitted)
+        .report
+        .refused
+        .into_iter();
     refused
         .map(|it| ((it.client.user.unwrap(), it.address), (it.rule, it.size)))
         .collect()
@@ -48,7 +53,7 @@ fn figures(node: &Node) -> BTreeMap<String, u64> {
 fn metric(node: &Node, rule: &str) -> u64 {
     let label = rule.split([' ', '=']).nth(1).unwrap_or("default");
     let series = format!("sizegate_rule_largest_bytes{{direction=\"send\",rule=\"{label}\"}} ");
-    let metrics = node.0.metrics.render();
+    let metrics = node.0.services.render();
     metrics
         .lines()
         .find_map(|line| line.strip_prefix(&series))
@@ -134,9 +139,9 @@ async fn a_reload_gives_the_metrics_only_the_sizes_of_the_last_hour() {
     let node = Node::new("");
     node.send("cam", "c", "image", 500_000);
     for (hours, later) in [(2, Some(450_000)), (2, None)] {
-        node.0.metrics.render();
+        node.0.services.render();
         tokio::time::advance(Duration::from_secs(hours * 3_600)).await;
-        node.0.metrics.render();
+        node.0.services.render();
         later
             .into_iter()
             .for_each(|size| node.send("cam", "c", "image", size));

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::attention::Attention;
 use super::marks::{Enforcement, Standing};
 use super::timeline::{Rate, SlotReport};
-pub use crate::tools::live::facts::LiveFacts;
+pub use crate::compat::live::LiveFacts;
 use crate::tools::shared::text::json_text;
 use crate::traffic::RuleSizes;
 use crate::traffic::{ByDirection, BySpan, ProblemReport, Tally};

@@ -1,53 +1,49 @@
 use std::sync::Arc;
 
 use gate::policy::AddressSyntax;
-use gate::protocols::PROTOCOLS;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::config::limits_file::settings_of;
 use crate::services::Services;
-use crate::telemetry::MetricRegistry;
-use crate::tools::live::facts::LiveFacts;
+use crate::tools::live::facts::Facts;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::Desk;
 use crate::traffic::tests::{fields_of, judged};
 
 /// One start of one sizegate.
-pub(crate) struct Node(pub(crate) LiveFacts);
+pub(crate) struct Node(pub(crate) Facts);
 
 impl Node {
     pub(crate) fn new(limits: &str) -> Self {
-        let settings = Arc::new(settings_of(&[], Some(limits.into())).unwrap());
-        Self(LiveFacts {
-            metrics: Arc::new(Services::around(
-                MetricRegistry::new(PROTOCOLS, &[], &[])
-                    .unwrap()
-                    .with_settings(&settings),
-            )),
-            settings,
+        let settings =
+            gate::internal::SharedSettings::new(settings_of(&[], Some(limits.into())).unwrap());
+        Self(Facts {
+            services: Arc::new(Services::for_settings(settings).unwrap()),
             listen: vec!["127.0.0.1:1883".to_owned()],
         })
     }
 
     pub(crate) fn reload(&self, limits: &str) {
-        let old = self.0.settings_in_force();
+        let old = self.0.services.settings.current();
         old.replace(settings_of(&[], Some(limits.into())).unwrap());
         self.0
-            .metrics
-            .apply_reload(&old.policy, &self.0.settings_in_force().policy);
-        self.0.metrics.limits_reloaded();
+            .services
+            .apply_reload(&old.policy, &self.0.services.settings.current().policy);
+        self.0.services.limits_reloaded();
     }
 
     /// Sends a message on a connection of its own.
     pub(crate) fn send(&self, user: &str, id: &str, address: &str, size: u64) {
-        let (traffic, connection) = (self.0.metrics.traffic(), &mut Default::default());
+        let (traffic, connection) = (self.0.services.traffic(), &mut Default::default());
         let mut fields = fields_of(user);
         fields.identity.client = Some(id);
         let limits = self
             .0
-            .settings_in_force()
+            .services
+            .settings
+            .current()
             .policy
             .identify(&fields.identity, AddressSyntax::Topic);
         let message = judged(&limits, address, size);
@@ -253,7 +249,7 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
     for size in [100, 500_000, 5_000_000] {
         node.send("u", "c", "a/b", size);
     }
-    node.0.metrics.traffic().problems().add(
+    node.0.services.traffic().problems().add(
         crate::traffic::ProblemKind::ClientRejected,
         &fields_of("u"),
         "text",

@@ -83,7 +83,7 @@ impl Site {
             size,
             at: Instant::now(),
         };
-        let limits = &self.limits(&self.node.0.settings_in_force().policy, &message);
+        let limits = &self.limits(&self.node.0.services.settings.current().policy, &message);
         let (address, fields) = (address.as_bytes(), message.fields());
         let limit = limits.limit(direction, address);
         let verdict = match limits.weigh(limit, size) {
@@ -92,7 +92,7 @@ impl Site {
             Verdict::WouldDeny(_) => VerdictKind::WouldDeny,
         };
         let (traffic, connection) = (
-            self.node.0.metrics.traffic(),
+            self.node.0.services.traffic(),
             self.connections.entry(names.to_owned()).or_default(),
         );
         connection.broker_has_named(self.broker_limit);
@@ -119,7 +119,7 @@ impl Site {
     }
 
     async fn wait(&self, time: Duration) {
-        let metrics = &self.node.0.metrics;
+        let metrics = &self.node.0.services;
         metrics.render();
         tokio::time::advance(time).await;
         metrics

@@ -1,22 +1,22 @@
 use std::sync::Arc;
 
 use gate::policy::ByteSize;
-use gate::protocols::{PROTOCOLS, Settings};
+use gate::protocols::Settings;
 
 use super::once::everything;
 use crate::telemetry::Metrics;
+use crate::tools::live::facts::Facts;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::draft::size_text as limit;
-use crate::tools::shared::report::LiveFacts;
 use crate::tools::shared::text::{bytes, exact_limit};
 use crate::tools::test_site::TestSite;
 use crate::traffic::ProblemKind;
 use crate::traffic::tests::{fields_of, unlimited};
 
-pub(crate) fn facts(listen: &str) -> LiveFacts {
-    LiveFacts {
-        metrics: Arc::new(Metrics::new(PROTOCOLS, &[], &[]).expect("metrics that have names")),
-        settings: Arc::new(Settings::new(unlimited())),
+pub(crate) fn facts(listen: &str) -> Facts {
+    let settings = gate::internal::SharedSettings::new(Settings::new(unlimited()));
+    Facts {
+        services: Arc::new(Metrics::for_settings(settings).unwrap()),
         listen: vec![listen.to_owned()],
     }
 }
@@ -39,7 +39,7 @@ fn a_client_is_named_once_and_counted_in_the_singular() {
     let (mut named, mut nameless) = (fields_of("sensor-13"), fields_of(""));
     (named.identity.client, nameless.identity.user) = (Some("sensor-13"), None);
     for fields in [named, nameless] {
-        facts.metrics.traffic().refused(&fields, &refusal("t"));
+        facts.services.traffic().refused(&fields, &refusal("t"));
     }
     let mut report = facts.full_report(Suggestion::Omitted);
     report.report.connections = 1;

@@ -12,7 +12,7 @@ use gate::policy::Policy;
 use super::{Check, Topic};
 use crate::cli::Invocation;
 use crate::config::limits_file;
-use crate::lifecycle::{Expiry, FileReloader, certificate_lifetimes};
+use crate::lifecycle::{Expiry, Reloader, certificate_lifetimes};
 
 /// The files of a running sizegate.
 #[derive(Clone, Debug)]
@@ -24,14 +24,14 @@ pub(crate) struct SiteFiles {
 }
 
 impl SiteFiles {
-    pub(crate) fn of(files: &FileReloader) -> Self {
+    pub(crate) fn of(files: &Reloader) -> Self {
         Self {
             clients: files.clients.clone(),
             upstream: files.upstream.clone(),
             line: files
                 .limits
                 .as_ref()
-                .map(|it| Arc::new(it.file.command_line().clone())),
+                .map(|it| Arc::new(it.command_line().clone())),
         }
     }
 

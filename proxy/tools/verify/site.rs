@@ -16,7 +16,7 @@ use super::{Check, SiteFiles, Status, Topic, limits, problems, sentence};
 use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
 use crate::config::Destination;
 use crate::names::without_signatures;
-use crate::tools::shared::report::LiveFacts;
+use crate::tools::live::facts::Facts;
 use crate::traffic::{ProblemKind, ProblemReport};
 use crate::upstream::BrokerProbes;
 
@@ -53,7 +53,7 @@ pub(super) struct SiteReport {
 
 impl Site {
     /// The report as JSON, after the probes that a request for `/brokerz` would cause.
-    pub(crate) async fn answer(self, facts: LiveFacts) -> String {
+    pub(crate) async fn answer(self, facts: Facts) -> String {
         self.probes.are_reachable().await;
         // The limits file may be on a slow disk.
         let report = spawn_blocking(move || self.report(&facts)).await;
@@ -61,14 +61,14 @@ impl Site {
             .expect("all keys are strings")
     }
 
-    fn report(&self, facts: &LiveFacts) -> SiteReport {
-        let settings = facts.settings_in_force();
+    fn report(&self, facts: &Facts) -> SiteReport {
+        let settings = facts.services.settings.current();
         let policy = &settings.policy;
         let (brokers, problems) = (
-            &facts.services().brokers,
-            facts.services().traffic.problems().with_kinds(),
+            &facts.services.brokers,
+            facts.services.traffic.problems().with_kinds(),
         );
-        let traffic = &facts.services().traffic;
+        let traffic = &facts.services.traffic;
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let rules = RuleUse::new(classes.iter().chain(&job_copies), policy);

@@ -3,14 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use gate::internal::{RelayGate, open_gate};
+use gate::internal::{ALL_PROTOCOLS, RelayGate};
 use gate::policy::{
     AddressPattern, ByteSize, Glob, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector,
     VhostPattern,
 };
 use gate::protocols::amqp10::{self, Presettled};
 use gate::protocols::mqtt::{self, MessageSize, VhostSource};
-use gate::protocols::{Advertise, OnUnknown, Opening, PROTOCOLS, Settings};
+use gate::protocols::{Advertise, OnUnknown, Opening, Settings};
 
 use super::Script;
 
@@ -106,9 +106,8 @@ impl Terms {
             mqtt: self.mqtt,
             ..Settings::new(Policy::compile(&self.spec))
         });
-        let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
-        open_gate(
-            protocol.expect("a supported protocol"),
+        let protocol = ALL_PROTOCOLS.iter().find(|known| known.name == protocol);
+        (protocol.expect("a supported protocol").open)(
             &Opening {
                 settings: &settings,
                 peer: IpAddr::V4(Ipv4Addr::LOCALHOST),

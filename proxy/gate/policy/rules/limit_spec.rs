@@ -21,12 +21,6 @@ pub fn limit_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError
     rule(flag, text).map_err(|fault| LimitSpecError::new(flag, text, fault))
 }
 
-/// Parses the value of `--no-advertise-to`: a rule of which only the selectors matter.
-#[doc(hidden)]
-pub fn unadvertised_spec(text: &str) -> Result<Rule, LimitSpecError> {
-    clients_spec(NO_ADVERTISE_TO, text)
-}
-
 /// Parses the value of a flag that only selects clients.
 pub fn clients_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError> {
     let rule = Rule::new(ByteSize::LEAST_LIMIT, format!("{flag} {text}"));

@@ -8,7 +8,7 @@ use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Ending, Meter, PerSide, Reason, SIDES, ShutdownCommand, Side,
+    ConsumedQueues, ConsumerStatus, Ending, PerSide, Reason, SIDES, ShutdownCommand, Side,
 };
 use crate::guard::{Breach, JobSupply};
 use crate::timer::Timer;
@@ -17,7 +17,7 @@ use crate::walk::{EndHandler, FrameHandler};
 impl EndHandler for Connection {
     type Fault = Malformed;
 
-    fn malformed(&mut self, side: Side, fault: Malformed, meter: &mut Meter) {
+    fn malformed(&mut self, side: Side, fault: Malformed) {
         self.sides.of_mut(side).partial = None;
         if self.close.has_ended() {
             // The answer cannot be found in malformed bytes.
@@ -25,7 +25,7 @@ impl EndHandler for Connection {
             self.return_jobs();
             return;
         }
-        if !self.tolerate(side, fault.to_string(), meter) {
+        if !self.tolerate(side, fault.to_string()) {
             let text = format!("{fault}, sent by the {}", side.as_str());
             let why = CloseReason::fault(side, fault.what.reply_code(), text);
             self.end(Ending::by(side, Reason::Malformed), &why);

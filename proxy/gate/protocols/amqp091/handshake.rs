@@ -9,7 +9,7 @@ use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::incoming::ContentMethod;
 use super::texts::REPLY_SUCCESS;
-use crate::contract::{LoginRefusal, Meter, Side};
+use crate::contract::{LoginRefusal, Recorder, Side};
 use crate::guard::Login;
 use crate::text::cut;
 use crate::walk::{FrameHandler, arrived};
@@ -19,13 +19,13 @@ impl Connection {
     pub(super) fn protocol_header(
         &mut self,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let header = arrived(protocol_header(input))?.ok_or_else(unexpected)?;
         self.version = header.version();
         self.sides.client.layer = Layer::Start;
         self.guard
-            .admitted(Side::Client, ProtocolHeader::LEN, meter);
+            .admitted(Side::Client, ProtocolHeader::LEN, recorder);
         Ok(ProtocolHeader::LEN)
     }
 

@@ -46,7 +46,7 @@ use crate::walk::FrameHandler;
 
 /// Whether a client's first bytes are a protocol header of AMQP 0-9-1, 0-9, 0-8 or an unknown version.
 /// Brokers answer an unknown version with the header of a version that they support (AMQP 0-9-1 §4.2.2).
-pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+pub(crate) fn recognise(bytes: &[u8]) -> Recognition {
     match protocol_header(bytes) {
         Parsed::Value(Some(header)) if !header.is_amqp10() => Recognition::Ours,
         Parsed::Value(_) => Recognition::Foreign,
@@ -64,11 +64,11 @@ impl<T> From<Malformed> for walk::Halt<T, Malformed> {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
+pub(crate) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
     connection::Connection::new(opening, sockets)
 }
 
-pub(super) static METRICS: &[OwnMetric] = &[DROPPED_AFTER_DETACH];
+pub(crate) static METRICS: &[OwnMetric] = &[DROPPED_AFTER_DETACH];
 /// The index of [`DROPPED_AFTER_DETACH`] in [`METRICS`].
 const DROPPED: usize = 0;
 

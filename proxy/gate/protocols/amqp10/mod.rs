@@ -46,20 +46,18 @@ mod windows;
 use parsers::Parsed;
 use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 
-pub(super) use self::presettled::METRICS;
+pub(crate) use self::presettled::METRICS;
 use self::store::{LinkId, SessionKey};
-use super::{OnUnknown, Opening, Recognition};
+use super::{Opening, Recognition};
+#[allow(deprecated, reason = "it stays available")]
+pub use crate::compat::OnOpaque;
 use crate::contract::SocketFacts;
 pub use crate::settings::amqp10::{Presettled, Settings};
 use crate::walk;
 use crate::walk::FrameHandler;
 
-/// The earlier name of [`OnUnknown`].
-#[deprecated = "use `OnUnknown`"]
-pub type OnOpaque = OnUnknown;
-
 /// Whether a client's first bytes are a protocol header of AMQP 1.0.
-pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+pub(crate) fn recognise(bytes: &[u8]) -> Recognition {
     match protocol_header(bytes) {
         Parsed::Value(Some(header)) => match header.protocol() {
             Protocol::Amqp10 | Protocol::Sasl => Recognition::Ours,
@@ -99,6 +97,6 @@ fn unexpected(header: &FrameHeader) -> Halt {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
+pub(crate) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
     connection::Connection::new(opening, sockets)
 }

@@ -4,15 +4,15 @@ use super::codes::{MALFORMED_PACKET, NOT_AUTHORIZED, PACKET_TOO_LARGE};
 use super::connection::{Connection, PendingClose};
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
-use crate::contract::{Ending, Meter, Reason, ShutdownCommand, Side};
+use crate::contract::{Ending, Reason, ShutdownCommand, Side};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::{EndHandler, FrameHandler};
 
 impl EndHandler for Connection {
     type Fault = Fault;
 
-    fn malformed(&mut self, side: Side, fault: Fault, meter: &mut Meter) {
-        if !self.tolerate(side, fault.to_string(), meter) {
+    fn malformed(&mut self, side: Side, fault: Fault) {
+        if !self.tolerate(side, fault.to_string()) {
             let why = (MALFORMED_PACKET, fault.to_string());
             self.end(Ending::by(side, Reason::Malformed), Some(why));
         }

@@ -39,7 +39,7 @@ use crate::walk::FrameHandler;
 /// Whether a client's first bytes are a CONNECT. This includes a CONNECT that cannot be read, because a
 /// broker may accept it and messages may follow. A TLS ClientHello (`16 03`) would be too short for a
 /// CONNECT.
-pub(super) fn recognise(bytes: &[u8]) -> Recognition {
+pub(crate) fn recognise(bytes: &[u8]) -> Recognition {
     match (connect_start(bytes), bytes) {
         (Parsed::Value(Some(_)), _) => Recognition::Ours,
         (Parsed::Value(None), [0x10..=0x1F, second, ..]) if *second != 0x03 => Recognition::Ours,
@@ -49,7 +49,7 @@ pub(super) fn recognise(bytes: &[u8]) -> Recognition {
 }
 
 /// Makes the gate of a connection.
-pub(super) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
+pub(crate) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
     connection::Connection::new(opening, sockets)
 }
 

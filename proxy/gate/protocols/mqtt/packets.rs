@@ -123,7 +123,7 @@ impl Connection {
         &mut self,
         header: &FixedHeader,
         packet: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use PacketType as P;
         // All fields are read before any state changes, because an incomplete packet is read again.
@@ -150,7 +150,7 @@ impl Connection {
         let len = header.packet_len();
         self.guard.admit(Side::Client, len)?;
         let limit = self.guard.streamed_ceiling(len);
-        self.guard.control(Side::Client, len, limit, meter)?;
+        self.guard.control(Side::Client, len, limit, recorder)?;
         self.has_odd_packet |= !packet.first().copied().is_some_and(begins_usual_packet);
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
@@ -183,7 +183,7 @@ impl Connection {
         version: Version,
         header: &FixedHeader,
         packet: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use PacketType as P;
         // All fields are read before the length check reports anything.
@@ -208,7 +208,7 @@ impl Connection {
             self.note_server_reference(header, packet)?;
         }
         let limit = self.guard.streamed_ceiling(len);
-        self.guard.control(Side::Broker, len, limit, meter)?;
+        self.guard.control(Side::Broker, len, limit, recorder)?;
         match header.packet_type {
             P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
             // This answers a PINGREQ that sizegate has sent, or one that it has already answered itself.

@@ -15,7 +15,7 @@ use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
 use super::peer::{Fate, LongProperties};
 use super::refuse::Answer;
 use super::{Halt, LONGEST_PACKET};
-use crate::contract::{Ceiling, Hints, Meter, Recorder, Side, VerdictKind};
+use crate::contract::{Ceiling, Hints, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
 use crate::quirks::paho_java_5::LongDelivery;
@@ -188,7 +188,12 @@ impl Connection {
     /// The PUBLISH that set the alias was refused. So the sender believes that the alias is set, but the receiver has never
     /// seen its topic.
     #[cold]
-    fn repair(&mut self, head: &PublishHead<'_>, alias: NonZeroU16, meter: &mut Meter) -> Halt {
+    fn repair(
+        &mut self,
+        head: &PublishHead<'_>,
+        alias: NonZeroU16,
+        recorder: &mut Recorder<'_>,
+    ) -> Halt {
         let PublishHead {
             from,
             header,
@@ -213,7 +218,7 @@ impl Connection {
             aliases.receiver_knows(alias);
         }
         let len = bytes.len() + publish.payload_len;
-        self.guard.admitted(from, len, meter);
+        self.guard.admitted(from, len, recorder);
         Halt::replace(publish.head_len(header), bytes, publish.payload_len)
     }
 

@@ -65,7 +65,7 @@ pub(super) async fn play(scene: &Scene) -> Played<'_> {
     let _taken = scene.shortage.map(|_| take_permits(&memory, free_permits));
     let mut shared = with_memory(Setting::default().shared(), memory);
     Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = MAX_HOLD;
-    shared.settings.replace(scene.settings(true));
+    shared.settings().replace(scene.settings(true));
     let rival = rival(scene, &shared).await;
     let mut played = Played {
         scene,
@@ -132,7 +132,7 @@ impl Played<'_> {
             if reloads < due.count() {
                 reloads += 1;
                 self.shared
-                    .settings
+                    .settings()
                     .replace(self.scene.settings(reloads % 2 == 0));
                 self.shared
                     .services

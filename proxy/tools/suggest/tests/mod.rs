@@ -7,7 +7,7 @@ use gate::policy::AddressSyntax::{self, Name, Node, Topic};
 use gate::policy::{ByteSize, Direction::ToBroker, Limit, Limits};
 
 use super::*;
-use crate::config::Config;
+use crate::config::Setup;
 use crate::telemetry::{ConnectionFields, Traffic};
 use crate::tools::merge::merge;
 use crate::tools::shared::draft::IDLE;
@@ -17,7 +17,7 @@ use crate::traffic::tests::{Message, fields_of, judged, message};
 /// receives the messages with the address [`RECEIVED`].
 pub(super) struct Site {
     file: tempfile::NamedTempFile,
-    config: Config,
+    config: Setup,
     syntax: AddressSyntax,
 }
 
@@ -26,7 +26,7 @@ impl Site {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
         let (line, _) = crate::cli::read(["--limits-file".into(), file.path().into()].into_iter());
-        let config = Config::check(&line).expect(text);
+        let config = Setup::check(&line).expect(text);
         Self {
             file,
             config,
@@ -114,9 +114,9 @@ pub(super) fn run(
 ) -> (String, Vec<Message>) {
     let site = Site::new(file, syntax);
     assert!(
-        site.config.warnings().is_empty(),
-        "{}",
-        site.config.report()
+        site.config.declaration.warnings.is_empty(),
+        "{:?}",
+        site.config.declaration.warnings
     );
     site.run(messages)
 }

@@ -18,11 +18,12 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use crate::admin::http::{self, found, method_not_allowed, text};
-use crate::tools::live::facts::{LiveFacts, Question};
+pub use crate::compat::live::serve_page as serve;
+use crate::tools::live::facts::{Facts, Question};
 use crate::tools::shared::collect::Suggestion;
 
 /// Serves the page until the task ends.
-pub async fn serve(listener: TcpListener, facts: LiveFacts) {
+pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {
     let policy = document::content_security_policy();
     http::serve(listener, move |request| {
         let (facts, policy) = (facts.clone(), policy.clone());
@@ -39,7 +40,7 @@ pub async fn serve(listener: TcpListener, facts: LiveFacts) {
     .await;
 }
 
-async fn respond<B>(request: &Request<B>, facts: LiveFacts) -> Response<Full<Bytes>> {
+async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>> {
     let host = request.headers().get(HOST).and_then(|it| it.to_str().ok());
     if !host.is_some_and(is_address) {
         return text(

@@ -170,6 +170,7 @@ fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nac
 #[test]
 fn notices_wait_for_the_relay_up_to_a_ceiling() {
     let mut gate = opened(Terms::DEFAULT);
+    gate.is_one_turn = true;
     for channel in 10..2_100 {
         let requests = [
             channel_open(channel),

@@ -9,17 +9,15 @@ use super::super::Halt;
 use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
 use super::{Connection, Layer};
-use crate::contract::{
-    Ceiling, ConsumerStatus, Ending, Meter, Reason, ShutdownCommand, Side, Step,
-};
+use crate::contract::{Ceiling, ConsumerStatus, Ending, Reason, ShutdownCommand, Side, Step};
 use crate::guard::{Breach, JobSupply, StopScope, size_exceeded};
 use crate::walk::{EndHandler, FrameHandler, Leftover, arrived};
 
 impl EndHandler for Connection {
     type Fault = Malformed;
 
-    fn malformed(&mut self, side: Side, fault: Malformed, meter: &mut Meter) {
-        if self.tolerate(side, fault.to_string(), meter) {
+    fn malformed(&mut self, side: Side, fault: Malformed) {
+        if self.tolerate(side, fault.to_string()) {
             return;
         }
         let text = format!("{fault}, sent by the {}", side.as_str());

@@ -248,7 +248,7 @@ impl Connection {
         &mut self,
         from: Side,
         body: &Performative<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<(), Halt> {
         let begin = body.begin()?;
         if self.sessions.is_empty()
@@ -263,7 +263,7 @@ impl Connection {
                 return Err(unexpected(&body.header));
             }
             // The other side has ended that session. RabbitMQ 3 does not answer this end.
-            self.end_session(from, channel, meter);
+            self.end_session(from, channel, recorder);
         }
         let theirs = |channel| self.session_of(from.other(), channel);
         let at = match begin.remote_channel.map(theirs) {
@@ -280,9 +280,9 @@ impl Connection {
         Ok(())
     }
 
-    fn end_session(&mut self, from: Side, channel: Channel, meter: &mut Meter) {
+    fn end_session(&mut self, from: Side, channel: Channel, recorder: &mut Recorder<'_>) {
         if let Some(at) = self.sides.of_mut(from).channels.remove(&channel)
-            && self.sessions[at].end(from, meter)
+            && self.sessions[at].end(from, recorder)
         {
             self.sessions.remove(at);
         }

@@ -9,7 +9,7 @@ use super::super::Halt;
 use super::super::refuse::close;
 use super::super::unexpected;
 use super::{Connection, Layer};
-use crate::contract::{Ending, LoginRefusal, Meter, Reason, Side};
+use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
 use crate::quirks::amqp10_brokers::BrokerKind;
@@ -32,7 +32,7 @@ impl Connection {
         &mut self,
         from: Side,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let fault = |at, what| Halt::Malformed(Malformed { at, what });
         let header =
@@ -52,7 +52,7 @@ impl Connection {
             }
             _ => return Err(fault(4, Fault::UnknownChoice)),
         };
-        self.guard.admitted(from, ProtocolHeader::LEN, meter);
+        self.guard.admitted(from, ProtocolHeader::LEN, recorder);
         Ok(ProtocolHeader::LEN)
     }
 
@@ -62,16 +62,16 @@ impl Connection {
         from: Side,
         header: &FrameHeader,
         input: &[u8],
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
-        self.guard.control(from, len, ceiling, meter)?;
+        self.guard.control(from, len, ceiling, recorder)?;
         if len > ceiling && self.forward_unread() {
             return Err(Halt::Over);
         }
         let body = arrived(performative(header, input, ceiling)?)?;
         match (from, body.descriptor) {
-            (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body, meter)?,
+            (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body)?,
             (Side::Broker, Descriptor::SaslOutcome) => {
                 let outcome = body.sasl_outcome()?;
                 let hides = self.negotiation.is_opaque && outcome.is_ok();
@@ -95,7 +95,7 @@ impl Connection {
         Ok(len)
     }
 
-    fn sasl_init(&mut self, body: &Performative<'_>, meter: &mut Meter) -> Result<(), Halt> {
+    fn sasl_init(&mut self, body: &Performative<'_>) -> Result<(), Halt> {
         let init = body.sasl_init()?;
         let response = init.initial_response.unwrap_or_default();
         self.guard
@@ -103,7 +103,7 @@ impl Connection {
         if let Mechanism::MayAddSecurityLayer(name) = init.mechanism {
             if self.guard.settings().amqp10.on_opaque == OnUnknown::Close {
                 let what = format!("SASL mechanism {name}, which may hide all that follows");
-                if !self.tolerate(Side::Client, what, meter) {
+                if !self.tolerate(Side::Client, what) {
                     self.end(Ending::by(Side::Client, Reason::UnknownProtocol), &[]);
                 }
                 return Err(Halt::Over);

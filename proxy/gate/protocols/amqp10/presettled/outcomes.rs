@@ -9,7 +9,7 @@ use parsers::amqp10::{DeliveryState, delivery_state};
 
 use super::metrics::{PresettledOutcome, UNSETTLED};
 use super::unsettled::Settled;
-use crate::contract::{Meter, NotAccepted, Report};
+use crate::contract::{Meter, NotAccepted, Recorder};
 use crate::timer::Timer;
 
 /// What a connection has to do because of pre-settled deliveries.
@@ -65,16 +65,20 @@ impl PresettledState {
 }
 
 /// Records the outcome of pre-settled deliveries; `address` is the address of their link.
-pub(in super::super) fn note(meter: &mut Meter, settled: &Settled, address: Option<&str>) {
+pub(in super::super) fn note(
+    recorder: &mut Recorder<'_>,
+    settled: &Settled,
+    address: Option<&str>,
+) {
     let (outcome, messages) = (settled.outcome, settled.deliveries);
-    outcome.count(meter, messages);
+    outcome.count(recorder, messages);
     if outcome != PresettledOutcome::Accepted {
         let address = settled.address.as_deref().or(address);
-        meter.reports.push(Report::NotAccepted(NotAccepted {
+        recorder.not_accepted(NotAccepted {
             outcome: outcome.as_str(),
             messages,
             address: address.map(Into::into),
-        }));
+        });
     }
 }
 

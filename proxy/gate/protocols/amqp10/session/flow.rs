@@ -12,7 +12,7 @@ use super::super::rewrite::patched;
 use super::super::store::LinkKey;
 use super::super::translate::{Origin, Translator};
 use super::Session;
-use crate::contract::{Meter, Side};
+use crate::contract::{Recorder, Side};
 use crate::guard::JobSupply;
 
 impl Session {
@@ -131,7 +131,7 @@ impl Session {
         from: Side,
         body: &Performative<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let disposition = body.disposition()?;
         let (len, first) = (body.header.frame_len(), disposition.first);
@@ -145,7 +145,7 @@ impl Session {
                 let outcome = disposition.state.and_then(outcome);
                 let unsettled = &mut self.deliveries.client.unsettled;
                 let answer = unsettled.disposition((first, last), disposition.settled, outcome);
-                self.take_outcomes(answer, cx, meter);
+                self.take_outcomes(answer, cx, recorder);
             }
             cx.shared.transactions.note_outcome(disposition.state);
             if !self.rollbacks.is_empty() {
@@ -202,9 +202,14 @@ impl Session {
     }
 
     /// Records the outcomes of pre-settled deliveries.
-    fn take_outcomes(&mut self, answer: Settlements, cx: &mut Context<'_>, meter: &mut Meter) {
+    fn take_outcomes(
+        &mut self,
+        answer: Settlements,
+        cx: &mut Context<'_>,
+        recorder: &mut Recorder<'_>,
+    ) {
         for settled in &answer.settled {
-            note(meter, settled, self.links[settled.link].address());
+            note(recorder, settled, self.links[settled.link].address());
             self.release_credit(settled.link, settled.deliveries, cx);
         }
         for run in answer.to_settle {

@@ -9,7 +9,7 @@ use super::super::rewrite::patched;
 use super::super::store::MAX_LINKS;
 use super::super::{Halt, unexpected};
 use super::{RetiredLink, Session};
-use crate::contract::{Ceiling, Meter, Side};
+use crate::contract::{Ceiling, Recorder, Side};
 
 impl Session {
     /// An attach (AMQP 1.0 §2.7.3).
@@ -80,7 +80,7 @@ impl Session {
         from: Side,
         body: &Performative<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let detach = body.detach()?;
         let len = body.header.frame_len();
@@ -99,7 +99,7 @@ impl Session {
         if link.is_gone() {
             let link = self.links.remove(key);
             let deliveries = self.deliveries.of_mut(sender);
-            deliveries.lose(key, &link, meter);
+            deliveries.lose(key, &link, recorder);
             match &mut deliveries.translator {
                 Some(translator) if link.is_closed() => translator.forget_link(key),
                 Some(translator) => translator.suspend_link(key),

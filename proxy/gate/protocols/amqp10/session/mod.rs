@@ -17,7 +17,7 @@ use super::refuse::{Cause, OwnFrame};
 use super::store::{LinkKey, MAX_LINKS, Store};
 use super::translate::Translator;
 use super::windows::Window;
-use crate::contract::{Limits, Meter, PerSide, Side};
+use crate::contract::{Limits, PerSide, Recorder, Side};
 use crate::guard::Jobs;
 
 /// A session that at least one side has begun and not ended.
@@ -85,13 +85,13 @@ impl Session {
     }
 
     /// Records the end of a side. Returns whether both sides have ended the session.
-    pub(super) fn end(&mut self, side: Side, meter: &mut Meter) -> bool {
+    pub(super) fn end(&mut self, side: Side, recorder: &mut Recorder<'_>) -> bool {
         *self.channels.of_mut(side) = None;
         if !self.is_ended(side.other()) {
             return false;
         }
         for (key, link) in self.links.iter() {
-            self.deliveries.client.lose(key, link, meter);
+            self.deliveries.client.lose(key, link, recorder);
         }
         true
     }
@@ -168,9 +168,9 @@ impl Session {
 
 impl Deliveries {
     /// Records the pre-settled deliveries of a link as lost: the broker will send no more outcomes.
-    fn lose(&mut self, key: LinkKey, link: &Link, meter: &mut Meter) {
+    fn lose(&mut self, key: LinkKey, link: &Link, recorder: &mut Recorder<'_>) {
         for lost in self.unsettled.remove_link(key) {
-            note(meter, &lost, link.address());
+            note(recorder, &lost, link.address());
         }
     }
 

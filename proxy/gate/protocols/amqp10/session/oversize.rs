@@ -15,7 +15,7 @@ use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{NotAccepted, Recorder, Report, Side};
+use crate::contract::{NotAccepted, Recorder, Side};
 use crate::guard::Escalation;
 use crate::policy::{Action, OnOversize};
 
@@ -262,11 +262,11 @@ fn record_dropped(
     let is_settled = incoming.transfer.settled == Some(true);
     match incoming.from {
         // The client misses no outcome, and does not send it again. All such losses share one kind of line.
-        Side::Client if is_settled => recorder.reports.push(Report::NotAccepted(NotAccepted {
+        Side::Client if is_settled => recorder.not_accepted(NotAccepted {
             outcome: "dropped",
             messages: 1,
             address: address.map(str::to_owned),
-        })),
+        }),
         // The broker keeps this message.
         Side::Broker if !is_settled => {}
         from => recorder.dropped_after_detach(from.direction(), address),

@@ -151,7 +151,7 @@ impl Session {
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
         cx: &mut Context<'_>,
-        meter: &mut Meter,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Option<Halt>, Halt> {
         let from = incoming.from;
         let before = self.links[key].current().map(Delivery::size_so_far);
@@ -169,7 +169,7 @@ impl Session {
         };
         let delivery = self.receive(key, incoming, cx)?;
         if incoming.is_last() {
-            observe_control(from, size, ceiling, meter);
+            observe_control(from, size, ceiling, recorder);
         }
         match request {
             Request::Forward => {}

@@ -4,6 +4,7 @@
 #[path = "transcript.rs"]
 mod transcript;
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use self::transcript::Transcript;
@@ -18,6 +19,10 @@ pub(crate) struct Harness {
     pub(crate) meter: Meter,
     /// Set once that event has been taken.
     pub(crate) login: Option<LoginReport>,
+    /// Whether all steps belong to one turn, so that the events wait in the gate.
+    pub(crate) is_one_turn: bool,
+    /// The events of the steps so far, except for those among the reports.
+    events: VecDeque<GateEvent>,
     log: RefusalLog,
     /// The time, which only [`Harness::tick`] moves.
     now: Instant,
@@ -65,6 +70,8 @@ impl Harness {
             gate,
             meter: Meter::default(),
             login: None,
+            is_one_turn: false,
+            events: VecDeque::new(),
             log: RefusalLog::default(),
             now: Instant::now(),
             client: Pipe::default(),
@@ -90,9 +97,9 @@ impl Harness {
     /// Takes the events up to the next notice.
     pub(crate) fn take_notice(&mut self) -> Option<Notice> {
         loop {
-            match self.gate.poll_event()? {
+            match self.events.pop_front().or_else(|| self.gate.poll_event())? {
                 GateEvent::Login(login) => assert_eq!(self.login.replace(login), None),
-                GateEvent::BrokerLimit(_) => {}
+                GateEvent::BrokerLimit(_) | GateEvent::Malformed(..) => {}
                 GateEvent::Notice(notice) => return Some(notice),
             }
         }
@@ -204,6 +211,7 @@ impl Harness {
             gate,
             meter,
             log,
+            events,
             client,
             broker,
             transcript,
@@ -225,6 +233,16 @@ impl Harness {
             !inject.is_empty(),
             "{step:?} {inject:?}"
         );
+        while !self.is_one_turn
+            && let Some(event) = gate.poll_event()
+        {
+            match event {
+                GateEvent::Malformed(side, what) => {
+                    meter.reports.push(Report::Malformed { side, what })
+                }
+                other => events.push_back(other),
+            }
+        }
         if let Some(transcript) = transcript {
             transcript.output(step, &inject, meter, stream.lost);
         }

@@ -11,14 +11,15 @@ use crate::contract::{
     RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step,
 };
 use crate::internal::{
-    AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions, Remedy, open_gate,
+    ALL_PROTOCOLS, AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions,
+    Remedy,
 };
 use crate::policy::{
     Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
 };
 use crate::protocols::mqtt::{self, MessageSize, VhostSource};
-use crate::protocols::{Advertise, Opening, PROTOCOLS, Settings};
+use crate::protocols::{Advertise, Opening, Settings};
 
 /// The settings of a gate, and the names of its client from TLS.
 #[derive(Clone, Copy, Debug)]
@@ -159,16 +160,12 @@ impl Terms {
 
     /// A gate with settings that other gates use too.
     pub(crate) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
-        let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
+        let protocol = ALL_PROTOCOLS.iter().find(|known| known.name == protocol);
         let sockets = SocketFacts {
             has_client_paused: self.has_paused,
             ..SocketFacts::default()
         };
-        let gate = open_gate(
-            protocol.expect("a protocol"),
-            &self.opening(settings),
-            sockets,
-        );
+        let gate = (protocol.expect("a protocol").open)(&self.opening(settings), sockets);
         TestGate(Harness::new(gate), Arc::clone(settings))
     }
 

@@ -1,0 +1,39 @@
+//! The list of protocols. The detection, `--protocol` and the metrics take their names from it.
+
+use super::{Opening, Recognition, amqp10, amqp091, mqtt};
+use crate::contract::{OwnMetric, RelayGate, SocketFacts};
+
+/// Every protocol, in the order of detection.
+pub static ALL_PROTOCOLS: &[ProtocolEntry] = &[
+    ProtocolEntry {
+        name: "amqp10",
+        recognise: amqp10::recognise,
+        open: |opening, sockets| Box::new(amqp10::open(opening, sockets)),
+        metrics: amqp10::METRICS,
+    },
+    ProtocolEntry {
+        name: "amqp091",
+        recognise: amqp091::recognise,
+        open: |opening, sockets| Box::new(amqp091::open(opening, sockets)),
+        metrics: amqp091::METRICS,
+    },
+    ProtocolEntry {
+        name: "mqtt",
+        recognise: mqtt::recognise,
+        open: |opening, sockets| Box::new(mqtt::open(opening, sockets)),
+        metrics: &[],
+    },
+];
+
+/// One protocol.
+#[derive(Debug)]
+pub struct ProtocolEntry {
+    /// The name on the command line, in metrics and in logs.
+    pub name: &'static str,
+    /// Whether a client's first bytes belong to this protocol.
+    pub recognise: fn(&[u8]) -> Recognition,
+    /// Makes the gate of a connection.
+    pub open: fn(&Opening<'_>, SocketFacts) -> Box<dyn RelayGate>,
+    /// The metrics that not all protocols have. Those with the same name are one series.
+    pub metrics: &'static [OwnMetric],
+}
