@@ -138,17 +138,9 @@ fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
 
 #[test]
 fn a_shorter_tcp_info_ends_no_connection() {
-    let folder = tempfile::tempdir().unwrap();
-    let library = folder.path().join("short_tcp_info.so");
-    let source = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/clients/scripts/short_tcp_info.c"
-    );
-    let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", "-Wall", "-Werror", source, "-o"]);
-    assert!(compiler.arg(&library).status().unwrap().success());
+    let library = compile_library("short_tcp_info");
     let (broker, mut command) = (FakeBroker::start(), program());
-    command.env("LD_PRELOAD", library);
+    command.env("LD_PRELOAD", &library);
     let flags = ["--upstream", &broker.address.to_string()];
     let sidecar = Sidecar::start_by(command, &flags);
     let conversation = Conversation { sidecar, broker };
@@ -260,8 +252,12 @@ fn calls_each([few, many]: [u32; 2], message: &[u8], answer: &[u8]) -> f64 {
 }
 
 /// The system calls of a sizegate that forwards this number of messages and answers.
+///
+/// By the real clock, a busy machine would add calls: more timers fire, and a slow connection gets smaller batches.
 fn calls(count: u32, message: &[u8], answer: &[u8]) -> f64 {
-    total(&trace(&["-c"], |conversation| {
+    let clock = compile_library("steady_clock");
+    let preload = format!("--env=LD_PRELOAD={}", clock.display());
+    total(&trace(&["-c", &preload], |conversation| {
         let (mut client, mut broker) = conversation.client(Version::V5, "c");
         for _ in 0..count {
             pass(&mut client, &mut broker, message, "the message");
@@ -269,6 +265,17 @@ fn calls(count: u32, message: &[u8], answer: &[u8]) -> f64 {
             client.expect(answer, "its answer");
         }
     }))
+}
+
+/// A library for `LD_PRELOAD`.
+fn compile_library(name: &str) -> tempfile::TempPath {
+    let library = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    let root = env!("CARGO_MANIFEST_DIR");
+    let source = format!("{root}/tests/clients/scripts/{name}.c");
+    let mut compiler = Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "-Wall", "-Werror", &source, "-o"]);
+    assert!(compiler.arg(&library).status().unwrap().success());
+    library
 }
 
 /// The bytes that were received without being copied.
