@@ -49,7 +49,7 @@ impl Context<'_> {
     /// Sends a frame to a side. Nothing may follow a close (AMQP 1.0 §2.4.3).
     pub(in super::super) fn write(&mut self, to: Side, channel: Channel, frame: &OwnFrame) {
         let peer = self.sides.of_mut(to);
-        if !peer.is_closed {
+        if !peer.is_closed() {
             frame.write(channel, &mut peer.stream.to_send);
         }
     }

@@ -8,7 +8,7 @@ use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, per
 use super::super::Halt;
 use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
-use super::{Connection, Layer};
+use super::{Close, Connection, Layer};
 use crate::contract::{Ceiling, ConsumerStatus, Ending, Reason, ShutdownCommand, Side, Step};
 use crate::guard::{Breach, JobSupply, StopScope, size_exceeded};
 use crate::walk::{EndHandler, FrameHandler, Leftover, arrived};
@@ -75,8 +75,7 @@ impl EndHandler for Connection {
             is_within_message: sessions.any(|(_, session)| session.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && self.any_session(Session::may_get_jobs),
-            may_return_jobs: !self.holds_close
-                || self.has_skipped_job
+            may_return_jobs: self.sides.broker.close != Close::Held
                 || self.any_session(Session::may_return_jobs),
             stops_in_silence: self.guard.broker().ignores_echo(),
         }
@@ -101,20 +100,20 @@ impl EndHandler for Connection {
 impl Connection {
     fn drain(&mut self) {
         let is_open = self.ending.is_none()
-            && !self.sides.broker.is_closed
+            && !self.sides.broker.is_closed()
             && self.sides.broker.layer == Layer::Opened;
         if is_open
             && self.shared.job_supply == JobSupply::Withheld
             && self.stop_links(StopScope::All)
         {
-            self.holds_close = true;
-            self.sides.broker.is_closed = true;
+            self.sides.broker.close = Close::Held;
         }
         self.end(Ending::ours(Reason::Drain), &[]);
     }
 
     fn return_jobs(&mut self) {
-        if std::mem::take(&mut self.holds_close) {
+        if matches!(self.sides.broker.close, Close::Held | Close::HeldWithJob) {
+            self.sides.broker.close = Close::Sent;
             self.sides.broker.stream.to_send.extend(normal_close());
         }
     }
@@ -186,7 +185,7 @@ impl Connection {
     pub(super) fn awaits_close(&self) -> bool {
         let broker = &self.sides.broker;
         let is_readable = self.ending != Some(Ending::by(Side::Broker, Reason::Malformed));
-        broker.is_closed && is_readable && matches!(broker.layer, Layer::Open | Layer::Opened)
+        broker.is_closed() && is_readable && matches!(broker.layer, Layer::Open | Layer::Opened)
     }
 
     /// The next step while the connection ends: everything is dropped until the broker has answered the
@@ -226,7 +225,9 @@ impl Connection {
                     }
                 }
                 Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Transfer => {
-                    self.has_skipped_job = true
+                    if self.sides.broker.close == Close::Held {
+                        self.sides.broker.close = Close::HeldWithJob;
+                    }
                 }
                 Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
                 Ok(Parsed::Value(_)) | Err(_) => {}

@@ -115,7 +115,7 @@ impl Connection {
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
-            if len >= broker_limit::MIN_REFUSAL && !self.sides.broker.is_closed {
+            if len >= broker_limit::MIN_REFUSAL && !self.sides.broker.is_closed() {
                 let session = self
                     .session_of(from, header.channel)
                     .map(|at| &self.sessions[at]);
@@ -181,11 +181,11 @@ impl Connection {
                     return Err(Halt::Wait);
                 }
                 self.sides.of_mut(from).layer = Layer::Closed;
-                self.sides.of_mut(from.other()).is_closed = true;
+                self.sides.of_mut(from.other()).close = super::Close::Sent;
                 if from == Side::Broker {
                     self.guard.end_handshake();
                 }
-                let is_answer = self.sides.of(from).is_closed;
+                let is_answer = self.sides.of(from).is_closed();
                 if !is_answer {
                     let why = body.close()?.error.map(|error| error.to_string().into());
                     self.guard.record_close(from, why);

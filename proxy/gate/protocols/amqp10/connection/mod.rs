@@ -46,10 +46,6 @@ pub(super) struct Connection {
     ending: Option<Ending>,
     /// Whether the client's stream ended before the broker answered a close.
     client_has_left: bool,
-    /// Whether the close to the broker waits for the other workers.
-    holds_close: bool,
-    /// Whether the broker has sent a transfer after the end.
-    has_skipped_job: bool,
 }
 
 /// The state that all sessions of a connection share.
@@ -81,8 +77,25 @@ struct Peer {
     stream: Stream<FollowUp>,
     /// The session whose window its next frame waits for.
     waits_on: Option<SessionKey>,
-    /// Whether it has been sent a close.
-    is_closed: bool,
+    close: Close,
+}
+
+/// The close that one side is sent. The close that it sends is [`Layer::Closed`].
+///
+/// ```text
+/// Unsent --- a worker is drained ---> Held --- a job arrives ---> HeldWithJob
+///    |                                 |                              |
+///    +--- any other close ---> Sent <--+------- jobs return ----------+
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Close {
+    #[default]
+    Unsent,
+    /// The broker's close waits for the other workers.
+    Held,
+    /// A transfer was dropped meanwhile, so the close returns a job.
+    HeldWithJob,
+    Sent,
 }
 
 /// The layer that the stream of a side has reached (AMQP 1.0 §2.2, §5.3).
@@ -106,9 +119,15 @@ enum Layer {
 impl Peer {
     /// Sends it a close, unless it has been sent one.
     fn close(&mut self, close: &[u8]) {
-        if !std::mem::replace(&mut self.is_closed, true) {
+        if self.close == Close::Unsent {
+            self.close = Close::Sent;
             self.stream.to_send.extend_from_slice(close);
         }
+    }
+
+    /// Whether it may be sent no further frames.
+    fn is_closed(&self) -> bool {
+        self.close != Close::Unsent
     }
 
     /// The largest frame that it accepts.
@@ -132,8 +151,6 @@ impl Connection {
             negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
-            holds_close: false,
-            has_skipped_job: false,
         }
     }
 
@@ -228,7 +245,7 @@ impl FrameHandler for Connection {
     fn write_sign_of_life(&mut self, to: Side) {
         let is_open = self.sides.of(to.other()).layer == Layer::Opened;
         let peer = self.sides.of_mut(to);
-        if is_open && !peer.is_closed {
+        if is_open && !peer.is_closed() {
             encode::empty_frame(&mut peer.stream.to_send);
         }
     }
