@@ -13,6 +13,7 @@ use crate::upstream::{OwnConnections, Route};
 pub(crate) struct ClientPorts {
     /// Their addresses, in the order of the configuration.
     pub(crate) listen: Vec<SocketAddr>,
+    pub(crate) routes: Vec<Arc<Route>>,
     /// For each thread, a socket for each port.
     pub(crate) threads: Vec<Vec<ListeningSocket>>,
     /// The ports that close while their brokers are away. They are still closed.
@@ -51,6 +52,7 @@ impl ClientPorts {
         let mut ports = Self {
             listen: bound.iter().map(|port| port.address).collect(),
             threads: (0..flags.threads).map(|_| Vec::new()).collect(),
+            routes: Vec::new(),
             closable: Vec::new(),
         };
         let outgoing = Arc::new(OwnConnections::default());
@@ -63,9 +65,8 @@ impl ClientPorts {
                     route: Arc::clone(&route),
                 });
             }
-            ports
-                .closable
-                .extend(bound.closable.map(|port| (port, route)));
+            ports.routes.push(Arc::clone(&route));
+            ports.closable.extend(bound.closable.zip(Some(route)));
         }
         Ok(ports)
     }

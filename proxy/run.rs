@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
 
 use certs::ListenerTls;
 use gate::internal::SharedSettings;
@@ -17,7 +16,7 @@ use tokio::task::JoinSet;
 use tracing::{error, info, warn};
 
 use crate::admin::AdminPort;
-use crate::config::{Setup, Warning, blind_to_certificates, client_cost};
+use crate::config::{LimitsFile, Setup, TlsFiles, Warning, blind_to_certificates, client_cost};
 use crate::lifecycle::{DrainOutcome, DrainTimes, Reloader, Signals, drain};
 use crate::listen;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
@@ -26,7 +25,7 @@ use crate::relay::{ClientReception, Relay, TimeShare};
 use crate::services::Services;
 use crate::telemetry::{self, MemoryLimit, NamedAddresses};
 use crate::tools::live::facts::Facts;
-use crate::tools::{Site, SiteFiles, live};
+use crate::tools::{Site, live};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, BrokerWatch};
 
@@ -53,10 +52,7 @@ pub struct Sidecar {
     limits: String,
     /// The files that may change.
     files: Reloader,
-    /// See [`blind_to_certificates`].
-    blind_upstreams: Vec<String>,
-    /// See [`Site::default_drain`].
-    default_drain: Option<Duration>,
+    site: Site,
 }
 
 impl Sidecar {
@@ -69,9 +65,8 @@ impl Sidecar {
         Warning::log(&declaration.warnings);
         descriptors::raise_limit();
         let container = Container::find();
-        let memory_limit = container
-            .clone()
-            .map(|it| MemoryLimit::new(it, client_cost(&listeners)));
+        let cost = client_cost(&listeners);
+        let memory_limit = container.clone().map(|it| MemoryLimit::new(it, cost));
         let in_bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
         let budget = flags.buffer_memory.map(in_bytes);
         let memory = match container {
@@ -81,65 +76,59 @@ impl Sidecar {
             }
             None => Memory::unlimited(budget),
         };
-        let ClientPorts {
-            listen,
-            threads,
-            closable,
-        } = ClientPorts::open(&flags, &listeners)?;
+        let ports = ClientPorts::open(&flags, &listeners)?;
+        let listen = ports.listen;
         let open_one = |flag, address: Option<SocketAddr>| {
             let opened = address.map(|address| ports::open(flag, address));
             opened.transpose().map(Option::unzip)
         };
         let (admin_listener, admin) = open_one("--admin", flags.admin.address())?;
         let (live_listener, live) = open_one("--live", flags.live.address())?;
-        let first = listen
-            .first()
-            .map(SocketAddr::to_string)
-            .unwrap_or_default();
-        let top_listener = live::socket::bind(&first)
+        let top_listener = live::socket::bind(&join(listen.iter().take(1)))
             .inspect_err(|error| info!(%error, "sizegate top unavailable"));
-        // Listeners with the same files share them.
         let mut clients: Vec<Arc<ListenerTls>> = Vec::new();
         for tls in listeners.iter().filter_map(|it| it.tls.clone()) {
             if !clients.iter().any(|known| Arc::ptr_eq(known, &tls)) {
                 clients.push(tls);
             }
         }
-        let interval = Some(flags.reload_interval).filter(|it| !it.is_zero());
-        let default_drain =
-            Some(flags.drain_timeout).filter(|_| !declaration.line.has("--drain-timeout"));
-        let shared = Arc::new(Relay {
-            flags,
-            services: Arc::new(Services {
-                memory: Arc::new(memory),
-                named_addresses: Arc::new(NamedAddresses::beside(listen.clone())),
-                ..Services::for_settings(SharedSettings::new(setup.settings))?
-            }),
+        let upstream = setup.upstream_tls.map(|tls| tls.certificates);
+        let files = Reloader {
+            tls: TlsFiles { clients, upstream },
+            limits: setup.limits_file,
+            interval: Some(flags.reload_interval).filter(|it| !it.is_zero()),
+        };
+        let services = Arc::new(Services {
+            memory: Arc::new(memory),
+            named_addresses: Arc::new(NamedAddresses::beside(listen.clone())),
+            ..Services::for_settings(SharedSettings::new(setup.settings))?
         });
+        let (brokers, timeout) = (&services.brokers, flags.connect_timeout);
+        let destinations = listeners.iter().map(|it| it.destination.clone());
+        let has_chosen_drain = declaration.line.has("--drain-timeout");
+        let site = Site {
+            listeners: listen.iter().copied().zip(destinations).collect(),
+            operator_ports: admin.into_iter().chain(live).collect(),
+            probes: BrokerProbes::new(ports.routes, Arc::clone(brokers), timeout),
+            tls: files.tls.clone(),
+            line: files.limits.as_ref().map(LimitsFile::command_line),
+            blind_upstreams: blind_to_certificates(&listeners),
+            default_drain: (!has_chosen_drain).then_some(flags.drain_timeout),
+        };
         Ok(Self {
             listen,
             admin,
             live,
-            threads,
-            watches: BrokerWatch::for_ports(
-                closable,
-                &shared.services.brokers,
-                shared.flags.connect_timeout,
-            ),
+            threads: ports.threads,
+            watches: BrokerWatch::for_ports(ports.closable, brokers, timeout),
             admin_listener,
             live_listener,
             top_listener: top_listener.ok(),
-            shared,
+            shared: Arc::new(Relay { services, flags }),
             memory_limit,
-            blind_upstreams: blind_to_certificates(&listeners),
-            default_drain,
             limits: declaration.limits(),
-            files: Reloader {
-                clients,
-                upstream: setup.upstream_tls.map(|tls| tls.certificates),
-                limits: setup.limits_file,
-                interval,
-            },
+            files,
+            site,
         })
     }
 
@@ -180,38 +169,27 @@ impl Sidecar {
     ) -> Result<DrainOutcome, RunError> {
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
-        let files = SiteFiles::of(&self.files);
+        let lifecycle = &shared.services.lifecycle;
         let services = || Arc::clone(&shared.services);
         spawn(shared, self.files.run(reload_signal, services()));
         spawn(shared, telemetry::log_every_second(services()));
         if let Some(limit) = self.memory_limit {
             spawn(shared, limit.run(services()));
         }
-        let routes = sockets
-            .iter()
-            .map(|socket| Arc::clone(&socket.route))
-            .collect();
-        let brokers = BrokerProbes::new(
-            routes,
-            Arc::clone(&shared.services.brokers),
-            shared.flags.connect_timeout,
-        );
+        let brokers = Arc::clone(&self.site.probes);
         spawn(shared, Arc::clone(&brokers).keep_current());
         spawn(shared, Arc::clone(&brokers).look_for_restarts());
         // Before readiness is reported, so that a client that connects then finds the port of a running broker open.
         let starts = JoinSet::from_iter(self.watches.into_iter().map(BrokerWatch::start));
         for watch in starts.join_all().await {
             // A watch holds its ports, so it has to end when the shutdown closes them.
-            let draining = shared.services.lifecycle.draining.clone();
+            let draining = lifecycle.draining.clone();
             spawn(shared, draining.run_until_cancelled_owned(watch.run()));
         }
         if let Some(socket) = self.admin_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            let admin = AdminPort {
-                services: services(),
-                brokers: Arc::clone(&brokers),
-            };
-            spawn(shared, admin.serve(listener));
+            let services = services();
+            spawn(shared, AdminPort { services, brokers }.serve(listener));
         }
         let facts = Facts {
             services: services(),
@@ -223,19 +201,8 @@ impl Sidecar {
         }
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
-            let destinations = sockets.iter().map(|it| it.route.destination.clone());
-            let site = Site {
-                listeners: self.listen.iter().copied().zip(destinations).collect(),
-                operator_ports: self.admin.into_iter().chain(self.live).collect(),
-                probes: brokers,
-                files,
-                blind_upstreams: self.blind_upstreams,
-                default_drain: self.default_drain,
-            };
-            spawn(
-                shared,
-                live::socket::serve_site(listener, user, facts, Some(site)),
-            );
+            let answers = live::socket::serve_site(listener, user, facts, Some(self.site));
+            spawn(shared, answers);
         }
         let upstream = sockets.iter().map(|socket| &socket.route.destination);
         info!(
@@ -257,13 +224,7 @@ impl Sidecar {
             () = signals.stop_within(Some(times)) => {}
         }
         let second_signal = signals.stop();
-        let outcome = drain(
-            &shared.services.lifecycle,
-            &shared.services,
-            times,
-            second_signal,
-        )
-        .await;
+        let outcome = drain(lifecycle, &shared.services, times, second_signal).await;
         telemetry::log_remaining(&shared.services);
         info!(outcome = outcome.as_str(), "stopped");
         Ok(outcome)

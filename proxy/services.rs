@@ -42,6 +42,7 @@ impl Services {
         Ok(Self::around(metrics, settings))
     }
 
+    /// Services that count in these metrics.
     pub(crate) fn around(metrics: MetricRegistry, settings: SharedSettings) -> Self {
         Self {
             settings,

@@ -103,7 +103,13 @@ pub(crate) mod telemetry {
         size: u64,
         limit: u64,
     ) {
-        Incident::ControlOversize(side, verdict, size, limit).log(fields);
+        Incident::ControlOversize(gate::internal::ControlExcess {
+            side,
+            verdict,
+            size,
+            limit,
+        })
+        .log(fields);
     }
 
     /// Logs malformed data from a side.

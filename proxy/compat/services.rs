@@ -81,10 +81,10 @@ pub async fn serve_admin(listener: TcpListener, metrics: Arc<Metrics>, lifecycle
     AdminPort { services, brokers }.serve(listener).await;
 }
 
-/// Defines methods that call the method of the same name of the [`MetricRegistry`].
+/// Defines methods whose body is one expression about the [`MetricRegistry`].
 macro_rules! pass_on {
-    ($($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        $(pub fn $name(&self, $($argument: $type),*) $(-> $result)? { self.metrics.$name($($argument),*) })*
+    ($registry:ident, $($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)? = $body:expr;)*) => {
+        $(pub fn $name(&self, $($argument: $type),*) $(-> $result)? { let $registry = &self.metrics; $body })*
     };
 }
 
@@ -117,27 +117,22 @@ impl Metrics {
         &self.traffic
     }
 
-    pub fn upstream_reached(&self) {
-        self.metrics.upstream_up.set(1);
-    }
-
-    pub fn upstream_unreachable(&self) {
-        self.metrics.upstream_up.set(0);
-    }
-
     pass_on! {
-        add_labels(vhosts: &[&str], groups: &[&str]);
-        sums() -> [Sums; 2];
-        protocol(name: &str) -> Arc<ProtocolMetrics>;
-        forwarded(direction: Direction, bytes: u64);
-        is_upstream_up() -> bool;
-        active_connections() -> u64;
-        upstream_error(reason: &'static str);
-        certificate_expiry(role: &'static str, not_after: SystemTime);
-        certificates_reloaded();
-        certificates_not_reloaded();
-        limits_read();
-        limits_not_reloaded();
-        draining();
+        registry,
+        upstream_reached() = registry.upstream_up.set(1);
+        upstream_unreachable() = registry.upstream_up.set(0);
+        add_labels(vhosts: &[&str], groups: &[&str]) = registry.add_labels(vhosts, groups);
+        sums() -> [Sums; 2] = registry.sums();
+        protocol(name: &str) -> Arc<ProtocolMetrics> = registry.protocol(name);
+        forwarded(direction: Direction, bytes: u64) = registry.forwarded(direction, bytes);
+        is_upstream_up() -> bool = registry.is_upstream_up();
+        active_connections() -> u64 = registry.active_connections();
+        upstream_error(reason: &'static str) = registry.upstream_error(reason);
+        certificate_expiry(role: &'static str, not_after: SystemTime) = registry.certificate_expiry(role, not_after);
+        certificates_reloaded() = registry.certificates_reloaded.inc();
+        certificates_not_reloaded() = registry.certificates_not_reloaded.inc();
+        limits_read() = registry.limits_read();
+        limits_not_reloaded() = registry.limits_not_reloaded();
+        draining() = registry.draining.set(1);
     }
 }

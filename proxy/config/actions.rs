@@ -46,11 +46,7 @@ pub(super) fn read_clients(
     parse_each(line, flag, texts, problems, |text| {
         let rule = clients_spec(flag, text)?;
         if let Some(expected) = rule.selectors().iter().find_map(|it| expected(it, groups)) {
-            return Err(Problem::Setting {
-                flag,
-                value: text.to_owned(),
-                expected: expected.to_owned(),
-            });
+            return Err(Problem::new(flag, text, expected));
         }
         if ends_with_size(text) {
             let hint = "the size is read as part of the name; remove it";

@@ -4,10 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use gate::internal::{ClientRule, ClientRules, PolicyOptions, Provenance, build_policy};
-use gate::policy::{
-    Limit, Mode, OnOversize, Policy, PolicySpec, Quota, Quotas, group_spec, limit_spec,
-};
-use gate::protocols::mqtt::VhostSource;
+use gate::policy::{Limit, Mode, OnOversize, PolicySpec, Quota, Quotas, group_spec, limit_spec};
+use gate::protocols::mqtt::{self, VhostSource};
+use gate::protocols::{Advertise, Settings, amqp10};
 
 use super::problem::parse_each;
 use super::{Problem, Warning, actions, digest, quotas};
@@ -77,8 +76,8 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
     spec
 }
 
-/// Compiles the rules of a command line without problems.
-pub(super) fn policy(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -> Policy {
+/// Compiles the rules of a command line without problems. Each flag that gates need reaches them from here.
+pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -> Settings {
     let flags = &line.flags;
     // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
     let has_quotas = rules
@@ -112,7 +111,24 @@ pub(super) fn policy(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -
             protocol: line.has("--protocol").then(|| flags.protocol.name()),
         },
     };
-    build_policy(&rules.spec, for_clients, options)
+    Settings {
+        may_change: flags.limits_file.is_some(),
+        max_control_size: flags.max_control_size,
+        advertise: if flags.no_advertise {
+            Advertise::Nothing
+        } else {
+            Advertise::Largest
+        },
+        amqp10: amqp10::Settings {
+            on_opaque: flags.on_unknown,
+            presettled: flags.presettled,
+        },
+        mqtt: mqtt::Settings {
+            message_size: flags.mqtt_size,
+            vhost: flags.mqtt_vhost,
+        },
+        ..Settings::new(build_policy(&rules.spec, for_clients, options))
+    }
 }
 
 /// See [`Provenance::send_limits`].

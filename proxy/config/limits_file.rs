@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use gate::protocols::Settings;
 
-use super::{Problem, Problems, Warning, check_values, limits, settings, warnings};
+use super::{Problem, Problems, Warning, check_values, limits, warnings};
 use crate::cli::{Invocation, typed_flags};
 
 /// A file with limits that may change while sizegate runs.
 #[derive(Debug)]
 pub struct LimitsFile {
     /// The command line without the flags of the file.
-    line: Invocation,
+    line: Arc<Invocation>,
     /// The last contents, usable or not.
     seen: Result<Arc<str>, String>,
     /// The problems with the last contents; none if they are in force.
@@ -58,7 +58,7 @@ impl LimitsFile {
         let seen = contents(path);
         let (merged, problems) = merge(line, &seen);
         let file = Self {
-            line: line.clone(),
+            line: Arc::new(line.clone()),
             seen,
             problems: None,
             changing: None,
@@ -83,16 +83,13 @@ impl LimitsFile {
 
     /// The name of the file.
     pub fn path(&self) -> &Path {
-        self.line
-            .flags
-            .limits_file
-            .as_deref()
-            .unwrap_or(Path::new(""))
+        let path = self.line.flags.limits_file.as_deref();
+        path.unwrap_or(Path::new(""))
     }
 
     /// The command line without the flags of the file.
-    pub(crate) fn command_line(&self) -> &Invocation {
-        &self.line
+    pub(crate) fn command_line(&self) -> Arc<Invocation> {
+        Arc::clone(&self.line)
     }
 
     /// Whether the file has no flags.
@@ -106,11 +103,7 @@ impl LimitsFile {
     }
 
     /// Replaces the limits, but only once the file has stopped changing. A half-written file is often valid.
-    pub(crate) fn reload_when_stable(
-        &mut self,
-        in_force: &Arc<Settings>,
-        now: Instant,
-    ) -> LimitsReload {
+    pub(crate) fn reload_when_stable(&mut self, in_force: &Settings, now: Instant) -> LimitsReload {
         let seen = contents(self.path());
         let earlier = self.changing.take().filter(|(earlier, _)| *earlier == seen);
         let since = earlier.map_or(now, |(_, since)| since);
@@ -132,11 +125,7 @@ impl LimitsFile {
         self.changing.as_ref().map(|_| STABLE_FOR)
     }
 
-    fn replace(
-        &mut self,
-        seen: Result<Arc<str>, String>,
-        in_force: &Arc<Settings>,
-    ) -> LimitsReload {
+    fn replace(&mut self, seen: Result<Arc<str>, String>, in_force: &Settings) -> LimitsReload {
         self.changing = None;
         if seen == self.seen {
             return match &self.problems {
@@ -209,7 +198,7 @@ pub(crate) fn settings_of(flags: &[String], text: Option<Arc<str>>) -> Result<Se
     let rules = check_values(&line, &mut problems);
     match problems.first() {
         Some(problem) => Err(problem.to_string()),
-        None => Ok(settings(&line.flags, limits::policy(&line, &rules, text))),
+        None => Ok(limits::settings(&line, &rules, text)),
     }
 }
 
@@ -221,9 +210,9 @@ pub(crate) fn make(
 ) -> Result<(Settings, Vec<Warning>), Problems> {
     let rules = check_values(merged, &mut problems);
     if problems.is_empty() {
-        let policy = limits::policy(merged, &rules, text);
-        let warnings = warnings::find(merged, &rules, &policy);
-        Ok((settings(&merged.flags, policy), warnings))
+        let settings = limits::settings(merged, &rules, text);
+        let warnings = warnings::find(merged, &rules, &settings.policy);
+        Ok((settings, warnings))
     } else {
         Err(Problems(problems))
     }

@@ -15,12 +15,12 @@ pub(crate) mod report;
 mod rules;
 pub(crate) mod selectors;
 mod tls;
+mod tls_files;
 mod tls_rules;
 mod upstreams;
 mod warnings;
 
-use gate::policy::Policy;
-use gate::protocols::{Advertise, Settings, amqp10, mqtt};
+use gate::protocols::Settings;
 pub use gate::protocols::{OnUnknown, ProtocolChoice};
 
 pub(crate) use limits_file::differs_on_disk;
@@ -30,6 +30,7 @@ pub(crate) use listener::{ListenerConfig, client_cost};
 pub use problem::{Problem, Problems};
 pub(crate) use report::Declaration;
 pub use tls::UpstreamTls;
+pub(crate) use tls_files::TlsFiles;
 pub(crate) use upstreams::blind_to_certificates;
 pub(crate) use warnings::Warning;
 
@@ -56,7 +57,6 @@ impl Setup {
     /// Checks a command line, and returns either a configuration or all problems.
     pub(crate) fn check(line: &Invocation) -> Result<Self, Problems> {
         let (limits_file, merged, mut problems) = LimitsFile::read(line);
-        let flags = &merged.flags;
         problems.extend(rules::violations(&merged));
         let limits = check_values(&merged, &mut problems);
         let mut listeners = listener::listeners(&merged);
@@ -65,15 +65,15 @@ impl Setup {
             return Err(Problems(problems));
         }
         let text = limits_file.as_ref().and_then(LimitsFile::text);
-        let policy = limits::policy(&merged, &limits, text);
+        let settings = limits::settings(&merged, &limits, text);
         let mut warnings = tls::warnings(&merged, &listeners, upstream_tls.as_ref());
-        warnings.extend(warnings::find(&merged, &limits, &policy));
+        warnings.extend(warnings::find(&merged, &limits, &settings.policy));
         let limits_file = limits_file.map(|file| file.with_warnings(warnings.clone()));
         warnings.extend(upstreams::warnings(&listeners));
         Ok(Self {
             flags: line.flags.clone(),
             listeners,
-            settings: settings(flags, policy),
+            settings,
             limits_file,
             upstream_tls,
             declaration: Declaration {
@@ -96,27 +96,6 @@ pub(crate) fn value_problems(line: &Invocation) -> Vec<Problem> {
 pub(crate) fn check_values(line: &Invocation, problems: &mut Vec<Problem>) -> limits::Rules {
     problems.extend(rules::out_of_range(line));
     limits::read(line, problems)
-}
-
-fn settings(flags: &Flags, policy: Policy) -> Settings {
-    Settings {
-        may_change: flags.limits_file.is_some(),
-        max_control_size: flags.max_control_size,
-        advertise: if flags.no_advertise {
-            Advertise::Nothing
-        } else {
-            Advertise::Largest
-        },
-        amqp10: amqp10::Settings {
-            on_opaque: flags.on_unknown,
-            presettled: flags.presettled,
-        },
-        mqtt: mqtt::Settings {
-            message_size: flags.mqtt_size,
-            vhost: flags.mqtt_vhost,
-        },
-        ..Settings::new(policy)
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Configuration problems.
 
-use std::fmt;
+use std::fmt::{self, Display};
 use std::iter::repeat;
 
 use gate::policy::{LimitSpecError, UndeclaredGroup};
@@ -57,6 +57,14 @@ pub enum Problem {
 }
 
 impl Problem {
+    pub(super) fn new(flag: &'static str, value: impl Display, expected: impl Display) -> Self {
+        Self::Setting {
+            flag,
+            value: value.to_string(),
+            expected: expected.to_string(),
+        }
+    }
+
     fn with_value(mut self, typed: &str) -> Self {
         if let Self::Setting { value, .. } | Self::Limit(LimitSpecError { text: value, .. }) =
             &mut self
@@ -88,7 +96,7 @@ impl From<LimitSpecError> for Problem {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Problems(pub Vec<Problem>);
 
-impl fmt::Display for Problems {
+impl Display for Problems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines: Vec<String> = self.0.iter().map(Problem::to_string).collect();
         f.write_str(&lines.join("\n"))

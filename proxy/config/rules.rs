@@ -1,9 +1,9 @@
 //! Rules for the values of flags.
 //!
-//! Each function checks one rule and returns its violations. They find configurations that would start
-//! but not work as intended: a limit that refuses every message, a proxy that connects to itself, or a
-//! client without any time to identify itself.
+//! They find configurations that would start but not work as intended: a limit that refuses every message, a proxy
+//! that connects to itself, or a client without any time to identify itself.
 
+use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -35,17 +35,41 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
 pub(super) fn out_of_range(line: &Invocation) -> Vec<Problem> {
     let flags = &line.flags;
     let mut problems = Vec::new();
-    problems.extend(limit_floor("--max-message-size", flags.max_message_size));
-    problems.extend(limit_floor("--max-receive-size", flags.max_receive_size));
-    problems.extend(control_floor(flags.max_control_size));
-    problems.extend(timeouts(flags));
-    problems.extend(threads(flags.threads));
-    problems.extend(interval(line));
-    let located = problems.into_iter().map(|problem| match problem {
-        Problem::Setting { flag, .. } => problem.at(line, line.lines_of(flag).next().flatten()),
-        problem => problem,
-    });
-    located.collect()
+    let mut refuse = |flag, value: &dyn Display, expected: &str| {
+        let number = line.lines_of(flag).next().flatten();
+        problems.push(Problem::new(flag, value, expected).at(line, number));
+    };
+    let least = ByteSize::LEAST_LIMIT;
+    for (flag, limit) in [
+        ("--max-message-size", flags.max_message_size),
+        ("--max-receive-size", flags.max_receive_size),
+    ] {
+        // A limit below the smallest sensible message would refuse everything.
+        if (1..least.0).contains(&limit.0) {
+            let expected = format!("0 for no limit, or at least {least} bytes, such as 1Mi");
+            refuse(flag, &limit, &expected);
+        }
+    }
+    if flags.max_control_size.0 < SMALLEST_CONTROL {
+        let expected = format!("at least {SMALLEST_CONTROL} bytes, such as 128Ki");
+        refuse("--max-control-size", &flags.max_control_size, &expected);
+    }
+    // A timeout of 0 would end every connection. `--linger` and `--drain-timeout` may be 0.
+    if flags.handshake_timeout.is_zero() {
+        refuse("--handshake-timeout", &"0s", "more than 0s, such as 10s");
+    }
+    if flags.connect_timeout.is_zero() {
+        refuse("--connect-timeout", &"0s", "more than 0s, such as 10s");
+    }
+    if !(1..=MOST_THREADS).contains(&flags.threads) {
+        refuse("--threads", &flags.threads, &format!("1 to {MOST_THREADS}"));
+    }
+    if !flags.reload_interval.is_zero() && flags.reload_interval < SHORTEST_INTERVAL {
+        let interval = humantime::format_duration(flags.reload_interval);
+        let expected = "0s to reload only after SIGHUP, or at least 100ms, such as 1m";
+        refuse(line.spelling("--reload-interval"), &interval, expected);
+    }
+    problems
 }
 
 /// Only the Linux kernel remembers the original destination of a redirected client.
@@ -69,45 +93,27 @@ fn unclosable_ports(flags: &Flags) -> Option<Problem> {
 fn upstream_count(flags: &Flags) -> Option<Problem> {
     let (listeners, upstreams) = (flags.listen.len(), flags.upstream.len());
     let typed: Vec<String> = flags.upstream.iter().map(Upstream::to_string).collect();
-    if flags.original_destination {
-        return (upstreams >= listeners).then(|| Problem::Setting {
-            flag: "--upstream",
-            value: typed.join(" "),
-            expected: "none for the listeners that use --original-destination".to_owned(),
-        });
-    }
-    (upstreams != 1 && upstreams != listeners).then(|| Problem::Setting {
-        flag: "--upstream",
-        value: typed.join(" "),
-        expected: if listeners == 1 {
-            format!("one --upstream for one --listen, not {upstreams}")
-        } else {
-            format!("one for all, or one for each of the {listeners} --listen, not {upstreams}")
-        },
-    })
+    let expected = match (listeners, flags.original_destination) {
+        (_, true) if upstreams < listeners => return None,
+        (_, true) => "none for the listeners that use --original-destination".to_owned(),
+        _ if upstreams == 1 || upstreams == listeners => return None,
+        (1, _) => format!("one --upstream for one --listen, not {upstreams}"),
+        _ => format!("one for all, or one for each of the {listeners} --listen, not {upstreams}"),
+    };
+    Some(Problem::new("--upstream", typed.join(" "), expected))
 }
 
 fn upstream_ports(flags: &Flags) -> impl Iterator<Item = Problem> {
-    flags
-        .upstream
-        .iter()
-        .filter(|upstream| upstream.port == 0)
-        .map(|upstream| Problem::Setting {
-            flag: "--upstream",
-            value: upstream.to_string(),
-            expected: "a port from 1 to 65535, such as 1883".to_owned(),
-        })
+    let portless = flags.upstream.iter().filter(|upstream| upstream.port == 0);
+    portless.map(|it| Problem::new("--upstream", it, "a port from 1 to 65535, such as 1883"))
 }
 
 fn conflicting_listeners(flags: &Flags) -> impl Iterator<Item = Problem> {
     flags.listen.iter().enumerate().filter_map(|(at, &listen)| {
         let mut before = flags.listen.iter().take(at);
         let other = before.find(|other| overlap(listen.address, other.address))?;
-        Some(Problem::Setting {
-            flag: "--listen",
-            value: listen.to_string(),
-            expected: format!("an address that --listen {other} does not use"),
-        })
+        let expected = format!("an address that --listen {other} does not use");
+        Some(Problem::new("--listen", listen, expected))
     })
 }
 
@@ -115,13 +121,9 @@ fn loops(line: &Invocation) -> impl Iterator<Item = Problem> {
     listeners(line).into_iter().filter_map(|listener| {
         let listen = listener.listen.address;
         let upstream = listener.destination.upstream()?;
-        leads_to(upstream, listen).then(|| Problem::Setting {
-            flag: "--upstream",
-            value: upstream.to_string(),
-            expected: format!(
-                "the address of the broker, not of sizegate itself (--listen {listen})"
-            ),
-        })
+        let expected =
+            format!("the address of the broker, not of sizegate itself (--listen {listen})");
+        leads_to(upstream, listen).then(|| Problem::new("--upstream", upstream, expected))
     })
 }
 
@@ -136,42 +138,15 @@ fn taken(flag: &'static str, address: AdminAddress, flags: &Flags) -> Vec<Proble
         AdminAddress::At(admin) if flag != "--admin" && overlap(address, admin) => Some(admin),
         _ => None,
     };
-    let taken = [
-        listen.map(|listen| format!("--listen {listen} does not use")),
-        upstream.map(|upstream| format!("--upstream {upstream} does not use")),
-        admin.map(|admin| format!("--admin {admin} does not use")),
+    let users = [
+        listen.map(|listen| format!("--listen {listen}")),
+        upstream.map(|upstream| format!("--upstream {upstream}")),
+        admin.map(|admin| format!("--admin {admin}")),
     ];
-    taken
-        .into_iter()
-        .flatten()
-        .map(|taken| Problem::Setting {
-            flag,
-            value: address.to_string(),
-            expected: format!("off, or an address that {taken}"),
-        })
-        .collect()
-}
-
-/// A limit below the smallest sensible message would refuse everything.
-fn limit_floor(flag: &'static str, limit: ByteSize) -> Option<Problem> {
-    (1..ByteSize::LEAST_LIMIT.0)
-        .contains(&limit.0)
-        .then(|| Problem::Setting {
-            flag,
-            value: limit.to_string(),
-            expected: format!(
-                "0 for no limit, or at least {} bytes, such as 1Mi",
-                ByteSize::LEAST_LIMIT
-            ),
-        })
-}
-
-fn control_floor(size: ByteSize) -> Option<Problem> {
-    (size.0 < SMALLEST_CONTROL).then(|| Problem::Setting {
-        flag: "--max-control-size",
-        value: size.to_string(),
-        expected: format!("at least {SMALLEST_CONTROL} bytes, such as 128Ki"),
-    })
+    Vec::from_iter(users.into_iter().flatten().map(|user| {
+        let expected = format!("off, or an address that {user} does not use");
+        Problem::new(flag, address, expected)
+    }))
 }
 
 /// A flag for one listener needs this listener.
@@ -194,11 +169,8 @@ fn unknown_listeners(line: &Invocation) -> impl Iterator<Item = Problem> {
         } else {
             "listener"
         };
-        Some(Problem::Setting {
-            flag,
-            value: listener.to_string(),
-            expected: format!("the address of a {kind} before the equals sign; {existing}"),
-        })
+        let expected = format!("the address of a {kind} before the equals sign; {existing}");
+        Some(Problem::new(flag, listener, expected))
     })
 }
 
@@ -209,64 +181,21 @@ fn repeated_cas(flags: &Flags) -> Option<Problem> {
         let mut before = cas.iter().take(*at);
         before.any(|other| other.listener == ca.listener)
     });
-    repeated.map(|(_, ca)| Problem::Setting {
-        flag: "--tls-client-ca",
-        value: ca.value.display().to_string(),
-        expected: "one file for each listener, which may contain several CAs".to_owned(),
-    })
+    let expected = "one file for each listener, which may contain several CAs";
+    repeated.map(|(_, ca)| Problem::new("--tls-client-ca", ca.value.display(), expected))
 }
 
 /// Origins and HTTP proxies have no effect without WebSocket.
 fn unused_websocket_flags(flags: &Flags) -> Option<Problem> {
     let is_used = flags.listen.iter().any(|it| it.uses_websocket);
-    let origin = flags
-        .websocket_origin
-        .first()
-        .map(|it| ("--websocket-origin", it.clone()));
-    let proxy = flags
-        .forwarded_for_from
+    let (origin, proxy) = (&flags.websocket_origin, &flags.forwarded_for_from);
+    let origin = origin.first().map(|it| ("--websocket-origin", it.clone()));
+    let proxy = proxy
         .first()
         .map(|it| ("--forwarded-for-from", it.to_string()));
     let (flag, value) = origin.or(proxy).filter(|_| !is_used)?;
-    Some(Problem::Setting {
-        flag,
-        value,
-        expected: "a ws:// or wss:// listener as well, such as --listen ws://0.0.0.0:8083"
-            .to_owned(),
-    })
-}
-
-/// A timeout of 0 would end every connection. `--linger` and `--drain-timeout` may be 0.
-fn timeouts(flags: &Flags) -> impl Iterator<Item = Problem> {
-    [
-        ("--handshake-timeout", flags.handshake_timeout),
-        ("--connect-timeout", flags.connect_timeout),
-    ]
-    .into_iter()
-    .filter(|(_, timeout)| timeout.is_zero())
-    .map(|(flag, _)| Problem::Setting {
-        flag,
-        value: "0s".to_owned(),
-        expected: "more than 0s, such as 10s".to_owned(),
-    })
-}
-
-fn threads(threads: usize) -> Option<Problem> {
-    (!(1..=MOST_THREADS).contains(&threads)).then(|| Problem::Setting {
-        flag: "--threads",
-        value: threads.to_string(),
-        expected: format!("1 to {MOST_THREADS}"),
-    })
-}
-
-fn interval(line: &Invocation) -> Option<Problem> {
-    let interval = line.flags.reload_interval;
-    let is_short = !interval.is_zero() && interval < SHORTEST_INTERVAL;
-    is_short.then(|| Problem::Setting {
-        flag: line.spelling("--reload-interval"),
-        value: humantime::format_duration(interval).to_string(),
-        expected: "0s to reload only after SIGHUP, or at least 100ms, such as 1m".to_owned(),
-    })
+    let expected = "a ws:// or wss:// listener as well, such as --listen ws://0.0.0.0:8083";
+    Some(Problem::new(flag, value, expected))
 }
 
 /// Whether two listeners conflict: `0.0.0.0` includes all IPv4 addresses, and `[::]` all addresses.

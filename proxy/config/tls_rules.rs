@@ -60,11 +60,8 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
         ("--upstream-tls-key", upstream_key, no_upstream_tls),
     ];
     let needs = needs.into_iter().filter_map(|(flag, value, lacking)| {
-        Some(Problem::Setting {
-            flag,
-            value: value?.to_owned(),
-            expected: format!("{} as well", lacking?),
-        })
+        let expected = format!("{} as well", lacking?);
+        Some(Problem::new(flag, value?, expected))
     });
     needs
         .chain(tls_listeners(line))
@@ -92,12 +89,8 @@ fn any_identity(line: &Invocation) -> [Option<&str>; 2] {
 fn tls_listeners(line: &Invocation) -> Option<Problem> {
     let mut listeners = line.flags.listen.iter().filter(|it| it.uses_tls).peekable();
     if listeners.peek().is_none() {
-        return Some(Problem::Setting {
-            flag: "--tls-cert",
-            value: text(&line.flags.tls_cert)?.to_owned(),
-            expected: "a tls:// or wss:// listener as well, such as --listen tls://0.0.0.0:8883"
-                .to_owned(),
-        });
+        let expected = "a tls:// or wss:// listener as well, such as --listen tls://0.0.0.0:8883";
+        return text(&line.flags.tls_cert).map(|file| Problem::new("--tls-cert", file, expected));
     }
     // Without any key, the certificate has been reported already.
     let [_, any_key] = any_identity(line);
@@ -105,11 +98,8 @@ fn tls_listeners(line: &Invocation) -> Option<Problem> {
         let flags = line.tls_of(listener.address);
         flags.cert.is_none() || flags.key.is_none() && any_key.is_some()
     });
-    Some(Problem::Setting {
-        flag: "--listen",
-        value: lacking?.to_string(),
-        expected: "--tls-cert and --tls-key as well".to_owned(),
-    })
+    let expected = "--tls-cert and --tls-key as well";
+    Some(Problem::new("--listen", lacking?, expected))
 }
 
 /// A listener without a CA asks for no certificate, whatever its own `--tls-client-auth` promises.
@@ -117,13 +107,9 @@ fn unchecked_listeners(line: &Invocation) -> impl Iterator<Item = Problem> {
     line.prefixes().filter_map(|(flag, listener)| {
         let mut listeners = line.flags.listen.iter();
         let exists = listeners.any(|it| it.uses_tls && it.address == listener);
-        (flag == TLS_CLIENT_AUTH && exists && line.tls_of(listener).client_ca.is_none()).then(
-            || Problem::Setting {
-                flag,
-                value: listener.to_string(),
-                expected: format!("--tls-client-ca {listener}=FILE as well"),
-            },
-        )
+        let expected = format!("--tls-client-ca {listener}=FILE as well");
+        (flag == TLS_CLIENT_AUTH && exists && line.tls_of(listener).client_ca.is_none())
+            .then(|| Problem::new(flag, listener, expected))
     })
 }
 
@@ -132,16 +118,12 @@ fn unnamed_brokers(line: &Invocation) -> impl Iterator<Item = Problem> {
     let is_asked = line.has_upstream_tls() && line.flags.upstream_tls_name.is_none();
     let plain = line.plain_upstreams_of_mix();
     let upstreams = line.flags.upstream.iter().enumerate();
+    let expected = "a host name that a certificate can contain, or --upstream-tls-name as well";
     upstreams
         .filter(move |(position, _)| is_asked && !plain.contains(position))
         .map(|(_, upstream)| upstream)
         .filter(|upstream| server_name(&upstream.host).is_none())
-        .map(|upstream| Problem::Setting {
-            flag: "--upstream",
-            value: upstream.to_string(),
-            expected: "a host name that a certificate can contain, or --upstream-tls-name as well"
-                .to_owned(),
-        })
+        .map(move |upstream| Problem::new("--upstream", upstream, expected))
 }
 
 /// The path as it was typed.

@@ -11,7 +11,7 @@ use gate::protocols::Settings;
 use tokio::time::Instant;
 
 use super::{Lifecycle, ReloadSignal, Reloader};
-use crate::config::LimitsFile;
+use crate::config::{LimitsFile, TlsFiles};
 use crate::telemetry::Metrics;
 
 #[deprecated = "use `FileReloader`"]
@@ -66,9 +66,9 @@ impl FileReloader {
         if let Some(limits) = &self.limits {
             metrics = Arc::new(metrics.with_settings(&limits.settings));
         }
+        let (clients, upstream) = (self.clients, self.upstream);
         let reloader = Reloader {
-            clients: self.clients,
-            upstream: self.upstream,
+            tls: TlsFiles { clients, upstream },
             limits: self.limits.map(|it| it.file),
             interval: self.interval,
         };

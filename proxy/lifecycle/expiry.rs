@@ -1,20 +1,18 @@
 //! Reports the dates of certificates and revocation lists, when they are loaded and when they expire.
 
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use certs::internal::{broker_lifetimes, listener_lifetimes, revocation_lists};
-use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls};
+use certs::{CertificateValidity, Lifetime};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use crate::config::TlsFiles;
 use crate::services::Services;
 use crate::traffic::ProblemKind;
 
 /// The files in use, and their dates.
 pub(super) struct Expiries<'a> {
-    clients: &'a [Arc<ListenerTls>],
-    upstream: Option<&'a BrokerTls>,
+    files: &'a TlsFiles,
     services: &'a Services,
     /// What has not expired yet, the first to expire last.
     ahead: Vec<Dated>,
@@ -25,14 +23,9 @@ type Dated = (&'static str, Lifetime);
 
 impl<'a> Expiries<'a> {
     /// Logs the dates of the files in use, and updates the metric.
-    pub(super) fn report(
-        clients: &'a [Arc<ListenerTls>],
-        upstream: Option<&'a BrokerTls>,
-        services: &'a Services,
-    ) -> Self {
+    pub(super) fn report(files: &'a TlsFiles, services: &'a Services) -> Self {
         let mut expiries = Self {
-            clients,
-            upstream,
+            files,
             services,
             ahead: Vec::new(),
         };
@@ -62,7 +55,7 @@ impl<'a> Expiries<'a> {
     }
 
     fn update_problems(&self, now: SystemTime) {
-        let all = certificate_lifetimes(self.clients, self.upstream, now);
+        let all = self.files.lifetimes(now);
         for (kind, state) in [
             (ProblemKind::CertificateExpired, Expiry::Past),
             (ProblemKind::CertificateExpiresSoon, Expiry::Soon),
@@ -77,11 +70,10 @@ impl<'a> Expiries<'a> {
 
     /// Sets the metric, and returns the dates of all files.
     fn update(&mut self, now: SystemTime) -> Vec<Dated> {
-        let lists = self.clients.iter().flat_map(|tls| revocation_lists(tls));
+        let lists = self.files.revocation_lists();
         self.update_problems(now);
-        let certificates = certificate_lifetimes(self.clients, self.upstream, now)
-            .into_iter()
-            .map(|it| (it.role.as_str(), it));
+        let certificates = self.files.lifetimes(now).into_iter();
+        let certificates = certificates.map(|it| (it.role.as_str(), it));
         let mut all = Vec::new();
         for dated in certificates.chain(lists.map(|it| (LIST, it))) {
             // Two listeners may use the same file.
@@ -136,22 +128,6 @@ impl Expiry {
             humantime::format_rfc3339_seconds(time)
         )
     }
-}
-
-/// The dates of all certificates in use, each once.
-pub(crate) fn certificate_lifetimes(
-    clients: &[Arc<ListenerTls>],
-    upstream: Option<&BrokerTls>,
-    now: SystemTime,
-) -> Vec<Lifetime> {
-    let of_clients = clients.iter().flat_map(|tls| listener_lifetimes(tls, now));
-    let mut all = Vec::new();
-    for lifetime in of_clients.chain(upstream.iter().flat_map(|tls| broker_lifetimes(tls, now))) {
-        if !all.contains(&lifetime) {
-            all.push(lifetime);
-        }
-    }
-    all
 }
 
 fn log((role, lifetime): &Dated, now: SystemTime) {

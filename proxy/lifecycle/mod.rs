@@ -29,7 +29,7 @@ use self::seniority::Seniority;
 
 pub use compat::*;
 pub use drain::{DrainOutcome, DrainTimes, drain};
-pub(crate) use expiry::{Expiry, certificate_lifetimes};
+pub(crate) use expiry::Expiry;
 pub(crate) use job_barrier::BarrierMember;
 pub(crate) use notices::Notices;
 pub(crate) use readiness::report_readiness;

@@ -7,25 +7,21 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use certs::{BrokerTls, ListenerTls, Reload};
+use certs::Reload;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::ReloadSignal;
 use super::expiry::Expiries;
-use crate::config::{LimitsFile, LimitsReload, Problem, Problems, Warning};
+use crate::config::{LimitsFile, LimitsReload, Problem, Problems, TlsFiles, Warning};
 use crate::services::Services;
 use crate::traffic::ProblemKind;
 
 /// The files that may change.
 #[derive(Debug)]
 pub(crate) struct Reloader {
-    /// The certificates for clients.
-    pub(crate) clients: Vec<Arc<ListenerTls>>,
-    /// The certificates for the broker.
-    pub(crate) upstream: Option<Arc<BrokerTls>>,
-    /// The limits file, if there is one.
+    pub(crate) tls: TlsFiles,
     pub(crate) limits: Option<LimitsFile>,
     /// The time between two checks; none checks only after SIGHUP.
     pub(crate) interval: Option<Duration>,
@@ -43,12 +39,12 @@ enum ReloadTrigger {
 impl Reloader {
     /// Checks and reloads the files until the program ends, and notifies the connections of new limits.
     pub(crate) async fn run(mut self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
-        let mut expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &services);
+        let mut expiries = Expiries::report(&self.tls, &services);
         if let Some(limits) = &self.limits {
             services.metrics.limits_read();
             log_if_empty(limits);
         }
-        let has_tls = !self.clients.is_empty() || self.upstream.is_some();
+        let has_tls = !self.tls.clients.is_empty() || self.tls.upstream.is_some();
         let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
         loop {
             let recheck = self.limits.as_ref().and_then(LimitsFile::recheck_after);
@@ -57,7 +53,7 @@ impl Reloader {
                 () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
                 never = expiries.watch() => never,
             };
-            let (clients, upstream) = (self.clients.clone(), self.upstream.clone());
+            let TlsFiles { clients, upstream } = self.tls.clone();
             let mut limits = self.limits.take();
             let shared = Arc::clone(&services);
             // The disk may be slow, and this thread also serves clients.
@@ -73,10 +69,10 @@ impl Reloader {
             if let Ok((reloads, limits, reload)) = reading.await {
                 // A signal is always answered, even if there is nothing to reload.
                 if has_tls || limits.is_none() {
-                    self.log_reloads(&reloads, trigger, &services);
+                    Self::log_reloads(&reloads, trigger, &services);
                 }
                 if reloads.contains(&Reload::Reloaded) {
-                    expiries = Expiries::report(&self.clients, self.upstream.as_deref(), &services);
+                    expiries = Expiries::report(&self.tls, &services);
                 }
                 if let (Some(limits), Some(reload)) = (&limits, reload) {
                     // The new limits already apply to each next message. But an idle client counts under a new limit of
@@ -92,7 +88,7 @@ impl Reloader {
     }
 
     /// Logs and counts the results of a check.
-    fn log_reloads(&self, reloads: &[Reload], trigger: ReloadTrigger, services: &Services) {
+    fn log_reloads(reloads: &[Reload], trigger: ReloadTrigger, services: &Services) {
         let is_usable = |reload| matches!(reload, &Reload::Unchanged | &Reload::Reloaded);
         let are_usable = reloads.iter().all(is_usable);
         services.metrics.certificates_usable.set(are_usable.into());
@@ -105,9 +101,9 @@ impl Reloader {
         for reload in reloads {
             match reload {
                 Reload::Unchanged => {}
-                Reload::Reloaded => services.metrics.certificates_reloaded(),
+                Reload::Reloaded => services.metrics.certificates_reloaded.inc(),
                 Reload::Failed(error) => {
-                    services.metrics.certificates_not_reloaded();
+                    services.metrics.certificates_not_reloaded.inc();
                     warn!(%error, "certificates not reloaded");
                 }
                 Reload::StillFailing(error) if trigger == ReloadTrigger::Signal => {
@@ -152,10 +148,8 @@ fn log_limits(
     let file = limits.path().display();
     let list_problems = |problems: &[Problem]| {
         let errors = problems.iter().map(ToString::to_string);
-        services
-            .traffic
-            .problems()
-            .replace(&ProblemKind::LimitsNotReloaded, errors);
+        let listed = services.traffic.problems();
+        listed.replace(&ProblemKind::LimitsNotReloaded, errors);
     };
     match reload {
         LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {

@@ -83,11 +83,8 @@ impl Relay {
 
     /// The record of the next connection.
     fn new_record(&self, peer: SocketAddr) -> Box<ConnectionRecord> {
-        let connection = 1 + self
-            .services
-            .pending_clients
-            .accepted_total
-            .fetch_add(1, Relaxed) as u64;
+        let accepted = &self.services.pending_clients.accepted_total;
+        let connection = 1 + accepted.fetch_add(1, Relaxed) as u64;
         ConnectionRecord::new(&self.services, connection, peer)
     }
 
@@ -188,11 +185,8 @@ pub(crate) fn serve_client(
         Some(pump)
     };
     let starting = start_eviction::within_memory(shared, (connection, peer), starting);
-    shared
-        .services
-        .lifecycle
-        .connections
-        .spawn(run_relay(starting));
+    let connections = &shared.services.lifecycle.connections;
+    connections.spawn(run_relay(starting));
 }
 
 /// What a new client will need. The listener counts each part as taken, until it is dropped.

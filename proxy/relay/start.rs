@@ -107,18 +107,7 @@ pub(super) async fn start_client(
         subject: incoming.subject.as_deref(),
     };
     if route.incoming.tls.is_some() {
-        let Opening {
-            server_name,
-            subject,
-            ..
-        } = opening;
-        record.reached(
-            Milestone::Tls {
-                server_name,
-                subject,
-            },
-            None,
-        );
+        record.reached(Milestone::Tls(&opening), None);
     }
     if route.incoming.websocket.is_some() {
         record.reached(Milestone::WebSocket, None);

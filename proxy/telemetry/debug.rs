@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::internal::JudgedMessage;
+use gate::protocols::Opening;
 use gate::{Direction, Ending, Limits, Refusal, Side, VerdictKind};
 use tracing::info;
 
@@ -18,10 +19,7 @@ use crate::names::{ConnectionFields, LONGEST, bounded};
 #[derive(Clone, Copy)]
 pub(crate) enum Milestone<'a> {
     Accepted,
-    Tls {
-        server_name: Option<&'a str>,
-        subject: Option<&'a str>,
-    },
+    Tls(&'a Opening<'a>),
     WebSocket,
     ProtocolDetected,
     /// The client has sent its names.
@@ -69,11 +67,9 @@ impl Milestone<'_> {
         };
         match self {
             Self::Accepted => plain("connection accepted"),
-            Self::Tls {
-                server_name,
-                subject,
-            } => {
-                let [server_name, subject] = [server_name, subject].map(|name| name.map(bounded));
+            Self::Tls(opening) => {
+                let server_name = opening.server_name.map(bounded);
+                let subject = opening.subject.map(bounded);
                 connection_line!(
                     debug,
                     fields,

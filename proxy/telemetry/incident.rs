@@ -3,8 +3,9 @@
 
 use std::io;
 
+use gate::Side;
 use gate::contract::{Ceiling, LoginRefusal};
-use gate::{Side, VerdictKind};
+use gate::internal::ControlExcess;
 
 use super::log::in_json;
 use super::report::connection_line;
@@ -15,8 +16,7 @@ use crate::traffic::ProblemKind;
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Incident<'a> {
-    /// A packet or frame that is not a message, with its size and its limit.
-    ControlOversize(Side, VerdictKind, u64, u64),
+    ControlOversize(ControlExcess),
     /// A maximum other than the size of a message.
     Ceiling(Ceiling),
     Malformed(Side, &'a str),
@@ -76,10 +76,10 @@ impl Incident<'_> {
             ),
             Self::Malformed(side, error) => fault(ProblemKind::Malformed, side, error),
             Self::Tls(side, error) => fault(ProblemKind::Tls, side, &error.to_string()),
-            Self::ControlOversize(side, verdict, size, limit) => {
+            Self::ControlOversize(excess @ ControlExcess { size, limit, .. }) => {
                 let (kind, rule, action) =
                     (ProblemKind::ControlOversize, "--max-control-size", "close");
-                let (side, verdict) = (side.as_str(), verdict.as_str());
+                let (side, verdict) = (excess.side.as_str(), excess.verdict.as_str());
                 connection_line!(
                     warn, fields, side, size, limit, rule, action, verdict, "{kind}"
                 );

@@ -38,8 +38,9 @@ pub(crate) struct MetricRegistry {
     pub(crate) upstream_up: IntGauge,
     upstream_errors: IntCounterVec,
     certificate_expiry: IntGaugeVec,
-    certificate_reloads: [IntCounter; 2],
-    draining: IntGauge,
+    pub(crate) certificates_reloaded: IntCounter,
+    pub(crate) certificates_not_reloaded: IntCounter,
+    pub(crate) draining: IntGauge,
     pub(super) throttled: IntCounterVec,
     buffer_limit: IntGaugeVec,
     buffer_used: IntGaugeVec,
@@ -98,6 +99,7 @@ impl MetricRegistry {
             .gauges(&registry)?
             .with_label_values(&[env!("CARGO_PKG_VERSION")])
             .set(1);
+        let [success, failure] = RELOAD_RESULTS;
         let certificate_reloads = CERTIFICATE_RELOADS.counters(&registry)?;
         let limits_reloads = LIMITS_RELOADS.counters(&registry)?;
         registry.register(Box::new(DROPPED_LINES.clone()))?;
@@ -117,8 +119,8 @@ impl MetricRegistry {
             upstream_up,
             upstream_errors,
             certificate_expiry: CERTIFICATE_EXPIRY.gauges(&registry)?,
-            certificate_reloads: RELOAD_RESULTS
-                .map(|result| certificate_reloads.with_label_values(&[result])),
+            certificates_reloaded: certificate_reloads.with_label_values(&[success]),
+            certificates_not_reloaded: certificate_reloads.with_label_values(&[failure]),
             draining: DRAINING.gauge_at(&registry, 0)?,
             throttled: THROTTLED.counters(&registry)?,
             buffer_limit: BUFFER_LIMIT.gauges(&registry)?,
@@ -232,18 +234,6 @@ impl MetricRegistry {
         gauge.set(seconds(not_after));
     }
 
-    /// Counts a successful reload of changed TLS files.
-    pub(crate) fn certificates_reloaded(&self) {
-        let [success, _] = &self.certificate_reloads;
-        success.inc();
-    }
-
-    /// Counts changed TLS files that were unusable.
-    pub(crate) fn certificates_not_reloaded(&self) {
-        let [_, failure] = &self.certificate_reloads;
-        failure.inc();
-    }
-
     /// Counts a successful reload of the limits file, and records its time.
     pub(crate) fn limits_reloaded(&self) {
         let [success, _] = &self.limits_reloads;
@@ -280,11 +270,6 @@ impl MetricRegistry {
             }
         }
         rules
-    }
-
-    /// Records that the shutdown has begun.
-    pub(crate) fn draining(&self) {
-        self.draining.set(1);
     }
 
     /// Sets the level of the shortage of memory, and the number of clients that fit.

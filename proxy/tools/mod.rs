@@ -32,4 +32,4 @@ pub(crate) use merge::merge;
 pub(crate) use plan::plan;
 pub(crate) use shared::collect::Suggestion;
 pub(crate) use shared::draft::IDLE;
-pub(crate) use verify::{Site, SiteFiles, verify};
+pub(crate) use verify::{Site, verify};

@@ -124,3 +124,15 @@ fn the_log_is_left_to_the_program() {
     let _sidecar = Sidecar::start(config).unwrap();
     assert!(!tracing::dispatcher::has_been_set());
 }
+
+#[test]
+fn dispatch_returns_the_configuration_of_its_flags() {
+    let words = [
+        "sizegate",
+        "--listen=:1",
+        "--upstream=broker:2",
+        "--linger=7s",
+    ];
+    let config = sizegate::commands::dispatch(&words.map(Into::into));
+    assert_eq!(config.unwrap().unwrap().linger, Duration::from_secs(7));
+}

@@ -12,6 +12,7 @@ mod command_line;
 mod config;
 mod listeners;
 mod relay;
+mod reload;
 
 use std::net::SocketAddr;
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 use gate::policy::{
     AddressSyntax, ByteSize, Direction, Identity, Limit, Mode, OnOversize, Verdict,
 };
+use gate::protocols::{Advertise, mqtt};
 use parsers::proxy_protocol::Version;
 
 use super::*;

@@ -12,6 +12,13 @@ macro_rules! pass_on {
     };
 }
 
+/// Declares hidden methods of a trait, each with its default result.
+macro_rules! hidden_defaults {
+    ($($name:ident $arguments:tt $(-> $result:ty)? = $default:expr;)*) => {
+        $(#[doc(hidden)] fn $name $arguments $(-> $result)? { $default })*
+    };
+}
+
 mod paced;
 mod reports;
 
@@ -108,6 +115,27 @@ pub trait Gate: Send {
     }
 
     // Earlier releases had these for the relay.
+    hidden_defaults! {
+        drop_unseen(&mut self, _from: Side, _bytes: u64) -> u64 = 0;
+        lost_of(&mut self, _from: Side, _seen: &[u8], _len: u64) -> u64 = 0;
+        discard(&mut self, _from: Side, _unfinished: Option<Step>, bytes: &[u8]) -> u64 = bytes.len() as u64;
+        refused_ahead(&self, _from: Side) -> u64 = 0;
+        paced(&mut self) -> Option<&mut dyn Paced> = None;
+        refresh(&mut self, _meter: &mut Meter) = ();
+        heartbeat(&self, _from: Side) -> Option<Duration> = None;
+        broker_patience(&self) -> Option<Duration> = None;
+        client_stalled(&mut self) = ();
+        finish(&mut self, _meter: &mut Meter) = ();
+        is_lower_bound(&self, _position: usize) -> bool = false;
+        missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> = None;
+        remedy(&self, _position: usize, _refusal: &Refusal) -> Option<Remedy> = None;
+        take_notice(&mut self) -> Option<Box<Notice>> = None;
+        ended(&mut self, _ending: Ending) = ();
+        client_paused(&mut self) = ();
+        library(&self) -> Option<&str> = None;
+        login_outcome(&self) -> Option<LoginOutcome> = None;
+        exceeded(&self) -> Option<Ceiling> = None;
+    }
     #[doc(hidden)]
     fn step_observed(
         &mut self,
@@ -119,74 +147,8 @@ pub trait Gate: Send {
         self.step(from, input, recorder, inject)
     }
     #[doc(hidden)]
-    fn drop_unseen(&mut self, _from: Side, _bytes: u64) -> u64 {
-        0
-    }
-    #[doc(hidden)]
-    fn lost_of(&mut self, _from: Side, _seen: &[u8], _len: u64) -> u64 {
-        0
-    }
-    #[doc(hidden)]
-    fn discard(&mut self, _from: Side, _unfinished: Option<Step>, bytes: &[u8]) -> u64 {
-        bytes.len() as u64
-    }
-    #[doc(hidden)]
-    fn refused_ahead(&self, _from: Side) -> u64 {
-        0
-    }
-    #[doc(hidden)]
-    fn paced(&mut self) -> Option<&mut dyn Paced> {
-        None
-    }
-    #[doc(hidden)]
-    fn refresh(&mut self, _meter: &mut Meter) {}
-    #[doc(hidden)]
-    fn heartbeat(&self, _from: Side) -> Option<Duration> {
-        None
-    }
-    #[doc(hidden)]
-    fn broker_patience(&self) -> Option<Duration> {
-        None
-    }
-    #[doc(hidden)]
-    fn client_stalled(&mut self) {}
-    #[doc(hidden)]
-    fn finish(&mut self, _meter: &mut Meter) {}
-    #[doc(hidden)]
     fn finish_observed(&mut self, recorder: &mut Recorder<'_>) {
         self.finish(recorder);
-    }
-    #[doc(hidden)]
-    fn is_lower_bound(&self, _position: usize) -> bool {
-        false
-    }
-    #[doc(hidden)]
-    fn missed_answer(&self, _position: usize, _refusal: &Refusal) -> Option<MissedAnswer> {
-        None
-    }
-    #[doc(hidden)]
-    fn remedy(&self, _position: usize, _refusal: &Refusal) -> Option<Remedy> {
-        None
-    }
-    #[doc(hidden)]
-    fn take_notice(&mut self) -> Option<Box<Notice>> {
-        None
-    }
-    #[doc(hidden)]
-    fn ended(&mut self, _ending: Ending) {}
-    #[doc(hidden)]
-    fn client_paused(&mut self) {}
-    #[doc(hidden)]
-    fn library(&self) -> Option<&str> {
-        None
-    }
-    #[doc(hidden)]
-    fn login_outcome(&self) -> Option<LoginOutcome> {
-        None
-    }
-    #[doc(hidden)]
-    fn exceeded(&self) -> Option<Ceiling> {
-        None
     }
 }
 

@@ -12,26 +12,11 @@ pub trait Paced {
     /// After an [`Outline::Frame`], this also tells the length of later frames, and whether they may overtake.
     fn outline(&self, input: &[u8]) -> Outline;
 
-    #[doc(hidden)]
-    fn frame_kind(&self, _input: &[u8]) -> Option<(usize, FrameKind)> {
-        None
-    }
-
-    #[doc(hidden)]
-    fn uncounted(&self) -> u64 {
-        0
-    }
-
     /// How far the client's names can be trusted.
     fn standing(&self) -> Standing;
 
     /// The names under which rules see the client; the first is as the client gave them.
     fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax);
-
-    #[doc(hidden)]
-    fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
-        Vec::new()
-    }
 
     /// Whether the broker closes an earlier connection with the same client id.
     fn takes_over(&self) -> bool;
@@ -45,9 +30,11 @@ pub trait Paced {
     /// The frame with the client's names is held back.
     fn client_held(&mut self);
 
-    #[doc(hidden)]
-    fn client_turned_away(&mut self, _rule: &str) -> bool {
-        false
+    hidden_defaults! {
+        frame_kind(&self, _input: &[u8]) -> Option<(usize, FrameKind)> = None;
+        uncounted(&self) -> u64 = 0;
+        token_identities(&self) -> Vec<(Identity<'_>, u64)> = Vec::new();
+        client_turned_away(&mut self, _rule: &str) -> bool = false;
     }
 }
 

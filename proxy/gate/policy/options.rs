@@ -1,4 +1,4 @@
-//! The parts of a policy beyond its [`PolicySpec`](super::PolicySpec), which is released and so cannot get further fields.
+//! The parts of a policy beyond the size limits of its [`PolicySpec`](super::PolicySpec). A new option of the gate belongs here.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -40,10 +40,7 @@ impl Unlogged {
             Self::Dropped(messages) => services.refusals.dropped(Instant::now(), fields, messages),
             Self::Permitted(line) => line.log(fields),
             Self::NotAccepted(lost) => services.refusals.not_accepted(Instant::now(), fields, lost),
-            Self::ControlOverLimit(it) => {
-                Incident::ControlOversize(it.side, it.verdict, it.size, it.limit)
-                    .report(services, fields)
-            }
+            Self::ControlOverLimit(it) => Incident::ControlOversize(it).report(services, fields),
             Self::Malformed(side, what) => {
                 Incident::Malformed(side, &what).report(services, fields)
             }

@@ -101,34 +101,21 @@ impl Facts {
     }
 
     fn problems(&self, rules: &RuleUse<'_>) -> Vec<ProblemReport> {
-        let traffic = &self.services.traffic;
-        let brokers = self.services.brokers.unreachable().into_iter();
-        let brokers = brokers.map(|it| ProblemReport::new("broker unreachable", &it));
-        let ports = self.services.brokers.closed_ports().into_iter();
-        let ports = ports.map(|(listen, reason)| {
-            ProblemReport::new(
-                "port closed",
-                &format!("{listen} refuses clients; {reason}"),
-            )
-        });
-        let conflicts = rules.conflicts(self.services.brokers.limits()).into_iter();
-        let limits = conflicts
-            .filter(|(conflict, _)| !rules.excuses(conflict))
-            .map(|(conflict, age)| conflict.problem(age));
-        Vec::from_iter(
-            ports
-                .chain(brokers)
-                .chain(limits)
-                .chain(
-                    self.services
-                        .brokers
-                        .cuts()
-                        .repeated()
-                        .iter()
-                        .map(RepeatedCut::problem),
-                )
-                .chain(traffic.problems().report()),
-        )
+        let brokers = &self.services.brokers;
+        let mut problems = Vec::new();
+        for (listen, reason) in brokers.closed_ports() {
+            let text = format!("{listen} refuses clients; {reason}");
+            problems.push(ProblemReport::new("port closed", &text));
+        }
+        for broker in brokers.unreachable() {
+            problems.push(ProblemReport::new("broker unreachable", &broker));
+        }
+        for (conflict, age) in rules.conflicts(brokers.limits()) {
+            problems.extend((!rules.excuses(&conflict)).then(|| conflict.problem(age)));
+        }
+        problems.extend(brokers.cuts().repeated().iter().map(RepeatedCut::problem));
+        problems.extend(self.services.traffic.problems().report());
+        problems
     }
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.

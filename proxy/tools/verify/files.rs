@@ -1,118 +1,89 @@
 //! Checks the files as they are on the disk, because a restart would read these, and the dates of the certificates in use.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::SystemTime;
 
-use certs::internal::{broker_fault, listener_fault, revocation_lists};
-use certs::{BrokerTls, CertificateRole, ListenerTls};
+use certs::CertificateRole;
+use certs::internal::{broker_fault, listener_fault};
 use gate::internal::provenance;
 use gate::policy::Policy;
 
 use super::{Check, Topic};
 use crate::cli::Invocation;
-use crate::config::limits_file;
-use crate::lifecycle::{Expiry, Reloader, certificate_lifetimes};
+use crate::config::{TlsFiles, limits_file};
+use crate::lifecycle::Expiry;
 
-/// The files of a running sizegate.
-#[derive(Clone, Debug)]
-pub(crate) struct SiteFiles {
-    clients: Vec<Arc<ListenerTls>>,
-    upstream: Option<Arc<BrokerTls>>,
-    /// The command line, if it names a limits file.
-    line: Option<Arc<Invocation>>,
+/// A finding if the limits file is not in force.
+pub(super) fn check_limits(line: Option<&Invocation>, policy: &Policy) -> Option<Check> {
+    let in_force = provenance(policy);
+    let (line, path) = line.zip(in_force.path.as_deref())?;
+    let text = limits_file::contents(path);
+    if text.as_ref().ok() == in_force.file.as_ref() {
+        return None;
+    }
+    Some(match limits_file::first_problem(line, &text) {
+        Some(fault) => Topic::Limits.fail(
+            format!("the limits file is faulty and was not reloaded: {fault}"),
+            CORRECT,
+        ),
+        None => Topic::Limits.fail(
+            format!(
+                "the limits file {} has changed, and is not reloaded yet",
+                path.display()
+            ),
+            "Send SIGHUP, or wait for --reload-interval.",
+        ),
+    })
 }
 
-impl SiteFiles {
-    pub(crate) fn of(files: &Reloader) -> Self {
-        Self {
-            clients: files.clients.clone(),
-            upstream: files.upstream.clone(),
-            line: files
-                .limits
-                .as_ref()
-                .map(|it| Arc::new(it.command_line().clone())),
-        }
-    }
-
-    /// A finding if the limits file is not in force.
-    pub(super) fn check_limits(&self, policy: &Policy) -> Option<Check> {
-        let in_force = provenance(policy);
-        let (line, path) = self.line.as_ref().zip(in_force.path.as_deref())?;
-        let text = limits_file::contents(path);
-        if text.as_ref().ok() == in_force.file.as_ref() {
-            return None;
-        }
-        Some(match limits_file::first_problem(line, &text) {
-            Some(fault) => Topic::Limits.fail(
-                format!("the limits file is faulty and was not reloaded: {fault}"),
-                CORRECT,
-            ),
-            None => Topic::Limits.fail(
-                format!(
-                    "the limits file {} has changed, and is not reloaded yet",
-                    path.display()
-                ),
-                "Send SIGHUP, or wait for --reload-interval.",
-            ),
-        })
-    }
-
-    /// None on a site without TLS files.
-    pub(super) fn check_tls(&self, now: SystemTime) -> Vec<Check> {
-        let faults = self
-            .clients
+/// None on a site without TLS files.
+pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
+    let clients = files.clients.iter().filter_map(|it| listener_fault(it));
+    let faults = clients.chain(files.upstream.as_deref().and_then(broker_fault));
+    let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
+    let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
+    let lifetimes = files.lifetimes(now);
+    for own in &lifetimes {
+        let mut of_file = lifetimes
             .iter()
-            .filter_map(|it| listener_fault(it))
-            .chain(self.upstream.as_deref().and_then(broker_fault));
-        let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
-        let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
-        let lifetimes = certificate_lifetimes(&self.clients, self.upstream.as_deref(), now);
-        for own in &lifetimes {
-            let mut of_file = lifetimes
-                .iter()
-                .filter(|it| (it.role, &it.file) == (own.role, &own.file));
-            let is_bundle = matches!(
-                own.role,
-                CertificateRole::ClientCa | CertificateRole::UpstreamCa
-            );
-            let has_successor = is_bundle && of_file.clone().any(|it| it.not_after > now);
-            let expiry = Expiry::of(own, now);
-            let mut text = expiry.text(own);
-            if !is_bundle && of_file.next() != Some(own) {
-                text += "; it is the issuer of the first one";
-            }
-            checks.extend(match expiry {
-                Expiry::Distant => None,
-                Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
-                Expiry::Past if has_successor => Some(Topic::Tls.note(text).advise(
+            .filter(|it| (it.role, &it.file) == (own.role, &own.file));
+        let is_bundle = matches!(
+            own.role,
+            CertificateRole::ClientCa | CertificateRole::UpstreamCa
+        );
+        let has_successor = is_bundle && of_file.clone().any(|it| it.not_after > now);
+        let expiry = Expiry::of(own, now);
+        let mut text = expiry.text(own);
+        if !is_bundle && of_file.next() != Some(own) {
+            text += "; it is the issuer of the first one";
+        }
+        checks.extend(match expiry {
+            Expiry::Distant => None,
+            Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
+            Expiry::Past if has_successor => {
+                Some(Topic::Tls.note(text).advise(
                     "Other CAs in that file are valid. If no peer needs this one, remove it.",
-                )),
-                Expiry::Past => Some(Topic::Tls.fail(text, RENEW)),
-                Expiry::NotYetValid => Some(Topic::Tls.fail(
-                    text,
-                    "Check the clock, or use the earlier certificate until then.",
-                )),
-            });
-        }
-        let lists = self
-            .clients
-            .iter()
-            .flat_map(|it| revocation_lists(it))
-            .filter(|it| it.not_after < now);
-        for file in BTreeSet::from_iter(lists.map(|it| it.file)) {
-            let text = format!(
-                "a revocation list in {} has expired, and stays in force",
-                file.display()
-            );
-            checks.push(Topic::Tls.note(text).advise(RENEW));
-        }
-        if checks.is_empty() && !lifetimes.is_empty() {
-            checks
-                .push(Topic::Tls.ok("the TLS files are usable, and their certificates are valid"));
-        }
-        checks
+                ))
+            }
+            Expiry::Past => Some(Topic::Tls.fail(text, RENEW)),
+            Expiry::NotYetValid => Some(Topic::Tls.fail(
+                text,
+                "Check the clock, or use the earlier certificate until then.",
+            )),
+        });
     }
+    let lists = files.revocation_lists().filter(|it| it.not_after < now);
+    for file in BTreeSet::from_iter(lists.map(|it| it.file)) {
+        let text = format!(
+            "a revocation list in {} has expired, and stays in force",
+            file.display()
+        );
+        checks.push(Topic::Tls.note(text).advise(RENEW));
+    }
+    if checks.is_empty() && !lifetimes.is_empty() {
+        checks.push(Topic::Tls.ok("the TLS files are usable, and their certificates are valid"));
+    }
+    checks
 }
 
 const CORRECT: &str = "Correct the file and send SIGHUP. Until then, a restart would fail.";

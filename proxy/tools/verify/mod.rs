@@ -25,7 +25,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::files::SiteFiles;
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
 use super::live::ask_for_checks;

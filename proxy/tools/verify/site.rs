@@ -12,9 +12,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::anonymous::AnonymousLogins;
-use super::{Check, SiteFiles, Status, Topic, limits, problems, sentence};
+use super::{Check, Status, Topic, files, limits, problems, sentence};
 use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
-use crate::config::Destination;
+use crate::cli::Invocation;
+use crate::config::{Destination, TlsFiles};
 use crate::names::without_signatures;
 use crate::tools::live::facts::Facts;
 use crate::traffic::{ProblemKind, ProblemReport};
@@ -27,7 +28,9 @@ pub(crate) struct Site {
     /// `--admin` and `--live`.
     pub(crate) operator_ports: Vec<SocketAddr>,
     pub(crate) probes: Arc<BrokerProbes>,
-    pub(crate) files: SiteFiles,
+    pub(crate) tls: TlsFiles,
+    /// The command line, if it names a limits file.
+    pub(crate) line: Option<Arc<Invocation>>,
     /// The upstreams that cannot tell clients with a certificate from others.
     pub(crate) blind_upstreams: Vec<String>,
     /// The time of the drain, unless the operator has chosen it.
@@ -73,8 +76,8 @@ impl Site {
         let job_copies = brokers.share_limits(traffic.job_copies());
         let rules = RuleUse::new(classes.iter().chain(&job_copies), policy);
         let mut checks = limits::checks(policy, &classes);
-        checks.extend(self.files.check_limits(policy));
-        checks.extend(self.files.check_tls(SystemTime::now()));
+        checks.extend(files::check_limits(self.line.as_deref(), policy));
+        checks.extend(files::check_tls(&self.tls, SystemTime::now()));
         if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {
             let text = "with --on-unknown forward, a client of another protocol has no limit";
             checks.push(Topic::Limits.unknown(text).advise(

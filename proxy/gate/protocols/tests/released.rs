@@ -53,6 +53,40 @@ fn attached(target: u8) -> Box<dyn Gate> {
     gate
 }
 
+#[test]
+fn faults_are_reported_in_the_meter_of_their_step() {
+    for (frame, is_long) in [
+        (&b"\0\0\0\x01\x02\0\0\0"[..], false),
+        (b"\0\x70\0\0\x02\0\0\0\0\x53\x13\x45", true),
+    ] {
+        let (mut gate, meter) = (attached(NODE), &mut Meter::default());
+        gate.step(Side::Client, frame, meter, &mut Vec::new());
+        match (&meter.reports[..], is_long) {
+            ([Report::Malformed { side, .. }], false)
+            | (
+                [
+                    Report::ControlOversize {
+                        side,
+                        size: 0x70_0000,
+                        ..
+                    },
+                ],
+                true,
+            ) => assert_eq!(*side, Side::Client),
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn the_released_list_has_all_protocols() {
+    let all = crate::internal::ALL_PROTOCOLS.iter();
+    assert_eq!(
+        Vec::from_iter(PROTOCOLS.iter().map(|it| (it.name, it.metrics.len()))),
+        Vec::from_iter(all.map(|it| (it.name, it.metrics.len())))
+    );
+}
+
 const NODE: u8 = 0x29;
 const COORDINATOR: u8 = 0x30;
 
