@@ -12,7 +12,7 @@ use super::UpstreamTls;
 use crate::cli::{ForListener, Invocation, ListenAddress, Upstream};
 use crate::memory::ClientCost;
 
-/// A listener with all its settings.
+/// The settings that can differ between listeners.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerConfig {
     pub(crate) listen: ListenAddress,

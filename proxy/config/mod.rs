@@ -43,7 +43,7 @@ pub use crate::compat::config::{Config, Listener};
 pub(crate) struct Setup {
     /// The command line. It lacks the flags of the limits file, whose rules a reload has to free.
     pub(crate) flags: Flags,
-    /// None only for `--check`.
+    /// Empty only for `--check`.
     pub(crate) listeners: Vec<ListenerConfig>,
     /// The first settings for gates.
     pub(crate) settings: Settings,

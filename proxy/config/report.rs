@@ -8,7 +8,7 @@ use gate::policy::{Mode, Policy, PolicySpec};
 use super::{LimitsFile, ListenerConfig, Warning};
 use crate::cli::{Invocation, TLS_CLIENT_AUTH, in_effect, typed_flags};
 
-/// What the operator has written. It serves reports, and is freed at the start.
+/// What the operator has written. Only reports need it, so a running sizegate does not keep it.
 #[derive(Debug)]
 pub(crate) struct Declaration {
     /// The command line with the flags of the limits file.

@@ -56,7 +56,7 @@ pub(crate) struct MetricRegistry {
 }
 
 impl MetricRegistry {
-    /// Metrics for these protocols, each with its name and the metrics that only it has.
+    /// Metrics for these protocols, each with its name and its protocol-specific metrics.
     ///
     /// Fails if two different metrics have the same name, which would be a programming error.
     pub(crate) fn new(

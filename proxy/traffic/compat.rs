@@ -1,6 +1,7 @@
 //! Released methods that sizegate itself no longer uses.
 
-use gate::internal::{JudgedMessage, set_by};
+use gate::internal::{JudgedMessage, SetBy, set_by};
+use gate::policy::{AddressSyntax, ByteSize, Limit};
 use gate::{LargeMessage, Limits, Meter, Refusal, VerdictKind};
 
 use super::{ConnectionFields, ConnectionTraffic, NotedMessage, SampledMessage, Traffic};
@@ -45,7 +46,17 @@ impl Traffic {
 fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
     let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
     let Some(limits) = limits else {
-        return SampledMessage::of_unknown_client(large);
+        return SampledMessage {
+            direction,
+            size,
+            set_by: SetBy::Other,
+            address: large.address.clone(),
+            limit: Limit::new(ByteSize(0), ""),
+            verdict: VerdictKind::Allowed,
+            syntax: AddressSyntax::Name,
+            is_verified: true,
+            has_own_id: true,
+        };
     };
     let mut limit = limits.measure(direction, address, size);
     if !limit.allows(size) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use gate::internal::{HiddenNames, JudgedMessage, SetBy, has_client_id};
 use gate::policy::{AddressSyntax, ByteSize, Identity, Limit, Policy};
-use gate::{Direction, LargeMessage, Limits, VerdictKind};
+use gate::{Direction, Limits, VerdictKind};
 
 use super::NotedMessage;
 use crate::names::ConnectionFields;
@@ -17,12 +17,12 @@ pub(super) struct SampledMessage {
     pub(super) direction: Direction,
     pub(super) size: u64,
     pub(super) set_by: SetBy,
-    address: String,
-    limit: Limit,
-    verdict: VerdictKind,
-    syntax: AddressSyntax,
-    is_verified: bool,
-    has_own_id: bool,
+    pub(super) address: String,
+    pub(super) limit: Limit,
+    pub(super) verdict: VerdictKind,
+    pub(super) syntax: AddressSyntax,
+    pub(super) is_verified: bool,
+    pub(super) has_own_id: bool,
 }
 
 impl SampledMessage {
@@ -38,21 +38,6 @@ impl SampledMessage {
             syntax: message.limits.syntax(),
             is_verified: !message.limits.has_unverified_user(),
             has_own_id: has_client_id(message.limits),
-        }
-    }
-
-    /// An allowed message of a client that has no limits yet.
-    pub(super) fn of_unknown_client(large: &LargeMessage) -> Self {
-        Self {
-            direction: large.direction,
-            size: large.size,
-            set_by: SetBy::Other,
-            address: large.address.clone(),
-            limit: Limit::new(ByteSize(0), ""),
-            verdict: VerdictKind::Allowed,
-            syntax: AddressSyntax::Name,
-            is_verified: true,
-            has_own_id: true,
         }
     }
 }

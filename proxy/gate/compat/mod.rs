@@ -189,7 +189,7 @@ pub static PROTOCOLS: &[Protocol] =
 struct Adapter<P> {
     gate: P,
     reporter: Reporter,
-    /// The events that are no reports.
+    /// The events that wait for [`Gate::take_notice`].
     events: EventQueue,
 }
 

@@ -21,7 +21,7 @@ pub struct Meter {
     pub released: [u64; 2],
     /// Changes to the protocol's own metrics.
     pub own: OwnChanges,
-    /// Events for the log, and the largest messages. Only [`Gate`](super::Gate) fills this list.
+    /// Events for the log, and the largest messages. sizegate's relay does not use this list.
     pub reports: Vec<Report>,
     /// The size in bytes from which allowed messages are noted with their address, by direction; 0 notes
     /// none.

@@ -16,8 +16,8 @@ pub struct Recorder<'a> {
     observer: &'a mut dyn Observer,
 }
 
-/// Is shown judged messages while the gate reads them. Each frame can cause such a call, and none may be lost,
-/// so they do not wait in the bounded queue of events. `meter` is that of the step.
+/// Receives the verdicts on messages and frames during a step. Each frame can have one, and none may be lost, so they
+/// do not wait in the bounded queue of events. The defaults keep working for an observer that an embedder has written.
 pub trait Observer {
     /// Looks at a message. Returns the new [`Meter::noted_from`] for its direction.
     fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64;

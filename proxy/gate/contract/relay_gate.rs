@@ -23,7 +23,8 @@ use super::{
 /// | at a shutdown, or when the client has gone | `shut_down` or `client_left`; further steps follow |
 /// | once at the end, in this order | `discard`, `handle_event` with the ending, `finish` |
 ///
-/// The sizes and the fates of single messages go to the [`Recorder`] of their step. All other news is a [`GateEvent`].
+/// The sizes and the fates of single messages go to the [`Recorder`] of their step. Other events are
+/// [`GateEvent`]s, and lasting state is in [`GateInfo`].
 pub trait RelayGate: Send {
     /// Returns the next step of the stream from `from`.
     ///

@@ -112,7 +112,7 @@ impl LatestSettings {
     }
 }
 
-/// Leads to the settings in force, for the tasks that outlive a reload. It keeps no replaced rules in memory.
+/// A handle for the tasks that outlive a reload. Its next use after a reload releases the replaced settings.
 #[derive(Clone, Debug)]
 pub struct SharedSettings(Arc<Mutex<Arc<Settings>>>);
 

@@ -57,7 +57,7 @@ pub(super) struct ConnectionRecord {
     traffic: ConnectionTraffic,
     /// The messages of the current turn that get a line.
     unlogged: Vec<Unlogged>,
-    /// The lines that follow those: about faults of the peers, and pre-settled messages that were lost.
+    /// Faults of the peers, and lost pre-settled messages. They are logged after `unlogged`.
     faults: Vec<Unlogged>,
     broker: BrokerEvidence,
     tracer: Tracer,

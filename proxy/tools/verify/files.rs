@@ -36,7 +36,7 @@ pub(super) fn check_limits(line: Option<&Invocation>, policy: &Policy) -> Option
     })
 }
 
-/// None on a site without TLS files.
+/// Empty on a site without TLS files.
 pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
     let clients = files.clients.iter().filter_map(|it| listener_fault(it));
     let faults = clients.chain(files.upstream.as_deref().and_then(broker_fault));
