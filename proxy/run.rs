@@ -124,7 +124,11 @@ impl Sidecar {
             admin_listener,
             live_listener,
             top_listener: top_listener.ok(),
-            shared: Arc::new(Relay { services, flags }),
+            shared: Arc::new(Relay {
+                has_issuer: services.settings.current().policy.has_issuer(),
+                services,
+                flags,
+            }),
             memory_limit,
             limits: declaration.limits(),
             files,

@@ -52,7 +52,12 @@ impl ClientCounts {
 
 /// Serves one client in a task on this thread. A panic ends only this connection.
 pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
-    let relay = Relay {
+    serve_client(&Arc::new(resolve(shared)), route, None, client, peer);
+}
+
+fn resolve(shared: &RelayContext) -> Relay {
+    Relay {
+        has_issuer: shared.settings.policy.has_issuer(),
         services: Arc::new(Services {
             lifecycle: Arc::clone(&shared.lifecycle),
             pending_clients: Arc::clone(&shared.client_counts.pending),
@@ -69,8 +74,7 @@ pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, 
             linger: shared.linger,
             ..Flags::default()
         },
-    };
-    serve_client(&Arc::new(relay), route, None, client, peer);
+    }
 }
 
 /// Answers requests until the task ends. `/brokerz` reports only what the attempts of clients have shown.
@@ -135,4 +139,25 @@ impl Metrics {
         limits_not_reloaded() = registry.limits_not_reloaded();
         draining() = registry.draining.set(1);
     }
+}
+
+#[cfg(test)]
+#[test]
+#[allow(deprecated, reason = "an embedder sets the issuer in this way")]
+fn the_issuer_of_a_context_outlasts_settings_without_one() {
+    use crate::traffic::tests::unlimited;
+    let context = RelayContext {
+        settings: Arc::new(Settings::new(unlimited().with_issuer())),
+        protocol: ProtocolChoice::Auto,
+        on_unknown: OnUnknown::Close,
+        max_connections: None,
+        handshake_timeout: Duration::MAX,
+        connect_timeout: Duration::MAX,
+        linger: Duration::MAX,
+        metrics: Arc::new(Metrics::new(&[], &[], &[]).unwrap()),
+        lifecycle: Arc::default(),
+        client_counts: Arc::default(),
+    };
+    context.settings.replace(Settings::new(unlimited()));
+    assert!(resolve(&context).has_issuer);
 }

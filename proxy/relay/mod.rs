@@ -68,6 +68,8 @@ pub(crate) struct Relay {
     pub(crate) services: Arc<Services>,
     /// The command line. What a reload can change is in the settings.
     pub(crate) flags: Flags,
+    /// Whether brokers are shown issued certificates. Replacing the settings does not change that.
+    pub(crate) has_issuer: bool,
 }
 
 impl Relay {

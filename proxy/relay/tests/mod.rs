@@ -117,6 +117,7 @@ impl Setting {
     fn shared(self) -> Arc<Relay> {
         let settings = gate::internal::SharedSettings::new(self.settings());
         Arc::new(Relay {
+            has_issuer: false,
             flags: Flags {
                 on_unknown: self.on_unknown,
                 max_connections: 1,
