@@ -98,6 +98,7 @@ impl Sidecar {
             limits: setup.limits_file,
             interval: Some(flags.reload_interval).filter(|it| !it.is_zero()),
         };
+        let has_issuer = setup.settings.policy.has_issuer();
         let services = Arc::new(Services {
             memory: Arc::new(memory),
             named_addresses: Arc::new(NamedAddresses::beside(listen.clone())),
@@ -125,7 +126,7 @@ impl Sidecar {
             live_listener,
             top_listener: top_listener.ok(),
             shared: Arc::new(Relay {
-                has_issuer: services.settings.current().policy.has_issuer(),
+                has_issuer,
                 services,
                 flags,
             }),

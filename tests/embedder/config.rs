@@ -136,3 +136,14 @@ fn dispatch_returns_the_configuration_of_its_flags() {
     let config = sizegate::commands::dispatch(&words.map(Into::into));
     assert_eq!(config.unwrap().unwrap().linger, Duration::from_secs(7));
 }
+
+#[test]
+fn settings_that_are_replaced_before_the_start_apply_also_with_a_limits_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let (config, broker) = site(&format!("--limits-file {}", file.path().display()));
+    config.settings.replace(site("--dry-run").0.settings);
+    let _client = client(run(config)[0], "something else");
+    broker
+        .accept()
+        .expect("something else", "an unknown protocol in a dry run");
+}
