@@ -100,7 +100,6 @@ impl Default for Setting {
 }
 
 impl Setting {
-    /// The context for relays with these settings.
     fn settings(self) -> Settings {
         let policy = Policy::new(
             Limit::new(ByteSize(self.max_message_size), "--max-message-size"),
@@ -114,6 +113,7 @@ impl Setting {
         }
     }
 
+    /// The context for relays with these settings.
     fn shared(self) -> Arc<Relay> {
         let settings = gate::internal::SharedSettings::new(self.settings());
         Arc::new(Relay {

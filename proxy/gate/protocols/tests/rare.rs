@@ -80,8 +80,9 @@ fn each_return_code_of_mqtt_3_has_its_meaning_in_the_log() {
 #[test]
 fn a_broker_limit_is_queued_once_and_only_sixteen_wait() {
     use peers::amqp091::words::{channel_open, channel_open_ok, method};
-    let mut gate = accepted(Terms::DEFAULT, "amqp091", "alice");
+    let mut gate = greeted(Terms::DEFAULT, "amqp091");
     gate.is_one_turn = true;
+    let mut gate = log_in(gate, "amqp091", "alice");
     for channel in 2..40 {
         gate.forwards(Client, channel_open(channel));
         let text = format!(
@@ -101,8 +102,9 @@ fn a_broker_limit_is_queued_once_and_only_sixteen_wait() {
         gate.forwards(Broker, [channel_open_ok(channel), close].concat());
     }
     let events = Vec::from_iter(std::iter::from_fn(|| gate.gate.poll_event()));
+    assert!(matches!(events[0], GateEvent::Login(_)));
     let limit = |size| GateEvent::BrokerLimit(BrokerLimit::new(LimitSign::Refused, Some(size)));
-    assert_eq!(events, Vec::from_iter((1..=16).map(limit)));
+    assert_eq!(events[1..], Vec::from_iter((1..=16).map(limit)));
 }
 
 #[test]

@@ -42,7 +42,11 @@ pub(super) fn greeted(terms: Terms, protocol: &str) -> TestGate {
 
 /// A connection that the broker has accepted. Both sides expect a sign of life every 12 seconds.
 pub(super) fn accepted(terms: Terms, protocol: &str, user: &str) -> TestGate {
-    let mut gate = greeted(terms, protocol);
+    log_in(greeted(terms, protocol), protocol, user)
+}
+
+/// Completes the handshake of a greeted gate.
+pub(super) fn log_in(mut gate: TestGate, protocol: &str, user: &str) -> TestGate {
     gate.forwards(Client, login(protocol, user));
     assert_eq!(gate.login_outcome(), None);
     if protocol == "mqtt" {
