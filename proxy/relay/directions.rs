@@ -154,6 +154,14 @@ impl<S: Socket> Directions<S> {
         }
     }
 
+    /// See [`BufferSizes::give_head_start`].
+    pub(super) fn give_head_start(&mut self, memory: &Memory) {
+        if let (Some(client), Some(broker)) = (&self.sockets.client, &self.sockets.broker) {
+            let sizes = self.forwarders.client.source().sizes();
+            sizes.give_head_start(client, broker, memory);
+        }
+    }
+
     /// See [`Forwarder::review_claim`].
     #[inline]
     pub(super) fn review_claim(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
@@ -232,7 +240,7 @@ impl<S: Socket> Directions<S> {
         let sender = sockets.sender?;
         let receiver = sockets.receiver?;
         if forwarder.awaits() == Awaited::Input {
-            forwarder.source().sizes().repay(receiver);
+            forwarder.source().sizes().repay(sender, receiver);
             return None;
         }
         if forwarder.awaits() == Awaited::Sink {

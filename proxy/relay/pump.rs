@@ -460,6 +460,7 @@ impl<S: Socket> Pump<S> {
         let info = self.gate.info();
         if info.is_accepted {
             self.handshake = None;
+            self.directions.give_head_start(self.shared.memory());
             // Without heartbeats, nothing else would show that a peer has vanished.
             if !info.has_heartbeats {
                 for side in SIDES {

@@ -105,7 +105,7 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
 /// A setting of a socket.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SocketOption {
-    /// Enlarges the fixed receive buffer. It must never shrink: a window cannot be taken back.
+    /// Sets the fixed receive buffer. It must still hold the window that has been announced.
     ReceiveSize(usize),
     /// Tells the sender about new room in the receive buffer, without a read. Bytes must be waiting there.
     AnnounceWindow,

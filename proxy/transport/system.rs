@@ -81,7 +81,7 @@ mod calls {
 
     /// SO_RCVBUF stops at `net.core.rmem_max`, often far below the sizes that the kernel itself chooses. Those
     /// are reached by a low-water mark, for which the kernel enlarges an unlocked buffer to at most twice the mark.
-    pub(crate) fn enlarge_receive_buffer(socket: &TcpStream, size: usize) -> io::Result<()> {
+    pub(crate) fn resize_receive_buffer(socket: &TcpStream, size: usize) -> io::Result<()> {
         if size / 2 <= *RMEM_MAX || !*CAN_UNLOCK {
             SockRef::from(socket).set_recv_buffer_size(size / 2)?;
         } else {
@@ -263,7 +263,7 @@ mod calls {
     use tokio::net::TcpStream;
 
     pub(crate) use self::{
-        unsupported as enlarge_receive_buffer, unsupported as limit_unsent,
+        unsupported as resize_receive_buffer, unsupported as limit_unsent,
         unsupported as wake_after, unsupported as discard,
     };
     use crate::transport::TcpStatus;

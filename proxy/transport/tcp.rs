@@ -154,7 +154,7 @@ impl Socket for SocketStream {
     fn set(&self, option: SocketOption) {
         let socket = self.socket();
         let _ = match option {
-            SocketOption::ReceiveSize(size) => system::enlarge_receive_buffer(socket, size),
+            SocketOption::ReceiveSize(size) => system::resize_receive_buffer(socket, size),
             // The kernel reconsiders its window after each call that receives.
             SocketOption::AnnounceWindow => SockRef::from(socket)
                 .peek(&mut [MaybeUninit::uninit()])

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
-//! receive buffer never does, because its window has been promised to the sender.
+//! receive buffer that its sender has needed never does, because its window has been promised.
 //!
 //! Clients often stall, but a broker nearly always reads. So most of a large payload from a client nearby is read as
 //! one *advance*, instead of many growing batches.
@@ -56,6 +56,8 @@ struct Growth {
     width: Width,
     /// None if the kernel sizes the buffer.
     receive: Option<BorrowedSize>,
+    /// During a [head start](BufferSizes::give_head_start): the receive buffer that the sender has needed so far.
+    needed: Option<usize>,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
@@ -169,6 +171,7 @@ impl BufferSizes {
                 advance: Loan::default(),
                 width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
+                needed: None,
                 flight: source
                     .distance()
                     .map(|round_trip| RecentFlight::new(round_trip, now)),
@@ -177,6 +180,25 @@ impl BufferSizes {
                 arrivals: Arrivals::default(),
             })
         });
+    }
+
+    /// Lends a larger receive buffer to a distant client of a large fleet, from its login until it is first quiet.
+    ///
+    /// Linux acknowledges unread bytes only while its window does not shrink, and in 64 KiB that ends after two segments.
+    /// The rest of a first message would then wait for sizegate's read, and the client's next connection could overtake it.
+    pub(crate) fn give_head_start<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
+        if memory.first_buffers().from_client >= USUAL_RECEIVE_SIZE || source.distance().is_none() {
+            return;
+        }
+        self.limit(source, sink);
+        if let Some(growth) = &mut self.growth
+            && let Some(receive) = &mut growth.receive
+            && let needed = receive.size()
+            && receive.enlarge(memory.budget(), needed + HEAD_START, Priority::Spare)
+        {
+            growth.needed = Some(needed);
+            source.set(SocketOption::ReceiveSize(receive.size()));
+        }
     }
 
     /// Begins the next batch, because the sink has taken the last one. Before there is a sink, nothing grows.
@@ -217,6 +239,7 @@ impl BufferSizes {
             && receive.size() < MAX_RELIEVED_SIZE
             && growth.arrivals.overflow(source.status())
         {
+            growth.needed = None;
             // A small step lets the sender's backlog close the window exactly, which ends the drops.
             let wanted = receive.size() + (receive.size() / 4).max(MIN_RELIEF);
             if receive.enlarge(budget, wanted, Priority::Low) {
@@ -243,7 +266,7 @@ impl BufferSizes {
     }
 
     /// Returns the loans that a slower or quiet connection does not need. The source must be empty.
-    pub(crate) fn repay(&mut self, sink: &impl Socket) {
+    pub(crate) fn repay<S: Socket>(&mut self, source: &S, sink: &S) {
         let Some(growth) = &mut self.growth else {
             return;
         };
@@ -262,10 +285,14 @@ impl BufferSizes {
         if growth.recent < USUAL_BATCH && growth.flight.as_ref().is_none_or(|it| it.is_over(now)) {
             let lasting = growth.lasting();
             growth.batches.lower_loan(0);
-            growth
-                .receive
-                .iter_mut()
-                .for_each(|it| it.lower_loan(lasting));
+            let Some(receive) = &mut growth.receive else {
+                return;
+            };
+            // The sizing rule has no room for an unused head start. Linux opens a window only as bytes arrive.
+            if growth.needed.take().is_some_and(|it| receive.shrink(it)) {
+                source.set(SocketOption::ReceiveSize(receive.size()));
+            }
+            receive.lower_loan(lasting);
         }
     }
 }
@@ -359,7 +386,13 @@ impl Growth {
         };
         let has_grown = match (&mut self.flight, self.recent) {
             (Some(flight), _) => {
-                receive.enlarge(budget, flight.wanted_size(read, now), Priority::High)
+                let mut wanted = flight.wanted_size(read, now);
+                if let Some(needed) = &mut self.needed {
+                    *needed = wanted.max(*needed);
+                    // The window has opened earlier, so it would otherwise shrink within the second flight.
+                    wanted += HEAD_START;
+                }
+                receive.enlarge(budget, wanted, Priority::High)
             }
             (None, ..USUAL_RECEIVE_SIZE) => false,
             (None, _) if 2 * receive.size() <= USUAL_RECEIVE_SIZE => {
@@ -382,6 +415,8 @@ const USUAL_BATCH: usize = 32 << 10;
 const MAX_BATCH: usize = 1 << 20;
 /// Linux's default.
 const USUAL_RECEIVE_SIZE: usize = 128 << 10;
+/// What the first buffer of a large fleet lacks of that.
+const HEAD_START: usize = 64 << 10;
 /// The kernel opens a window only for a whole segment, and an overflowing buffer is already a segment over its size.
 const MIN_RELIEF: usize = 8 << 10;
 /// A sender could feign drops, so they enlarge a buffer only this far. It then holds over ten thousand small messages.

@@ -29,7 +29,7 @@ async fn a_sender_that_stops_within_a_payload_returns_its_advance() {
     let mut upload = Upload::begin(None).await;
     upload.next_batch(4 << 20);
     assert!(upload.sizes.has_loan());
-    upload.sizes.repay(&upload.socket);
+    upload.sizes.repay(&upload.socket, &upload.socket);
     assert_eq!(upload.budget.used(), 0);
 }
 

@@ -159,7 +159,7 @@ impl Paced {
     async fn message(&mut self, size: usize, memory: &Memory) -> usize {
         let Self { sizes, socket, .. } = self;
         let (mut rest, mut reads) = (size, 0);
-        sizes.repay(socket);
+        sizes.repay(socket, socket);
         while rest > 0 {
             sizes.adjust_width(socket, socket, memory);
             if sizes.left() == 0 {

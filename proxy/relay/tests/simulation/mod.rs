@@ -13,6 +13,7 @@ mod dice;
 mod director;
 mod fates;
 mod figures;
+mod head_start;
 mod laws;
 mod network;
 mod permits;

@@ -27,6 +27,8 @@ pub(super) struct SimEnd {
     pub(super) unread: VecDeque<u8>,
     /// The most unread bytes.
     pub(super) window: usize,
+    /// The part of `window` that the sender has been promised; none for all of it.
+    pub(super) announced: Option<usize>,
     pub(super) max_unsent: usize,
     /// The bytes that wake a reader.
     pub(super) low_mark: usize,

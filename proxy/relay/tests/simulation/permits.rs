@@ -104,7 +104,7 @@ impl Device {
 }
 
 /// Both ends of a connection. It delivers the waiting bytes once in each millisecond.
-fn connection(windows: [usize; 2]) -> [SimSocket; 2] {
+pub(super) fn connection(windows: [usize; 2]) -> [SimSocket; 2] {
     let ends = SimSocket::pair(windows);
     let network = ends[0].clone();
     tokio::spawn(async move {

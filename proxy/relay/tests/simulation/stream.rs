@@ -188,7 +188,8 @@ impl Socket for TestStream {
         socket.with(|end| {
             match option {
                 SocketOption::ReceiveSize(size) => {
-                    assert!(size >= end.window, "a window is taken back");
+                    let announced = end.announced.unwrap_or(end.window);
+                    assert!(size >= announced, "a window is taken back");
                     end.window = size;
                 }
                 // A simulated sender always knows the window, and no segment is dropped.
