@@ -6,6 +6,7 @@
 use std::iter;
 
 use argh::FromArgs;
+use gate::internal::GateFlags;
 
 use super::{Flags, TypedFlag, without_password};
 
@@ -46,7 +47,16 @@ macro_rules! declare_flags {
 }
 pub(super) use declare_flags;
 
+macro_rules! define_for_gates {
+    ($([$($section:tt)*] $($(#[$attribute:meta])+ $field:ident: $kind:ty,)+)+) => {
+        /// The values of the flags that `gate/flags.rs` declares.
+        pub(crate) fn for_gates(&self) -> GateFlags { GateFlags { $($($field: self.$field.clone(),)+)+ } }
+    };
+}
+
 impl Flags {
+    gate::with_gate_flags!(define_for_gates);
+
     /// The defaults with one flag, or a description of what is wrong with its value.
     pub(super) fn parse_alone(typed: &TypedFlag) -> Result<Self, String> {
         let words = Vec::from_iter(iter::once(typed.flag).chain(typed.value.as_deref()));

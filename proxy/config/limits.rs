@@ -76,7 +76,7 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
     spec
 }
 
-/// Compiles the rules of a command line without problems. Each flag that gates need reaches them from here.
+/// Compiles the rules of a command line without problems.
 pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -> Settings {
     let flags = &line.flags;
     // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
@@ -94,9 +94,8 @@ pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>)
         quotas: quotas.flatten(),
         management: Some(Limit::new(flags.max_control_size, "--max-control-size")),
         has_auto_control_size: line.has_auto_control_size(),
-        amqp_size: flags.amqp_size,
+        flags: flags.for_gates(),
         has_server_names: flags.mqtt_vhost == VhostSource::ServerName,
-        local_users: flags.local_user.clone(),
         has_issuer: flags.upstream_tls_issuer.is_some(),
         has_optional_certificates: line.has_optional_certificates(),
         // An unknown protocol could hide the login of a local user.

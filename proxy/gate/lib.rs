@@ -49,6 +49,7 @@
 
 mod compat;
 pub mod contract;
+mod flags;
 mod guard;
 pub mod policy;
 pub mod protocols;
@@ -68,6 +69,7 @@ pub mod internal {
     pub use crate::contract::recorder::{ControlExcess, Observer, Recorder};
     pub use crate::contract::relay_gate::RelayGate;
     pub use crate::contract::shutdown::*;
+    pub use crate::flags::GateFlags;
     pub use crate::guard::token::find_signature;
     use crate::policy::AddressSyntax;
     pub use crate::policy::internal::*;

@@ -68,7 +68,7 @@ pub(super) fn may_be_amqp(greeting: &[u8]) -> bool {
 pub(super) fn is_remote(opening: &Opening<'_>, record: &ConnectionRecord) -> bool {
     let policy = &opening.settings.policy;
     policy.checks_login(opening.peer)
-        || record.is_behind_mesh() && gate::internal::has_local_users(policy)
+        || record.is_behind_mesh() && !gate::internal::options(policy).flags.local_user.is_empty()
 }
 
 /// The address by which the policy knows a client. A loopback address in a PROXY header from another
@@ -95,7 +95,10 @@ mod tests {
     fn another_host_cannot_claim_a_loopback_address() {
         let limit = Limit::new(ByteSize(0), "none");
         let options = PolicyOptions {
-            local_users: vec!["guest".into()],
+            flags: gate::internal::GateFlags {
+                local_user: vec!["guest".into()],
+                ..Default::default()
+            },
             ..PolicyOptions::default()
         };
         let policy = build_policy(

@@ -41,6 +41,7 @@ use crate::contract::{
     Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Side, SocketFacts,
     Standing, VerdictKind,
 };
+use crate::flags::GateFlags;
 use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::quirks::libraries::{Library, LibraryQuirks};
@@ -139,6 +140,11 @@ impl Guard {
     #[inline]
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    #[inline]
+    pub(crate) fn flags(&self) -> &GateFlags {
+        &self.settings.policy.options.flags
     }
 
     /// Applies new settings.

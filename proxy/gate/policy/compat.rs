@@ -89,7 +89,7 @@ impl Policy {
         with_auto_control_size(policy) => policy.options.has_auto_control_size = true;
         with_issuer(policy) => policy.options.has_issuer = true;
         with_server_names(policy) => policy.options.has_server_names = true;
-        with_local_users(policy, users: Vec<String>) => policy.options.local_users = users;
+        with_local_users(policy, users: Vec<String>) => policy.options.flags.local_user = users;
         with_quotas(policy, quotas: Option<Quotas>) => policy.options.quotas = quotas;
         with_management_size(policy, size: ByteSize) => {
             policy.options.management = Some(Limit::new(size, "--max-control-size"));

@@ -50,6 +50,11 @@ pub fn tolerates_unknown(policy: &Policy) -> bool {
     policy.options.tolerates_unknown && policy.only_observes()
 }
 
+/// The options of a policy, with the flags in force.
+pub fn options(policy: &Policy) -> &PolicyOptions {
+    &policy.options
+}
+
 /// How the limits of a policy were configured.
 pub fn provenance(policy: &Policy) -> &Provenance {
     &policy.options.provenance
@@ -76,11 +81,6 @@ pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSynta
         others: Vec::new(),
         syntax,
     })
-}
-
-/// Whether the vhost of an MQTT client is the server name of TLS.
-pub fn has_server_names(policy: &Policy) -> bool {
-    policy.options.has_server_names
 }
 
 /// The limit of messages without a rule.
@@ -121,11 +121,6 @@ pub const PROTOCOL_SYNTAXES: [(&str, AddressSyntax); 3] = [
 /// The syntaxes of all protocols.
 pub fn all_syntaxes() -> [AddressSyntax; PROTOCOL_SYNTAXES.len()] {
     PROTOCOL_SYNTAXES.map(|(_, syntax)| syntax)
-}
-
-/// Whether `--local-user` is set.
-pub fn has_local_users(policy: &Policy) -> bool {
-    !policy.options.local_users.is_empty()
 }
 
 /// The topics under which MQTT clients may receive a message to this address, with a slash for each dot. Any exchange

@@ -142,12 +142,12 @@ impl Policy {
     /// Whether the login of a client with this address must be read before it is forwarded.
     #[doc(hidden)]
     pub fn checks_login(&self, peer: IpAddr) -> bool {
-        !self.options.local_users.is_empty() && !peer.to_canonical().is_loopback()
+        !self.options.flags.local_user.is_empty() && !peer.to_canonical().is_loopback()
     }
 
     /// Whether a user may only log in from a loopback address.
     pub(crate) fn is_local_user(&self, name: &str) -> bool {
-        self.options.local_users.iter().any(|user| user == name)
+        self.options.flags.local_user.iter().any(|it| it == name)
     }
 
     /// The action on a message over its limit, unless a rule chooses another one for its client.

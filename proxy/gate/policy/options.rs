@@ -1,11 +1,11 @@
-//! The parts of a policy beyond the size limits of its [`PolicySpec`](super::PolicySpec). A new option of the gate belongs here.
+//! The parts of a policy beyond the size limits of its [`PolicySpec`](super::PolicySpec).
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::decide::client_rules::ClientRule;
-use super::rules::subject::AmqpSize;
 use super::{Limit, OnOversize, Quotas};
+use crate::flags::GateFlags;
 
 /// The rules that choose something for a whole client.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,12 +27,10 @@ pub struct PolicyOptions {
     pub management: Option<Limit>,
     /// Whether control data that is only streamed may be as large as the messages of its client.
     pub has_auto_control_size: bool,
-    /// Which bytes of an AMQP 0-9-1 message are its size.
-    pub amqp_size: AmqpSize,
+    /// The flags that need no preparation.
+    pub flags: GateFlags,
     /// Whether the vhost of an MQTT client is the server name of TLS, which RabbitMQ ignores.
     pub has_server_names: bool,
-    /// The users that may only log in from a loopback address.
-    pub local_users: Vec<String>,
     /// Whether the broker sees the names in the certificates of clients.
     pub has_issuer: bool,
     /// Whether clients with and without a certificate share a listener.

@@ -172,6 +172,19 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
     }
 }
 
+/// Gives the walker a protocol's `guard`, and the [`Stream`] in this field of its `sides`.
+#[rustfmt::skip]
+macro_rules! share_state {
+    ($stream:ident) => {
+        fn stream(&self, side: Side) -> &$crate::walk::Stream<Self::FollowUp> { &self.sides.of(side).$stream }
+        fn stream_mut(&mut self, side: Side) -> &mut $crate::walk::Stream<Self::FollowUp> { &mut self.sides.of_mut(side).$stream }
+        #[inline]
+        fn guard(&self) -> &Guard { &self.guard }
+        fn guard_mut(&mut self) -> &mut Guard { &mut self.guard }
+    };
+}
+pub(crate) use share_state;
+
 /// The walker's state for one side.
 #[derive(Debug)]
 pub(crate) struct Stream<T> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gate::internal::{ClientRules, PolicyOptions, build_policy, has_server_names};
+use gate::internal::{ClientRules, PolicyOptions, build_policy, options};
 use gate::internal::{RuleId, deciding_rules};
 use gate::policy::{AddressSyntax, ByteSize, Group, Limit, Policy, PolicySpec, Rule, Selector};
 
@@ -37,7 +37,7 @@ impl<K: Copy> Trial<K> {
             spec.send_rules.push(rule);
         }
         let options = PolicyOptions {
-            has_server_names: has_server_names(in_force),
+            has_server_names: options(in_force).has_server_names,
             ..PolicyOptions::default()
         };
         let policy = build_policy(&spec, ClientRules::default(), options);

@@ -10,13 +10,13 @@ fn plain() -> Policy {
 
 #[test]
 fn a_policy_keeps_the_options_that_are_set_one_by_one() {
-    assert!(!internal::has_local_users(&plain()));
+    assert!(plain().options.flags.local_user.is_empty());
     let policy = plain()
         .with_source("flags".into(), Some("file".into()))
         .with_local_users(vec!["guest".into()])
         .with_unadvertised(vec![unadvertised_spec("user:alice").unwrap()], &[]);
     assert_eq!(policy.source(), ("flags", Some("file")));
-    assert!(internal::has_local_users(&policy));
+    assert!(!policy.options.flags.local_user.is_empty());
     let is_unadvertised = |who| internal::is_unadvertised(&policy, &who, AddressSyntax::Name);
     assert_eq!(
         [alice(), Identity::default()].map(is_unadvertised),

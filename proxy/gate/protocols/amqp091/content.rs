@@ -259,7 +259,7 @@ impl Connection {
     fn passes_by_its_body(&self, incoming: &IncomingContent<'_>, excess: &Excess) -> bool {
         let (from, header) = (incoming.from, &incoming.header);
         let by_body = body_size(&self.guard, incoming.size, incoming.body_size);
-        self.guard.settings().policy.options.amqp_size == AmqpSize::Message
+        self.guard.flags().amqp_size == AmqpSize::Message
             && excess.limit.allows(by_body)
             && !self.exceeds_frame_max(from, header)
             && header.frame_len() <= self.max_header_len(from, header)

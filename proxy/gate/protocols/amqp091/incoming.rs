@@ -151,7 +151,7 @@ pub(super) fn write_address(exchange: &[u8], routing_key: &[u8], address: &mut V
 /// The size of a message by `--amqp-size`, from its size with the properties and that of its body.
 #[inline]
 pub(super) fn counted_size(guard: &Guard, whole: u64, body: u64) -> u64 {
-    match guard.settings().policy.options.amqp_size {
+    match guard.flags().amqp_size {
         AmqpSize::Message => whole,
         AmqpSize::Body => body_size(guard, whole, body),
     }

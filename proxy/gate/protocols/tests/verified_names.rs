@@ -33,7 +33,10 @@ fn policy_with(local_users: &[&str], issuer: Issuer) -> Policy {
         ..PolicySpec::new(limit.clone(), limit)
     };
     let options = PolicyOptions {
-        local_users: local_users.iter().map(|&user| user.into()).collect(),
+        flags: crate::flags::GateFlags {
+            local_user: local_users.iter().map(|&user| user.into()).collect(),
+            ..Default::default()
+        },
         has_issuer: issuer == Issuer::Present,
         ..PolicyOptions::default()
     };

@@ -134,12 +134,12 @@ impl Terms {
             unadvertised: &client_rules(self.unadvertised.iter().map(|&text| (text, ()))),
             debugged: &[],
         };
-        let options = PolicyOptions {
-            local_users: self.local_users.iter().map(|&it| it.into()).collect(),
-            amqp_size: self.amqp_size,
+        let mut options = PolicyOptions {
             has_auto_control_size: self.is_control_auto,
             ..PolicyOptions::default()
         };
+        options.flags.local_user = self.local_users.iter().map(|&it| it.into()).collect();
+        options.flags.amqp_size = self.amqp_size;
         let policy = Policy::build(&spec, for_clients, options);
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
