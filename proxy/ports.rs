@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::cli::{Flags, OnBrokerDown};
 use crate::config::{Destination, ListenerConfig};
 use crate::listen::{self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect};
+use crate::run::RunError;
 use crate::upstream::{OwnConnections, Route};
 
 /// The ports for clients.
@@ -28,12 +29,6 @@ pub(crate) struct ListeningSocket {
     pub(crate) route: Arc<Route>,
 }
 
-/// A port could not be opened.
-pub(crate) struct ListenError {
-    pub(crate) address: SocketAddr,
-    pub(crate) source: io::Error,
-}
-
 /// The port of one listener.
 struct BoundPort {
     address: SocketAddr,
@@ -43,7 +38,7 @@ struct BoundPort {
 }
 
 impl ClientPorts {
-    pub(crate) fn open(flags: &Flags, listeners: &[ListenerConfig]) -> Result<Self, ListenError> {
+    pub(crate) fn open(flags: &Flags, listeners: &[ListenerConfig]) -> Result<Self, RunError> {
         let bound = listeners.iter().map(|listener| {
             BoundPort::new(flags, listener)
                 .map_err(|error| listen_error("--listen", listener.listen.address, &error))
@@ -123,10 +118,7 @@ fn route(
 }
 
 /// Opens a port for operators, and returns its address.
-pub(crate) fn open(
-    flag: &str,
-    address: SocketAddr,
-) -> Result<(TcpListener, SocketAddr), ListenError> {
+pub(crate) fn open(flag: &str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), RunError> {
     let socket = listen::bind(address, PortSharing::Exclusive);
     let opened = socket.and_then(|socket| {
         let address = socket.local_addr()?;
@@ -135,9 +127,7 @@ pub(crate) fn open(
     opened.map_err(|error| listen_error(flag, address, &error))
 }
 
-fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> ListenError {
-    ListenError {
-        address,
-        source: io::Error::new(error.kind(), format!("{error}; change {flag}")),
-    }
+fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> RunError {
+    let source = io::Error::new(error.kind(), format!("{error}; change {flag}"));
+    RunError::Listen { address, source }
 }

@@ -47,7 +47,7 @@ impl Services {
         Self {
             settings,
             traffic: Arc::new(Traffic::new(Instant::now())),
-            brokers: Arc::new(BrokerStates::new(metrics.upstream_up.clone())),
+            brokers: Arc::new(BrokerStates::new(metrics.families.upstream_up.clone())),
             metrics: Arc::new(metrics),
             refusals: Arc::default(),
             named_addresses: Arc::default(),

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 pub use gate::policy::{LimitSpecError, SizeError, group_spec, limit_spec};
 
 pub use super::args::Args;
-use crate::cli::{EarlyExit, Flags, Invocation, TypedFlag, conclude, read};
+use crate::cli::{
+    AdminAddress, EarlyExit, Flags, Invocation, OutputStream, TypedFlag, conclude, read,
+};
 
 /// A command line with valid flags.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,12 +55,9 @@ pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<Str
     (CommandLine::of(merged), faults)
 }
 
-#[deprecated = "use `AdminAddress`"]
-pub type Admin = crate::cli::AdminAddress;
-#[deprecated = "use `EarlyExit`"]
-pub type Stop = EarlyExit;
-#[deprecated = "use `OutputStream`"]
-pub type Stream = crate::cli::OutputStream;
+renamed!(Admin = AdminAddress);
+renamed!(Stop = EarlyExit);
+renamed!(Stream = OutputStream);
 
 /// The result of [`crate::cli::parse`] can be used like [`Args`].
 impl Deref for CommandLine {
@@ -76,8 +75,5 @@ impl DerefMut for CommandLine {
 }
 
 impl EarlyExit {
-    #[deprecated = "use `print`"]
-    pub fn say(&self) -> ExitCode {
-        self.print()
-    }
+    renamed!(fn say(self: &Self) -> ExitCode = print);
 }

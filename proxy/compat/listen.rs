@@ -50,27 +50,19 @@ pub async fn negotiate_client(
         .await
 }
 
-#[deprecated = "use `ProxyHeaderMatch`"]
-pub type Beginning = ProxyHeaderMatch;
-#[deprecated = "use `ListenerSettings`"]
-pub type Door = ListenerSettings;
-#[deprecated = "use `IncomingClient`"]
-pub type Guest = IncomingClient;
-#[deprecated = "use `PortSharing`"]
-pub type Sharing = PortSharing;
-#[deprecated = "use `Rejection`"]
-pub type Unwelcome = Rejection;
+renamed!(Beginning = ProxyHeaderMatch);
+renamed!(Door = ListenerSettings);
+renamed!(Guest = IncomingClient);
+renamed!(Sharing = PortSharing);
+renamed!(Unwelcome = Rejection);
 
 impl PortSharing {
-    #[deprecated = "use `Exclusive`"]
-    pub const Alone: Self = Self::Exclusive;
-    #[deprecated = "use `PerThread`"]
-    pub const EachThread: Self = Self::PerThread;
+    renamed!(const Alone = Exclusive);
+    renamed!(const EachThread = PerThread);
 }
 
 impl ProxyHeaderMatch {
-    #[deprecated = "use `Undecided`"]
-    pub const Perhaps: Self = Self::Undecided;
+    renamed!(const Perhaps = Undecided);
 }
 
 impl Rejection {

@@ -4,10 +4,23 @@
 //! private fields are in a file `compat.rs` beside those fields.
 
 #![allow(missing_docs, reason = "each item names its successor")]
-#![allow(
-    non_upper_case_globals,
-    reason = "constants stand for renamed variants"
-)]
+
+/// Keeps the earlier name of a method, a variant or a type.
+macro_rules! renamed {
+    (fn $old:ident(self: $this:ty $(, $argument:ident: $type:ty)*) $(-> $result:ty)? = $new:ident) => {
+        #[deprecated = concat!("use `", stringify!($new), "`")]
+        pub fn $old(self: $this $(, $argument: $type)*) $(-> $result)? { self.$new($($argument),*) }
+    };
+    (const $old:ident = $new:ident) => {
+        #[deprecated = concat!("use `", stringify!($new), "`")]
+        #[allow(non_upper_case_globals, reason = "it stands for a variant")]
+        pub const $old: Self = Self::$new;
+    };
+    ($old:ident $(<$parameter:tt>)? = $new:ty) => {
+        #[deprecated = concat!("use `", stringify!($new), "`")]
+        pub type $old $(<$parameter>)? = $new;
+    };
+}
 
 mod args;
 pub(crate) mod cli;
@@ -25,16 +38,15 @@ pub mod gate {
 pub(crate) mod relay {
     pub use super::services::{ClientCounts, RelayContext, serve};
 
-    #[deprecated = "use `ClientCounts`"]
-    pub type Census = ClientCounts;
-    #[deprecated = "use `RelayContext`"]
-    pub type Shared = RelayContext;
+    renamed!(Census = ClientCounts);
+    renamed!(Shared = RelayContext);
 }
 
 pub(crate) mod telemetry {
     use std::io;
 
-    use gate::{Ending, Refusal, Side, VerdictKind};
+    use crate::telemetry::RefusalEvent::{self, Refused};
+    use gate::{Ending, NotAccepted, Refusal, Side, VerdictKind};
     use tokio::time::Instant;
 
     #[allow(deprecated, reason = "an even earlier name")]
@@ -42,20 +54,15 @@ pub(crate) mod telemetry {
     pub use crate::services::Services as Metrics;
     pub use crate::telemetry::current_panic as ending;
     use crate::telemetry::{
-        ConnectionFields, ConnectionSummary, Incident, ProtocolMetrics, RefusalLog,
-        closed_with_loss,
+        ActiveConnection, ConnectionFields, ConnectionSummary, Incident, LogFormat, LogSettings,
+        ProtocolMetrics, RefusalLog, closed_with_loss,
     };
 
-    #[deprecated = "use `ActiveConnection`"]
-    pub type Active = crate::telemetry::ActiveConnection;
-    #[deprecated = "use `LogFormat`"]
-    pub type Format = crate::telemetry::LogFormat;
-    #[deprecated = "use `LogSettings`"]
-    pub type Log = crate::telemetry::LogSettings;
-    #[deprecated = "use `ConnectionSummary`"]
-    pub type Closed<'a> = ConnectionSummary<'a>;
-    #[deprecated = "use `ConnectionFields`"]
-    pub type Who<'a> = ConnectionFields<'a>;
+    renamed!(Active = ActiveConnection);
+    renamed!(Format = LogFormat);
+    renamed!(Log = LogSettings);
+    renamed!(Closed<'a> = ConnectionSummary<'a>);
+    renamed!(Who<'a> = ConnectionFields<'a>);
 
     impl Metrics {
         #[deprecated = "use `upstream_reached` or `upstream_unreachable`"]
@@ -78,15 +85,17 @@ pub(crate) mod telemetry {
     impl RefusalLog {
         /// Logs a refused message, or counts it for a later line.
         pub fn refused(&self, now: Instant, fields: &ConnectionFields<'_>, refusal: Refusal) {
-            self.refused_with(now, fields, refusal, Default::default());
+            self.add(now, fields, Refused(refusal, Default::default()));
+        }
+
+        /// Logs pre-settled messages that the broker did not accept, or counts them for a later line.
+        pub fn not_accepted(&self, now: Instant, fields: &ConnectionFields<'_>, lost: NotAccepted) {
+            self.add(now, fields, RefusalEvent::NotAccepted(lost));
         }
     }
 
     impl ProtocolMetrics {
-        #[deprecated = "use `add_turn`"]
-        pub fn absorb(&self, meter: &gate::Meter) {
-            self.add_turn(meter);
-        }
+        renamed!(fn absorb(self: &Self, meter: &gate::Meter) = add_turn);
     }
 
     /// Logs the end of a connection.
@@ -129,35 +138,24 @@ pub(crate) mod transport {
     use std::os::fd::AsFd;
 
     use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
+    use crate::transport::{ClientOrigin, SocketStream, TlsSocket};
 
-    #[deprecated = "use `ClientOrigin`"]
-    pub type Origin = crate::transport::ClientOrigin;
-    #[deprecated = "use `SocketStream`"]
-    pub type Stream = crate::transport::SocketStream;
-    #[deprecated = "use `TlsSocket`"]
-    pub type Tls<S> = crate::transport::TlsSocket<S>;
+    renamed!(Origin = ClientOrigin);
+    renamed!(Stream = SocketStream);
+    renamed!(Tls<S> = TlsSocket<S>);
 
     impl DescriptorReserve {
-        #[deprecated = "use `includes`"]
-        pub fn has(&mut self, new: &impl AsFd, of: DescriptorUse) -> bool {
-            self.includes(new, of)
-        }
-
-        #[deprecated = "use `includes_next`"]
-        pub fn has_next(&mut self, open: &impl AsFd, of: DescriptorUse) -> bool {
-            self.includes_next(open, of)
-        }
+        renamed!(fn has(self: &mut Self, new: &impl AsFd, of: DescriptorUse) -> bool = includes);
+        renamed!(fn has_next(self: &mut Self, open: &impl AsFd, of: DescriptorUse) -> bool = includes_next);
     }
 
-    impl<S> crate::transport::TlsSocket<S> {
-        #[deprecated = "use `inner`"]
-        pub fn below(&self) -> &S {
-            self.inner()
-        }
+    impl<S> TlsSocket<S> {
+        renamed!(fn below(self: &Self) -> &S = inner);
     }
 }
 
 pub(crate) mod upstream {
-    #[deprecated = "use `OwnConnectionEntry`"]
-    pub type Entry = crate::upstream::OwnConnectionEntry;
+    use crate::upstream::OwnConnectionEntry;
+
+    renamed!(Entry = OwnConnectionEntry);
 }

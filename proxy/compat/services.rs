@@ -123,8 +123,8 @@ impl Metrics {
 
     pass_on! {
         registry,
-        upstream_reached() = registry.upstream_up.set(1);
-        upstream_unreachable() = registry.upstream_up.set(0);
+        upstream_reached() = registry.families.upstream_up.set(1);
+        upstream_unreachable() = registry.families.upstream_up.set(0);
         add_labels(vhosts: &[&str], groups: &[&str]) = registry.add_labels(vhosts, groups);
         sums() -> [Sums; 2] = registry.sums();
         protocol(name: &str) -> Arc<ProtocolMetrics> = registry.protocol(name);
@@ -137,7 +137,7 @@ impl Metrics {
         certificates_not_reloaded() = registry.certificates_not_reloaded.inc();
         limits_read() = registry.limits_read();
         limits_not_reloaded() = registry.limits_not_reloaded();
-        draining() = registry.draining.set(1);
+        draining() = registry.families.draining.set(1);
     }
 }
 

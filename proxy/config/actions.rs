@@ -24,13 +24,10 @@ pub(super) fn read(
             value,
         })
     };
+    let expected = |fault: String| format!("a rule such as user:celery=detach; {fault}");
     let texts = &line.flags.on_oversize_for;
     parse_each(line, ON_OVERSIZE_FOR, texts, problems, |text| {
-        rule(text).map_err(|fault: String| Problem::Setting {
-            flag: ON_OVERSIZE_FOR,
-            value: text.to_owned(),
-            expected: format!("a rule such as user:celery=detach; {fault}"),
-        })
+        rule(text).map_err(|fault| Problem::new(ON_OVERSIZE_FOR, text, expected(fault)))
     })
 }
 

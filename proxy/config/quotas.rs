@@ -50,12 +50,9 @@ pub(super) fn read(
             };
             Ok(amount.kinds.iter().map(quota).collect::<Vec<_>>())
         };
+        let expected = |fault: String| format!("a rule such as {example}; {fault}");
         let rules = parse_each(line, flag, texts, problems, |text| {
-            rule(text).map_err(|fault: String| Problem::Setting {
-                flag,
-                value: text.to_owned(),
-                expected: format!("a rule such as {example}; {fault}"),
-            })
+            rule(text).map_err(|fault| Problem::new(flag, text, expected(fault)))
         });
         quotas.extend(rules.into_iter().flatten());
     }

@@ -10,20 +10,15 @@ use certs::{BrokerTls, ListenerTls};
 use gate::protocols::Settings;
 use tokio::time::Instant;
 
-use super::{Lifecycle, ReloadSignal, Reloader};
+use super::{DrainOutcome, DrainTimes, Lifecycle, ReloadSignal, Reloader, ShutdownStage};
 use crate::config::{LimitsFile, TlsFiles};
 use crate::telemetry::Metrics;
 
-#[deprecated = "use `FileReloader`"]
-pub type Certificates = FileReloader;
-#[deprecated = "use `ReloadSignal`"]
-pub type Hangups = ReloadSignal;
-#[deprecated = "use `DrainOutcome`"]
-pub type Outcome = super::DrainOutcome;
-#[deprecated = "use `DrainTimes`"]
-pub type Patience = super::DrainTimes;
-#[deprecated = "use `ShutdownStage`"]
-pub type Stage = super::ShutdownStage;
+renamed!(Certificates = FileReloader);
+renamed!(Hangups = ReloadSignal);
+renamed!(Outcome = DrainOutcome);
+renamed!(Patience = DrainTimes);
+renamed!(Stage = ShutdownStage);
 
 impl Lifecycle {
     /// The time at which the calling connection ends, if the relay does not serve it. Each connection asks once.
@@ -33,15 +28,8 @@ impl Lifecycle {
         })
     }
 
-    #[deprecated = "use `is_draining`"]
-    pub fn draining(&self) -> bool {
-        self.is_draining()
-    }
-
-    #[deprecated = "use `record_cut`"]
-    pub fn note_cut(&self) {
-        self.record_cut();
-    }
+    renamed!(fn draining(self: &Self) -> bool = is_draining);
+    renamed!(fn note_cut(self: &Self) = record_cut);
 }
 
 /// The files that may change. Without an interval, they are checked only after SIGHUP.

@@ -45,7 +45,7 @@ pub async fn drain(
     drain_times: DrainTimes,
     second_signal: impl Future<Output = ()>,
 ) -> DrainOutcome {
-    services.metrics.draining.set(1);
+    services.metrics.families.draining.set(1);
     lifecycle
         .announce_drain(drain_times.spread)
         .wake_in_turn()

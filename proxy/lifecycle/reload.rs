@@ -90,8 +90,8 @@ impl Reloader {
     /// Logs and counts the results of a check.
     fn log_reloads(reloads: &[Reload], trigger: ReloadTrigger, services: &Services) {
         let is_usable = |reload| matches!(reload, &Reload::Unchanged | &Reload::Reloaded);
-        let are_usable = reloads.iter().all(is_usable);
-        services.metrics.certificates_usable.set(are_usable.into());
+        let usable = &services.metrics.families.certificates_usable;
+        usable.set(reloads.iter().all(is_usable).into());
         let errors = reloads.iter().filter_map(|reload| match reload {
             Reload::Failed(error) | Reload::StillFailing(error) => Some(error.to_string()),
             Reload::Unchanged | Reload::Reloaded => None,

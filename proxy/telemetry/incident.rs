@@ -48,7 +48,7 @@ impl Incident<'_> {
             services.metrics.protocol(protocol).malformed(side);
         }
         if let Self::Evicted = self {
-            services.metrics.evicted.inc();
+            services.metrics.families.evicted.inc();
         }
         let (kind, detail) = self.log(fields);
         services.traffic.problems().add(kind, fields, &detail);

@@ -1,10 +1,11 @@
 //! Log lines on standard error, and metrics for Prometheus.
 //!
-//! `metrics.rs` defines all metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
+//! `families.rs` declares the metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
 //! connections, and `debug.rs` the lines that follow one of them.
 
 mod ceiling;
 mod debug;
+mod families;
 mod incident;
 mod journal;
 mod labels;
@@ -38,7 +39,7 @@ pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
-pub(crate) use refusals::{DroppedMessages, RefusalRemarks};
+pub(crate) use refusals::{DroppedMessages, RefusalEvent, RefusalRemarks};
 pub use refusals::{Flush, RefusalLog};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionSummary, panicked};

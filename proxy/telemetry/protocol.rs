@@ -6,8 +6,9 @@ use gate::policy::{Action, Direction};
 use gate::{Ending, Meter, OwnChanges, OwnMetric, OwnMetricKind, Reason, Side, VerdictKind};
 use prometheus::{Error, IntCounter, IntCounterVec, IntGauge, Registry};
 
+use super::families::{Families, register};
 use super::labels::started_directions;
-use super::metrics::MetricVecs;
+use super::sizes::SizeHistograms;
 use crate::traffic::{SizeHistogram, Sums};
 
 /// The metrics of one protocol.
@@ -41,15 +42,13 @@ pub(super) enum OwnSeries {
 
 impl OwnSeries {
     pub(super) fn new(metric: &OwnMetric, registry: &Registry) -> Result<Self, Error> {
-        Ok(match metric.kind {
+        let OwnMetric { name, help, kind } = *metric;
+        Ok(match kind {
             OwnMetricKind::Counter => {
-                let counter = IntCounter::new(metric.name, metric.help)?;
-                registry.register(Box::new(counter.clone()))?;
-                Self::Counter(counter)
+                Self::Counter(register(registry, IntCounter::new(name, help)?)?)
             }
             OwnMetricKind::Gauge { lost } => {
-                let gauge = IntGauge::new(metric.name, metric.help)?;
-                registry.register(Box::new(gauge.clone()))?;
+                let gauge = register(registry, IntGauge::new(name, help)?)?;
                 Self::Gauge { gauge, lost }
             }
         })
@@ -64,27 +63,32 @@ impl OwnSeries {
 }
 
 impl ProtocolMetrics {
-    pub(super) fn new(name: &'static str, vecs: &mut MetricVecs, own: Vec<OwnSeries>) -> Self {
+    pub(super) fn new(
+        name: &'static str,
+        families: &Families,
+        sizes: &mut SizeHistograms,
+        own: Vec<OwnSeries>,
+    ) -> Self {
         Self {
             name,
             messages: Direction::ALL.map(|direction| {
                 VerdictKind::ALL.map(|verdict| {
                     let labels = [name, direction.as_str(), verdict.as_str()];
-                    vecs.messages.with_label_values(&labels)
+                    families.messages.with_label_values(&labels)
                 })
             }),
-            sizes: Direction::ALL.map(|it| vecs.sizes.series(&[name, it.as_str()])),
-            connections: vecs.connections.with_label_values(&[name]),
-            active: vecs.active.with_label_values(&[name]),
+            sizes: Direction::ALL.map(|it| sizes.series(&[name, it.as_str()])),
+            connections: families.connections.with_label_values(&[name]),
+            active: families.active.with_label_values(&[name]),
             closed: endings()
                 .map(|ending| {
                     let labels = [name, ending.side_str(), ending.reason.as_str()];
-                    (ending, vecs.closed.with_label_values(&labels))
+                    (ending, families.closed.with_label_values(&labels))
                 })
                 .collect(),
             malformed: [Side::Client, Side::Broker]
-                .map(|side| vecs.malformed.with_label_values(&[name, side.as_str()])),
-            denied: vecs.denied.clone(),
+                .map(|side| families.malformed.with_label_values(&[name, side.as_str()])),
+            denied: families.denied.clone(),
             own,
         }
     }

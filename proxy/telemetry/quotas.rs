@@ -78,9 +78,8 @@ impl QuotaEvent {
             return self.report_one_address(services, fields);
         };
         let rule = &*self.rule;
-        services
-            .metrics
-            .throttled
+        let throttled = &services.metrics.families.throttled;
+        throttled
             .with_label_values(&[event, &without_signatures(rule)])
             .inc();
         if !self.is_logged {

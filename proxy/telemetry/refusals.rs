@@ -75,8 +75,8 @@ struct RefusalLine {
 
 /// What happened to the messages. For several refusals, this is the one with the largest size.
 #[derive(Debug)]
-enum RefusalEvent {
-    Refused(Refusal, RefusalRemarks<String>),
+pub(crate) enum RefusalEvent {
+    Refused(Refusal, RefusalRemarks),
     NotAccepted(NotAccepted),
     Dropped(DroppedMessages),
 }
@@ -90,55 +90,25 @@ pub(crate) struct DroppedMessages {
 }
 
 /// What a gate knows about a refusal, beyond its [`Refusal`].
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RefusalRemarks<Text> {
+#[derive(Debug, Default)]
+pub(crate) struct RefusalRemarks {
     /// Whether the message may be larger than its reported size.
     pub(crate) is_lower_bound: bool,
     /// The product and the version that the client has announced.
-    pub(crate) library: Option<Text>,
+    pub(crate) library: Option<String>,
     /// The advice from the gate's `Hints`: a remedy, a warning that the sender may miss the refusal, or both.
-    pub(crate) hint: Option<Text>,
+    pub(crate) hint: Option<String>,
 }
 
 impl RefusalLog {
-    /// Logs a refused message with further fields, or counts it for a later line. Returns whether it has logged it.
-    pub(crate) fn refused_with(
-        &self,
-        now: Instant,
-        fields: &ConnectionFields<'_>,
-        refusal: Refusal,
-        remarks: RefusalRemarks<&str>,
-    ) -> bool {
-        let remarks = RefusalRemarks {
-            is_lower_bound: remarks.is_lower_bound,
-            library: remarks.library.map(|name| bounded(name).into_owned()),
-            hint: remarks.hint.map(str::to_owned),
-        };
-        self.count_or_log(now, fields, RefusalEvent::Refused(refusal, remarks))
-    }
-
-    /// Logs pre-settled messages that the broker did not accept, or counts them for a later line.
-    pub fn not_accepted(&self, now: Instant, fields: &ConnectionFields<'_>, messages: NotAccepted) {
-        self.count_or_log(now, fields, RefusalEvent::NotAccepted(messages));
-    }
-
-    /// Logs messages that were dropped on a closed channel or link, or counts them for a later line.
-    pub(crate) fn dropped(
-        &self,
-        now: Instant,
-        fields: &ConnectionFields<'_>,
-        messages: DroppedMessages,
-    ) {
-        self.count_or_log(now, fields, RefusalEvent::Dropped(messages));
-    }
-
     /// Logs the counted refusals that `due` selects.
     pub fn flush(&self, now: Instant, due: Flush) {
         let lines = lock(&self.0).take(now, due);
         lines.iter().for_each(RefusalLine::write);
     }
 
-    fn count_or_log(
+    /// Logs messages, or counts them for a later line. Returns whether it has logged them.
+    pub(crate) fn add(
         &self,
         now: Instant,
         fields: &ConnectionFields<'_>,

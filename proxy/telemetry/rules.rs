@@ -11,10 +11,10 @@ use std::time::Duration;
 use gate::internal::{RuleName, SharedSettings, provenance, take_largest};
 use gate::policy::{Direction, Mode, Policy};
 use gate::{Refusal, VerdictKind};
-use prometheus::{IntCounterVec, IntGaugeVec};
 use tokio::time::Instant;
 
-use super::metrics::OTHER;
+use super::families::Families;
+use super::metrics::{OTHER, clamped};
 use crate::lock::lock;
 use crate::names::bounded;
 use crate::traffic::replay::{AssignedNote, Reassignment};
@@ -23,18 +23,10 @@ use crate::traffic::{DatedSize, RULE_PERIOD, RuleSizes};
 /// The series of the rules in force.
 #[derive(Debug)]
 pub(crate) struct RuleMetrics {
-    vecs: RuleVecs,
+    families: Families,
     /// None if a program has made the metrics by itself.
     settings: Option<SharedSettings>,
     table: Mutex<RuleTable>,
-}
-
-#[derive(Debug)]
-pub(super) struct RuleVecs {
-    pub(super) limit: IntGaugeVec,
-    pub(super) largest: IntGaugeVec,
-    pub(super) oversize: IntCounterVec,
-    pub(super) info: IntGaugeVec,
 }
 
 #[derive(Debug, Default)]
@@ -54,9 +46,9 @@ struct RuleTable {
 type SeriesKey = [String; 2];
 
 impl RuleMetrics {
-    pub(super) fn new(vecs: RuleVecs) -> Self {
+    pub(super) fn new(families: Families) -> Self {
         let metrics = Self {
-            vecs,
+            families,
             settings: None,
             table: Mutex::default(),
         };
@@ -82,7 +74,7 @@ impl RuleMetrics {
         }
         let [label, direction] = table.key_of(&refusal.rule, refusal.direction);
         let labels = [&label, &direction, refusal.verdict.as_str()];
-        self.vecs.oversize.with_label_values(&labels).inc();
+        self.families.rule_oversize.with_label_values(&labels).inc();
     }
 
     /// Brings the largest sizes up to date.
@@ -92,10 +84,8 @@ impl RuleMetrics {
         table.begin_period(uptime.as_secs() / u64::from(RULE_PERIOD));
         for (key, sizes) in &table.sizes {
             let largest = sizes.iter().max().copied().unwrap_or(0);
-            self.vecs
-                .largest
-                .with_label_values(key)
-                .set(clamped(largest));
+            let gauge = self.families.rule_largest.with_label_values(key);
+            gauge.set(clamped(largest));
         }
     }
 
@@ -177,10 +167,8 @@ impl RuleMetrics {
                 if table.sizes.contains_key(&key) {
                     continue;
                 }
-                self.vecs
-                    .limit
-                    .with_label_values(&key)
-                    .set(clamped(rule.limit.size.0));
+                let gauge = self.families.rule_limit.with_label_values(&key);
+                gauge.set(clamped(rule.limit.size.0));
                 self.start_oversize(&key);
                 let sizes = earlier.remove(&key).unwrap_or_default();
                 table.sizes.insert(key, sizes);
@@ -188,34 +176,28 @@ impl RuleMetrics {
         }
         earlier.keys().for_each(|key| self.remove_series(key));
         let is_dry_run = (policy.mode() == Mode::DryRun).to_string();
-        self.vecs.info.reset();
-        self.vecs
-            .info
-            .with_label_values(&[&provenance(policy).digest, &is_dry_run])
-            .set(1);
+        self.families.limits_info.reset();
+        let labels = [&provenance(policy).digest, &is_dry_run];
+        self.families.limits_info.with_label_values(&labels).set(1);
         table.policy = Some(Arc::clone(policy));
     }
 
     fn start_oversize(&self, [label, direction]: &SeriesKey) {
         for verdict in VERDICTS {
-            self.vecs
-                .oversize
-                .with_label_values(&[label.as_str(), direction, verdict.as_str()]);
+            let labels = [label.as_str(), direction, verdict.as_str()];
+            self.families.rule_oversize.with_label_values(&labels);
         }
     }
 
     /// An error only means that there was no such series.
     fn remove_series(&self, key @ [label, direction]: &SeriesKey) {
-        _ = self.vecs.limit.remove_label_values(key);
-        _ = self.vecs.largest.remove_label_values(key);
+        _ = self.families.rule_limit.remove_label_values(key);
+        _ = self.families.rule_largest.remove_label_values(key);
         // `other` also counts refusals that no rule has caused, so it stays.
         if label != OTHER {
             for verdict in VERDICTS {
-                _ = self.vecs.oversize.remove_label_values(&[
-                    label.as_str(),
-                    direction,
-                    verdict.as_str(),
-                ]);
+                let labels = [label.as_str(), direction, verdict.as_str()];
+                _ = self.families.rule_oversize.remove_label_values(&labels);
             }
         }
     }
@@ -282,10 +264,6 @@ fn label(rule: &str) -> String {
         RuleName::Rule { selectors, .. } => bounded(selectors).into_owned(),
         RuleName::Other(_) => OTHER.to_owned(),
     }
-}
-
-fn clamped(size: u64) -> i64 {
-    i64::try_from(size).unwrap_or(i64::MAX)
 }
 
 const VERDICTS: [VerdictKind; 2] = [VerdictKind::Denied, VerdictKind::WouldDeny];

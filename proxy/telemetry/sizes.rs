@@ -45,8 +45,9 @@ pub(super) struct SizeHistograms {
 
 impl SizeHistograms {
     /// Without any series yet.
-    pub(super) fn new(name: &str, help: &str, labels: &[&str]) -> Result<Self, Error> {
-        let labels = labels.iter().map(|&label| label.to_owned()).collect();
+    pub(super) fn new() -> Result<Self, Error> {
+        let (name, help) = ("sizegate_message_size_bytes", "Sizes of all messages.");
+        let labels = vec!["protocol".to_owned(), "direction".to_owned()];
         Ok(Self {
             desc: Desc::new(name.to_owned(), help.to_owned(), labels, HashMap::new())?,
             series: Vec::new(),

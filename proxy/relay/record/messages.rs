@@ -7,9 +7,11 @@ use gate::internal::{ControlExcess, Hints, RelayGate, is_debugged};
 use gate::{Direction, Limits, NotAccepted, Refusal, Side, VerdictKind};
 use tokio::time::Instant;
 
+use crate::names::bounded;
 use crate::services::Services;
 use crate::telemetry::{
-    self, ConnectionFields, DroppedMessages, Incident, MessageLine, ProtocolMetrics, RefusalRemarks,
+    self, ConnectionFields, DroppedMessages, Incident, MessageLine, ProtocolMetrics, RefusalEvent,
+    RefusalRemarks,
 };
 use crate::traffic::ProblemKind;
 
@@ -33,13 +35,14 @@ impl Unlogged {
         services: &Services,
         fields: &ConnectionFields<'_>,
     ) {
+        let add = |event| _ = services.refusals.add(Instant::now(), fields, event);
         match self {
             Self::OverLimit(refusal, hints) => {
                 log_refusal(refusal, hints, gate, protocol, services, fields)
             }
-            Self::Dropped(messages) => services.refusals.dropped(Instant::now(), fields, messages),
+            Self::Dropped(messages) => add(RefusalEvent::Dropped(messages)),
             Self::Permitted(line) => line.log(fields),
-            Self::NotAccepted(lost) => services.refusals.not_accepted(Instant::now(), fields, lost),
+            Self::NotAccepted(lost) => add(RefusalEvent::NotAccepted(lost)),
             Self::ControlOverLimit(it) => Incident::ControlOversize(it).report(services, fields),
             Self::Malformed(side, what) => {
                 Incident::Malformed(side, &what).report(services, fields)
@@ -95,13 +98,12 @@ fn log_refusal(
         .reduce(|one, other| format!("{one}; {other}"));
     let remarks = RefusalRemarks {
         is_lower_bound: hints.is_lower_bound,
-        library: gate.info().library,
-        hint: hint.as_deref(),
+        library: gate.info().library.map(|name| bounded(name).into_owned()),
+        hint,
     };
     let traced = limits.is_some_and(is_debugged).then(|| refusal.clone());
-    let is_logged = services
-        .refusals
-        .refused_with(Instant::now(), fields, refusal, remarks);
+    let event = RefusalEvent::Refused(refusal, remarks);
+    let is_logged = services.refusals.add(Instant::now(), fields, event);
     // Repeated refusals share a later warning, but a traced client needs a line for each message now.
     if !is_logged && let Some(line) = traced.and_then(MessageLine::over_limit) {
         line.log(fields);

@@ -209,7 +209,7 @@ impl ConnectionRecord {
     /// Records what the samples of this turn depend on. Returns the event if it still has to be logged.
     #[cold]
     fn apply_event(&mut self, event: GateEvent, gate: &dyn RelayGate) -> Option<GateEvent> {
-        match &event {
+        match event {
             GateEvent::Login(login) => {
                 // The connection may have ended in the turn in which it was accepted. An AMQP 1.0 broker refuses
                 // a client with an open and a close.
@@ -217,19 +217,22 @@ impl ConnectionRecord {
                 self.details.is_accepted |= !matches!(login.outcome, LoginOutcome::Refused(_))
                     && closed_by.is_none_or(|it| it.side == Side::Client);
                 let fields = self.details.fields(Some(gate));
-                self.broker.record_login(*login, &self.services, &fields);
+                self.broker.record_login(login, &self.services, &fields);
                 if let Some(address) = self.broker.address() {
                     self.traffic.accepted_by(address);
                 }
                 return None;
             }
-            GateEvent::BrokerLimit(limit) if limit.sign == LimitSign::Advertised => {
+            GateEvent::BrokerLimit(ref limit) if limit.sign == LimitSign::Advertised => {
                 let address = limit.address.as_deref().unwrap_or_default().as_bytes();
                 if gate.limits().is_some_and(|it| !is_management(it, address)) {
                     self.traffic.broker_has_named(limit.size);
                 }
             }
-            GateEvent::Malformed(side, what) => self.malformed(*side, what.clone()),
+            GateEvent::Malformed(side, what) => {
+                self.malformed(side, what);
+                return None;
+            }
             GateEvent::BrokerLimit(_) | GateEvent::Notice(_) => {}
         }
         Some(event)

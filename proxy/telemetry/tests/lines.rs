@@ -345,10 +345,14 @@ async fn the_readme_lists_every_field() {
     let log = written(LogFormat::Text, Level::INFO, || {
         let remarks = crate::telemetry::RefusalRemarks {
             is_lower_bound: true,
-            library: Some("l"),
-            hint: Some("h"),
+            library: Some("l".to_owned()),
+            hint: Some("h".to_owned()),
         };
-        RefusalLog::default().refused_with(Instant::now(), &fields, refusal("t"), remarks);
+        RefusalLog::default().add(
+            Instant::now(),
+            &fields,
+            crate::telemetry::RefusalEvent::Refused(refusal("t"), remarks),
+        );
         RefusalLog::default().not_accepted(Instant::now(), &fields, not_accepted(2));
         Incident::Malformed(Side::Client, "w").log(&fields);
         Incident::Tls(Side::Broker, &io::Error::other("w")).log(&fields);

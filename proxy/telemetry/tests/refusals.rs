@@ -177,7 +177,11 @@ fn only_a_lower_bound_is_marked_as_one() {
             is_lower_bound: true,
             ..Default::default()
         };
-        log.refused_with(now, &fields("a"), of_size(7), remarks);
+        log.add(
+            now,
+            &fields("a"),
+            crate::telemetry::RefusalEvent::Refused(of_size(7), remarks),
+        );
         log.refused(now, &fields("b"), of_size(7));
     });
     assert!(written[0].contains("size=7 size_is_lower_bound=true"));
@@ -195,7 +199,11 @@ fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
             messages: 1,
         };
         let written = lines(|| {
-            log.dropped(now, &fields("a"), one);
+            log.add(
+                now,
+                &fields("a"),
+                crate::telemetry::RefusalEvent::Dropped(one),
+            );
             log.flush(now, Flush::Due);
         });
         !written.is_empty()
