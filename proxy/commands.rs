@@ -95,11 +95,8 @@ fn configure(argv: &[OsString]) -> Result<Setup, EarlyExit> {
     let (line, mut faults) = cli::read(argv.iter().skip(1).cloned());
     if !faults.is_empty() {
         // The flags that were understood may have problems too.
-        faults.extend(
-            config::value_problems(&line)
-                .iter()
-                .map(ToString::to_string),
-        );
+        let problems = config::value_problems(&line);
+        faults.extend(problems.iter().map(ToString::to_string));
     } else if argv.contains(&"-h".into()) && !argv.contains(&"--help".into()) {
         return Err(EarlyExit::done(cli::help::summary()));
     }

@@ -83,10 +83,7 @@ impl BoundPort {
         let sockets = listen::bind_for_threads(listener.listen.address, threads)?;
         Ok(Self {
             address: sockets.first().expect("at least one thread").local_addr()?,
-            sockets: sockets
-                .into_iter()
-                .map(|socket| (socket, PortState::default()))
-                .collect(),
+            sockets: Vec::from_iter(sockets.into_iter().map(|it| (it, PortState::default()))),
             closable: None,
         })
     }
@@ -120,10 +117,7 @@ fn route(
 /// Opens a port for operators, and returns its address.
 pub(crate) fn open(flag: &str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), RunError> {
     let socket = listen::bind(address, PortSharing::Exclusive);
-    let opened = socket.and_then(|socket| {
-        let address = socket.local_addr()?;
-        Ok((socket, address))
-    });
+    let opened = socket.and_then(|socket| socket.local_addr().map(|address| (socket, address)));
     opened.map_err(|error| listen_error(flag, address, &error))
 }
 

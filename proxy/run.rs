@@ -241,14 +241,10 @@ impl Sidecar {
 async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(), RunError> {
     let lifecycle = &shared.services.lifecycle;
     let time_share = Arc::new(TimeShare::default());
-    for ListeningSocket {
-        socket,
-        port,
-        route,
-    } in sockets
-    {
+    for listening in sockets {
+        let route = listening.route;
         let has_tls = route.incoming.tls.is_some() || route.tls.is_some();
-        let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
+        let listener = TcpListener::from_std(listening.socket).map_err(RunError::Runtime)?;
         let stop = lifecycle.draining.clone();
         let reception = ClientReception {
             shared: Arc::clone(shared),
@@ -256,7 +252,7 @@ async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(),
             run_queue: RunQueue::default(),
             time_share: has_tls.then(|| Arc::clone(&time_share)),
         };
-        let accepting = listen::accept_for(listener, port, stop, reception);
+        let accepting = listen::accept_for(listener, listening.port, stop, reception);
         if has_tls {
             spawn(shared, Arc::clone(&time_share).run_last(accepting));
         } else {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gate::internal::{ALL_PROTOCOLS, SharedSettings};
 use gate::policy::Policy;
@@ -38,7 +39,10 @@ impl Services {
     /// Services without a memory limit, in which nothing has happened yet.
     pub(crate) fn for_settings(settings: SharedSettings) -> prometheus::Result<Self> {
         let protocols = ALL_PROTOCOLS.iter().map(|it| (it.name, it.metrics));
-        let metrics = MetricRegistry::new(protocols)?.with_settings(&settings);
+        let metrics = MetricRegistry::new(protocols, Some(settings.clone()))?;
+        metrics.replace_labels(&settings.current().policy);
+        // Otherwise a reload before the first scrape would find no sizes to carry over.
+        metrics.rules.update(Duration::ZERO);
         Ok(Self::around(metrics, settings))
     }
 

@@ -18,13 +18,11 @@ impl Invocation {
         for (number, text) in (1..).zip(clean(text).lines()) {
             let (flags, mut faults) = match shlex::split(&for_shell(text)) {
                 Some(words) => splitter.split(words.into_iter().map(OsString::from)),
-                None => (
-                    Vec::new(),
-                    vec![format!(
-                        "{:?}: a quotation mark is not closed",
-                        without_url_password(text)
-                    )],
-                ),
+                None => {
+                    let text = without_url_password(text);
+                    let fault = format!("{text:?}: a quotation mark is not closed");
+                    (Vec::new(), vec![fault])
+                }
             };
             if flags.len() > 1 {
                 faults.push("there are several flags: use one line for each".to_owned());

@@ -98,7 +98,7 @@ impl Metrics {
         vhosts: &[&str],
         groups: &[&str],
     ) -> prometheus::Result<Self> {
-        let registry = MetricRegistry::new(protocols.iter().map(|it| (it.name, it.metrics)))?;
+        let registry = MetricRegistry::new(protocols.iter().map(|it| (it.name, it.metrics)), None)?;
         registry.add_labels(vhosts, groups);
         // Nothing reads these, because each released type that needs settings brings its own.
         let none = Limit::new(ByteSize(0), "");

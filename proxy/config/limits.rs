@@ -49,11 +49,9 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
     let receive = Limit::new(flags.max_receive_size, "--max-receive-size");
     let mut spec = PolicySpec::new(send, receive);
     spec.on_oversize = flags.on_oversize;
-    spec.mode = if flags.dry_run {
-        Mode::DryRun
-    } else {
-        Mode::Enforce
-    };
+    if flags.dry_run {
+        spec.mode = Mode::DryRun;
+    }
     let rules = [
         ("--limit", &flags.limit),
         ("--receive-limit", &flags.receive_limit),
@@ -67,10 +65,8 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
     let undeclared: HashMap<_, _> = undeclared.map(|it| (it.rule.clone(), it)).collect();
     for (flag, texts) in rules {
         parse_each(line, flag, texts, problems, |text| {
-            undeclared
-                .get(&format!("{flag} {text}"))
-                .cloned()
-                .map_or(Ok(()), Err)
+            let fault = undeclared.get(&format!("{flag} {text}"));
+            fault.cloned().map_or(Ok(()), Err)
         });
     }
     spec
@@ -80,10 +76,8 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
 pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>) -> Settings {
     let flags = &line.flags;
     // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
-    let has_quotas = rules
-        .quotas
-        .iter()
-        .any(|quota| quota.amount > 0 || !quota.selectors.is_empty());
+    let restricts = |quota: &Quota| quota.amount > 0 || !quota.selectors.is_empty();
+    let has_quotas = rules.quotas.iter().any(restricts);
     let quotas = has_quotas.then(|| Quotas::new(rules.quotas.clone(), &rules.spec.groups));
     let for_clients = ClientRules {
         actions: &rules.actions,

@@ -108,11 +108,7 @@ impl LimitsFile {
         let earlier = self.changing.take().filter(|(earlier, _)| *earlier == seen);
         let since = earlier.map_or(now, |(_, since)| since);
         let looks_whole = seen.as_ref().is_ok_and(|text| text.ends_with(['\n', '\r']));
-        let quiet = if looks_whole {
-            STABLE_FOR
-        } else {
-            3 * STABLE_FOR
-        };
+        let quiet = STABLE_FOR * if looks_whole { 1 } else { 3 };
         if seen != self.seen && now < since + quiet {
             self.changing = Some((seen, since));
             return LimitsReload::Unchanged;
@@ -141,10 +137,8 @@ impl LimitsFile {
             Err(problems) => LimitsReload::Failed(problems),
             Ok((settings, warnings)) => {
                 self.warnings = warnings;
-                let labels = [
-                    settings.policy.vhost_labels(),
-                    settings.policy.group_labels(),
-                ];
+                let policy = &settings.policy;
+                let labels = [policy.vhost_labels(), policy.group_labels()];
                 let labels = labels.map(|it| it.into_iter().map(str::to_owned).collect());
                 in_force.replace(settings);
                 let before = std::mem::replace(&mut self.flags, joined(&merged));
@@ -209,13 +203,12 @@ pub(crate) fn make(
     mut problems: Vec<Problem>,
 ) -> Result<(Settings, Vec<Warning>), Problems> {
     let rules = check_values(merged, &mut problems);
-    if problems.is_empty() {
-        let settings = limits::settings(merged, &rules, text);
-        let warnings = warnings::find(merged, &rules, &settings.policy);
-        Ok((settings, warnings))
-    } else {
-        Err(Problems(problems))
+    if !problems.is_empty() {
+        return Err(Problems(problems));
     }
+    let settings = limits::settings(merged, &rules, text);
+    let warnings = warnings::find(merged, &rules, &settings.policy);
+    Ok((settings, warnings))
 }
 
 /// Whether a file has another text than the one in force. A file that cannot be read holds no edit.

@@ -1,6 +1,7 @@
 //! The output of `--check`.
 
 use std::collections::HashSet;
+use std::fmt::Display;
 
 use gate::internal::tolerates_unknown;
 use gate::policy::{Mode, Policy, PolicySpec};
@@ -40,37 +41,24 @@ impl Declaration {
         if listeners.iter().all(|it| it.client_auth.is_none()) && !self.line.has(TLS_CLIENT_AUTH) {
             flags.retain(|flag| !flag.starts_with("--tls-client-auth "));
         }
-        let mut lines = vec!["flags in effect:".to_owned()];
-        lines.extend(flags.iter().map(|flag| format!("  {flag}")));
-        if let Some(file) = file {
-            lines.extend([String::new(), format!("{}:", file.path().display())]);
-            lines.extend(of_file.iter().map(|flag| format!("  {flag}")));
-        }
+        let mut sections = vec![section("flags in effect", flags)];
+        sections.extend(file.map(|file| section(file.path().display(), &of_file)));
         if !listeners.is_empty() {
-            lines.extend([String::new(), "listeners:".to_owned()]);
-            lines.extend(listeners.iter().map(|route| format!("  {route}")));
+            sections.push(section("listeners", listeners));
         }
-        lines.extend([
-            String::new(),
-            "limits, the first that matches decides:".to_owned(),
-        ]);
-        let listing = self.limits.listing();
-        lines.extend(listing.lines().map(|line| format!("  {line}")));
+        let heading = "limits, the first that matches decides";
+        sections.push(section(heading, self.limits.listing().lines()));
         if forwards_unknown || self.limits.mode == Mode::DryRun {
             let remark =
                 "clients with an unknown protocol are forwarded, because no limit is enforced";
-            lines.extend([String::new(), remark.to_owned()]);
+            sections.push(remark.to_owned());
         }
         let mut warnings = Vec::from_iter(self.warnings.iter().map(ToString::to_string));
-        let deprecated = self.deprecated_flags();
-        warnings.extend(
-            deprecated.map(|(flag, hint)| format!("warning: {flag} is deprecated: {hint}")),
-        );
-        if !warnings.is_empty() {
-            lines.push(String::new());
+        for (flag, hint) in self.deprecated_flags() {
+            warnings.push(format!("warning: {flag} is deprecated: {hint}"));
         }
-        lines.extend(warnings);
-        lines.join("\n")
+        sections.extend((!warnings.is_empty()).then(|| warnings.join("\n")));
+        sections.join("\n\n")
     }
 
     /// The deprecated flags that were typed, and what to write instead.
@@ -85,18 +73,27 @@ impl Declaration {
             let name = flag.split(' ').next().unwrap_or_default();
             LIMITS.contains(&name) && !flag.ends_with(" 0")
         };
-        let mut flags: Vec<_> = in_effect(&self.line.typed)
-            .into_iter()
-            .filter(is_limit)
-            .collect();
-        let more = flags.len().saturating_sub(MOST_LIMITS);
-        flags.truncate(MOST_LIMITS);
-        flags.extend((more > 0).then(|| format!("and {more} more")));
-        flags.extend((self.limits.mode == Mode::DryRun).then(|| "--dry-run".to_owned()));
-        if flags.is_empty() {
-            return "none".to_owned();
+        let mut flags = in_effect(&self.line.typed);
+        flags.retain(is_limit);
+        match self.limits.mode {
+            Mode::Enforce => listed(&flags),
+            Mode::DryRun if flags.is_empty() => "--dry-run".to_owned(),
+            Mode::DryRun => listed(&flags) + " --dry-run",
         }
-        flags.join(" ")
+    }
+}
+
+fn section(heading: impl Display, lines: impl IntoIterator<Item: Display>) -> String {
+    let lines = lines.into_iter().map(|line| format!("\n  {line}"));
+    format!("{heading}:{}", String::from_iter(lines))
+}
+
+/// The first flags of a list, for one field of a log line.
+pub(crate) fn listed(flags: &[String]) -> String {
+    match flags.split_at(flags.len().min(MAX_LISTED)) {
+        ([], _) => "none".to_owned(),
+        (first, []) => first.join(" "),
+        (first, more) => format!("{} and {} more", first.join(" "), more.len()),
     }
 }
 
@@ -110,5 +107,5 @@ pub(crate) const LIMITS: [&str; 7] = [
     "--connections",
     "--group",
 ];
-/// The maximum number of limits in that field.
-const MOST_LIMITS: usize = 16;
+/// The maximum number of flags in a field, and of problems in the log.
+pub(crate) const MAX_LISTED: usize = 16;

@@ -52,64 +52,52 @@ pub(super) fn warnings(
 ) -> Vec<Warning> {
     const OLD_ROOT: &str = "a self-signed certificate has X.509 version 1, so it works as a CA, and \
         its owner can sign for any name";
+    const NO_NAME: &str = "the certificate has no subject alternative name, and many clients ignore its CN; \
+        issue it again with a subjectAltName";
+    const OVERDUE: &str = "a revocation list has expired and stays in force; replace it";
     const VERSION_1: &str = "the certificate has X.509 version 1, which some peers refuse; if one does, \
         issue it again with a subjectAltName";
     let flags = &line.flags;
-    let distrusted = distrusted(flags, listeners, upstream);
-    let listeners = listeners.iter().filter_map(|it| it.tls.as_ref());
-    let old_for_clients = listeners
-        .clone()
-        .any(|it| presents_version_1_to_clients(it));
-    let old_for_broker = upstream.is_some_and(|it| presents_version_1_to_broker(&it.certificates));
-    let mut caveats: BTreeSet<_> = listeners.flat_map(|it| it.caveats()).collect();
+    let mut warnings = Vec::new();
+    let mut warn = |flag, hint| warnings.push(Warning::effect(flag, hint));
+    let for_clients = || listeners.iter().filter_map(|it| it.tls.as_deref());
+    let mut caveats = BTreeSet::from_iter(for_clients().flat_map(ListenerTls::caveats));
     caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
-    let caveats = caveats.into_iter().map(|caveat| match caveat {
-        Caveat::NoAlternativeName => (
-            "--tls-cert",
-            "the certificate has no subject alternative name, and many clients ignore its CN; \
-             issue it again with a subjectAltName",
-        ),
-        Caveat::OldClientCa => (CLIENT_FILES.ca, OLD_ROOT),
-        Caveat::OldBrokerCa => (UPSTREAM_FILES.ca, OLD_ROOT),
-        Caveat::OverdueRevocationList => (
-            "--tls-client-crl",
-            "a revocation list has expired and stays in force; replace it",
-        ),
-    });
-
-    let unused =
-        (flags.upstream_tls_issuer.is_some() && flags.tls_client_ca.is_empty()).then_some((
-            ISSUER,
-            "no client has a verified certificate, so none is issued; add --tls-client-ca",
-        ));
-    let is_optional = line.has_optional_certificates();
-    let lent = (is_optional && flags.upstream_tls_cert.is_some()).then_some((
-        "--tls-client-auth optional",
-        "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
-         that this certificate alone logs nobody in",
-    ));
+    for caveat in caveats {
+        match caveat {
+            Caveat::NoAlternativeName => warn(CLIENT_FILES.cert, NO_NAME),
+            Caveat::OldClientCa => warn(CLIENT_FILES.ca, OLD_ROOT),
+            Caveat::OldBrokerCa => warn(UPSTREAM_FILES.ca, OLD_ROOT),
+            Caveat::OverdueRevocationList => warn("--tls-client-crl", OVERDUE),
+        }
+    }
+    if for_clients().any(presents_version_1_to_clients) {
+        warn(CLIENT_FILES.cert, VERSION_1);
+    }
+    if upstream.is_some_and(|it| presents_version_1_to_broker(&it.certificates)) {
+        warn(UPSTREAM_FILES.cert, VERSION_1);
+    }
     // Other forms of this flag fail without a CA. This one has always been accepted.
-    let is_typed = line
-        .typed
-        .iter()
-        .any(|it| it.flag == TLS_CLIENT_AUTH && it.is_common());
+    let mut typed = line.typed.iter();
+    let is_typed = typed.any(|it| it.flag == TLS_CLIENT_AUTH && it.is_common());
     let mut tls_listeners = flags.listen.iter().filter(|it| it.uses_tls);
     let lacks_ca = flags.tls_client_ca.is_empty()
         || tls_listeners.any(|it| line.tls_of(it.address).client_ca.is_none());
-    let is_required = is_typed && flags.tls_client_auth == ClientAuth::Required;
-    let unchecked = (is_required && lacks_ca).then_some((
-        "--tls-client-auth required",
-        "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca",
-    ));
-    caveats
-        .chain(old_for_clients.then_some((CLIENT_FILES.cert, VERSION_1)))
-        .chain(old_for_broker.then_some((UPSTREAM_FILES.cert, VERSION_1)))
-        .chain(unchecked)
-        .chain(unused)
-        .chain(lent)
-        .map(|(flag, hint)| Warning::effect(flag, hint))
-        .chain(distrusted)
-        .collect()
+    if is_typed && flags.tls_client_auth == ClientAuth::Required && lacks_ca {
+        let hint = "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca";
+        warn("--tls-client-auth required", hint);
+    }
+    if flags.upstream_tls_issuer.is_some() && flags.tls_client_ca.is_empty() {
+        let hint = "no client has a verified certificate, so none is issued; add --tls-client-ca";
+        warn(ISSUER, hint);
+    }
+    if line.has_optional_certificates() && flags.upstream_tls_cert.is_some() {
+        let hint = "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
+            that this certificate alone logs nobody in";
+        warn("--tls-client-auth optional", hint);
+    }
+    warnings.extend(distrusted(flags, listeners, upstream));
+    warnings
 }
 
 /// Warnings about the entries of CA files that sign nothing. Only `--check` lists a whole fleet.
@@ -120,17 +108,12 @@ fn distrusted(
 ) -> Vec<Warning> {
     let clients = listeners.iter().filter_map(|it| {
         let file = ForListener::of(&flags.tls_client_ca, it.listen.address).next()?;
-        Some((
-            (CLIENT_FILES.ca, file),
-            distrusted_client_cas(it.tls.as_ref()?),
-        ))
+        let hints = distrusted_client_cas(it.tls.as_ref()?);
+        Some(((CLIENT_FILES.ca, file), hints))
     });
-    let broker = flags.upstream_tls_ca.iter().zip(upstream);
-    let broker = broker.map(|(file, tls)| {
-        (
-            (UPSTREAM_FILES.ca, file),
-            distrusted_broker_cas(&tls.certificates),
-        )
+    let broker = flags.upstream_tls_ca.iter().filter_map(|file| {
+        let hints = distrusted_broker_cas(&upstream?.certificates);
+        Some(((UPSTREAM_FILES.ca, file), hints))
     });
     let mut warnings = Vec::new();
     for ((flag, file), mut hints) in BTreeMap::from_iter(clients.chain(broker)) {
@@ -157,7 +140,7 @@ fn load_clients(line: &Invocation, listeners: &mut [ListenerConfig], problems: &
     let mut loaded: Vec<(ListenerTlsFlags, Option<Arc<ListenerTls>>)> = Vec::new();
     for listener in listeners.iter_mut().filter(|it| it.listen.uses_tls) {
         let wanted = line.tls_of(listener.listen.address);
-        let Some(identity) = identity(wanted.cert.as_ref(), wanted.key.as_ref()) else {
+        let Some(identity) = identity(&wanted.cert, &wanted.key) else {
             continue;
         };
         let client_ca = wanted.client_ca.as_ref();
@@ -202,16 +185,10 @@ fn upstream(line: &Invocation, problems: &mut Vec<Problem>) -> Option<UpstreamTl
     let ca = flags.upstream_tls_ca.as_ref();
     let files = BrokerTlsFiles {
         trust: ca.map_or(TrustedCas::System, |file| TrustedCas::File(file.clone())),
-        identity: identity(
-            flags.upstream_tls_cert.as_ref(),
-            flags.upstream_tls_key.as_ref(),
-        ),
+        identity: identity(&flags.upstream_tls_cert, &flags.upstream_tls_key),
         min_version: MinVersion::default(),
     };
-    let issuer = identity(
-        flags.upstream_tls_issuer.as_ref(),
-        flags.upstream_tls_issuer_key.as_ref(),
-    );
+    let issuer = identity(&flags.upstream_tls_issuer, &flags.upstream_tls_issuer_key);
     match BrokerTls::load_with(files.clone(), issuer.clone()) {
         Ok(certificates) => Some(UpstreamTls {
             certificates: Arc::new(certificates),
@@ -224,22 +201,16 @@ fn upstream(line: &Invocation, problems: &mut Vec<Problem>) -> Option<UpstreamTl
             None
         }
         Err(error) => {
-            problems.extend(file_problems(
-                error,
-                &UPSTREAM_FILES,
-                files.identity,
-                ca.cloned(),
-            ));
+            let found = file_problems(error, &UPSTREAM_FILES, files.identity, ca.cloned());
+            problems.extend(found);
             None
         }
     }
 }
 
-fn identity(cert: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<IdentityPaths> {
-    Some(IdentityPaths {
-        cert: cert?.clone(),
-        key: key?.clone(),
-    })
+fn identity(cert: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<IdentityPaths> {
+    let (cert, key) = cert.clone().zip(key.clone())?;
+    Some(IdentityPaths { cert, key })
 }
 
 /// The flags that name the files of one side.

@@ -57,13 +57,8 @@ impl Warning {
 
     /// Logs each warning in a line of its own, up to a maximum.
     pub(crate) fn log(warnings: &[Self]) {
-        for Self {
-            flag,
-            hint,
-            message,
-        } in warnings.iter().take(MAX_LOGGED)
-        {
-            warn!(flag, hint, "{message}");
+        for it in warnings.iter().take(MAX_LOGGED) {
+            warn!(flag = it.flag, hint = it.hint, "{}", it.message);
         }
         if warnings.len() > MAX_LOGGED {
             let flag = counted(warnings.len() - MAX_LOGGED, "more rule");
@@ -82,10 +77,8 @@ impl fmt::Display for Warning {
 pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<Warning> {
     let (flags, limits) = (&line.flags, &rules.spec);
     let review = Review { flags, limits };
-    let spelt = line
-        .typed
-        .iter()
-        .filter(|it| line.spelling(it.flag) == it.flag);
+    let typed = line.typed.iter();
+    let spelt = typed.filter(|it| line.spelling(it.flag) == it.flag);
     let mut warnings = Vec::from_iter(spelt.filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());
@@ -107,29 +100,24 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
     warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
     let sizes = policy.shadowed(limits, &syntaxes).into_iter();
     let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
-    let shadowed = Vec::from_iter(sizes.chain(shadowed_client_rules(policy, &syntaxes)));
-    let is_shadowed: HashSet<_> = shadowed.iter().map(|&(rule, _)| rule).collect();
-    warnings.extend(
-        shadowed
-            .into_iter()
-            .map(|(rule, hint)| Warning::rule(rule, hint)),
-    );
+    let mut shadowed = HashSet::new();
+    for (rule, hint) in sizes.chain(shadowed_client_rules(policy, &syntaxes)) {
+        shadowed.insert(rule);
+        warnings.push(Warning::rule(rule, hint));
+    }
     for (lifted, winner) in lifted_quotas(policy) {
         let hint = format!(
             "does not count the clients that match {}, because only one rule of a kind applies to a client; \
              keep one of the two rules, or allow for both amounts together",
             winner.rule
         );
-        warnings.extend(
-            (!is_shadowed.contains(lifted.text())).then(|| Warning::rule(&lifted.rule, hint)),
-        );
+        if !shadowed.contains(lifted.text()) {
+            warnings.push(Warning::rule(&lifted.rule, hint));
+        }
     }
     for (group, text) in limits.groups.iter().zip(&flags.group) {
-        warnings.extend(
-            group
-                .mistake()
-                .map(|hint| Warning::rule(&format!("--group {text}"), hint)),
-        );
+        let warning = |hint| Warning::rule(&format!("--group {text}"), hint);
+        warnings.extend(group.mistake().map(warning));
     }
     warnings
 }
@@ -201,10 +189,8 @@ impl Review<'_> {
             }
             Selector::User(_) if knows_tls && flags.tls_client_ca.is_empty() => {
                 let hint = "no listener asks for a client certificate; add --tls-client-ca, or write the login name";
-                return selector
-                    .to_string()
-                    .starts_with("user:CN=")
-                    .then(|| hint.to_owned());
+                let is_subject = selector.to_string().starts_with("user:CN=");
+                return is_subject.then(|| hint.to_owned());
             }
             Selector::Vhost(pattern) => pattern,
             Selector::Group(name) => name.vhost()?,

@@ -71,20 +71,9 @@ pub mod internal {
     pub use crate::contract::shutdown::*;
     pub use crate::flags::GateFlags;
     pub use crate::guard::token::find_signature;
-    use crate::policy::AddressSyntax;
     pub use crate::policy::internal::*;
-    use crate::protocols::ProtocolChoice;
     pub use crate::protocols::list::*;
     pub use crate::settings::SharedSettings;
-
-    /// The address syntaxes of the chosen protocols.
-    pub fn syntaxes_of(choice: ProtocolChoice) -> Vec<AddressSyntax> {
-        let is_chosen = |name| [ProtocolChoice::Auto, ProtocolChoice::Only(name)].contains(&choice);
-        let chosen = PROTOCOL_SYNTAXES
-            .into_iter()
-            .filter(|&(name, _)| is_chosen(name));
-        chosen.map(|(_, syntax)| syntax).collect()
-    }
 }
 
 pub use contract::{

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use super::ReloadSignal;
 use super::expiry::Expiries;
+use crate::config::report::{MAX_LISTED, listed};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, TlsFiles, Warning};
 use crate::services::Services;
 use crate::traffic::ProblemKind;
@@ -89,13 +90,12 @@ impl Reloader {
 
     /// Logs and counts the results of a check.
     fn log_reloads(reloads: &[Reload], trigger: ReloadTrigger, services: &Services) {
-        let is_usable = |reload| matches!(reload, &Reload::Unchanged | &Reload::Reloaded);
-        let usable = &services.metrics.families.certificates_usable;
-        usable.set(reloads.iter().all(is_usable).into());
         let errors = reloads.iter().filter_map(|reload| match reload {
             Reload::Failed(error) | Reload::StillFailing(error) => Some(error.to_string()),
             Reload::Unchanged | Reload::Reloaded => None,
         });
+        let usable = &services.metrics.families.certificates_usable;
+        usable.set(errors.clone().next().is_none().into());
         let problems = services.traffic.problems();
         problems.replace(&ProblemKind::CertificatesNotReloaded, errors);
         for reload in reloads {
@@ -185,27 +185,14 @@ fn log_if_empty(limits: &LimitsFile) {
 
 /// Logs each problem in a line of its own, up to a maximum.
 fn log_problems(Problems(problems): &Problems) {
-    for problem in problems.iter().take(MOST_LISTED) {
+    for problem in problems.iter().take(MAX_LISTED) {
         warn!(error = %problem, "limits not reloaded");
     }
-    let more = problems.len().saturating_sub(MOST_LISTED);
+    let more = problems.len().saturating_sub(MAX_LISTED);
     if more > 0 {
-        warn!(
-            error = crate::cli::counted(more, "more problem"),
-            "limits not reloaded"
-        );
+        let error = crate::cli::counted(more, "more problem");
+        warn!(error, "limits not reloaded");
     }
-}
-
-/// The first flags of a list, for one field of a log line.
-fn listed(flags: &[String]) -> String {
-    let mut text = flags.iter().take(MOST_LISTED).cloned().collect::<Vec<_>>();
-    let more = flags.len().saturating_sub(MOST_LISTED);
-    text.extend((more > 0).then(|| format!("and {more} more")));
-    if text.is_empty() {
-        return "none".to_owned();
-    }
-    text.join(" ")
 }
 
 /// Waits for the next check.
@@ -215,6 +202,3 @@ async fn tick(interval: Option<Duration>) {
         None => pending().await,
     }
 }
-
-/// The maximum number of flags in a field, and of problems in the log.
-const MOST_LISTED: usize = 16;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{BrokerNeeds, Relay};
-use crate::transport::{self, BrokerSizes, ClientOrigin, ClientTls, SocketStream};
-use crate::upstream::{self, ConnectError, OwnConnectionEntry, Route};
+use super::Relay;
+use crate::transport::{self};
+use crate::upstream::{ConnectError, OwnConnectionEntry};
 
 /// Connects to the broker when polled.
 pub(super) type DialFuture<'a, B> =
@@ -19,23 +19,6 @@ pub(super) struct BrokerConnection<B> {
     pub(super) broker: B,
     /// Registers the connection as one of sizegate's own.
     pub(super) entry: Option<Box<OwnConnectionEntry>>,
-}
-
-pub(super) async fn dial(
-    shared: &Relay,
-    route: &Route,
-    broker: &str,
-    origin: &ClientOrigin,
-    tls: &ClientTls,
-    sizes: BrokerSizes,
-    _needs: BrokerNeeds,
-) -> Result<BrokerConnection<SocketStream>, ConnectError> {
-    let attempt = || upstream::connect_as(route, origin, tls, sizes);
-    let connected = dial_again(shared, broker, attempt, || route.timeout_error()).await?;
-    Ok(BrokerConnection {
-        broker: connected.stream,
-        entry: connected.entry.map(Box::new),
-    })
 }
 
 /// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker

@@ -19,7 +19,7 @@ use super::detect::{
     Detection, detect, is_remote, is_unknown_to_all, may_be_amqp, may_carry_messages,
     policy_address,
 };
-use super::dial::dial;
+use super::dial::dial_again;
 use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use super::pump::Pump;
@@ -31,9 +31,9 @@ use crate::listen::{
     requests_websocket,
 };
 use crate::telemetry::{Incident, Milestone};
-use crate::traffic::ProblemKind;
+use crate::traffic::ProblemKind::{ClientRejected, UnknownForwarded};
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
-use crate::upstream::{BrokerLeg, ConnectError, Route};
+use crate::upstream::{self, BrokerLeg, ConnectError, Route};
 
 /// A connection with a known protocol.
 pub(super) struct StartedRelay<'a, S: Socket> {
@@ -55,11 +55,8 @@ pub(super) async fn start_client(
     needs: Needs,
 ) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
     let (_, peer) = record.client();
-    let mut negotiation = Negotiation::new(
-        peer,
-        &shared.flags.forwarded_for_from,
-        &shared.services.pending_clients.large_buffers,
-    );
+    let buffers = &shared.services.pending_clients.large_buffers;
+    let mut negotiation = Negotiation::new(peer, &shared.flags.forwarded_for_from, buffers);
     negotiation.needs_destination = peer.ip().is_loopback()
         || route.proxy_header.is_some()
         || route.destination.upstream().is_none();
@@ -79,10 +76,8 @@ pub(super) async fn start_client(
     let incoming = match negotiated {
         Ok(Ok(incoming)) => incoming,
         Ok(Err(_)) if negotiation.exceeded.is_some() => {
-            record.close_early(
-                Ending::by(Side::Client, Reason::WebSocket),
-                negotiation.exceeded,
-            );
+            let ending = Ending::by(Side::Client, Reason::WebSocket);
+            record.close_early(ending, negotiation.exceeded);
             return None;
         }
         Ok(Err(rejection)) => {
@@ -120,16 +115,11 @@ pub(super) async fn start_client(
     let route = Arc::clone(route);
     let tls = negotiation.tls;
     let mut dial: DialFuture<'_, _> = Box::pin(async move {
-        dial(
-            &context,
-            &route,
-            &broker,
-            &origin,
-            &tls,
-            sizes,
-            needs.broker,
-        )
-        .await
+        let _needs = needs.broker;
+        let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
+        let connected = dial_again(&context, &broker, attempt, || route.timeout_error()).await?;
+        let (broker, entry) = (connected.stream, connected.entry.map(Box::new));
+        Ok(BrokerConnection { broker, entry })
     });
     if let Some(ticket) = for_broker {
         dial = Box::pin(ticket.run(dial));
@@ -192,7 +182,7 @@ async fn reject(
         let (connection, peer) = record.client();
         let looks_like = rejection.looks_like();
         warn!(connection, %peer, looks_like, error = %rejection, "client rejected");
-        record.list_rejected(&rejection.to_string());
+        record.list(ClientRejected, &rejection.to_string());
     }
     record.close_early(ending, None);
     handshake.set_deadline(Instant::now() + shared.flags.linger);
@@ -212,9 +202,8 @@ pub(super) async fn start_relay<'a, S: Socket>(
     mut handshake: Handshake,
     dial: DialFuture<'a, S>,
 ) -> Option<StartedRelay<'a, S>> {
-    let mut source = Source::with_memory(HandshakeMemory::new(
-        &shared.services.pending_clients.large_buffers,
-    ));
+    let buffers = &shared.services.pending_clients.large_buffers;
+    let mut source = Source::with_memory(HandshakeMemory::new(buffers));
     let mut greeting = Source::default();
     let mut dial = Some(dial);
     let mut dialled = None;
@@ -240,7 +229,7 @@ pub(super) async fn start_relay<'a, S: Socket>(
                     let (connection, peer) = record.client();
                     let error = "malformed WebSocket frame, or a text frame";
                     warn!(connection, %peer, error, "client rejected");
-                    record.list_rejected(error);
+                    record.list(ClientRejected, error);
                 }
                 Reason::ProxyProtocol => {
                     let rejection = Rejection::UntrustedHeader;
@@ -292,10 +281,8 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
         OnUnknown::Close => ("close", remedy.map(str::to_owned)),
         OnUnknown::Forward => {
             let warning = "an enforced limit will close such a client";
-            (
-                "forward",
-                Some(remedy.map_or(warning.to_owned(), |remedy| format!("{warning}; {remedy}"))),
-            )
+            let hint = remedy.map_or(warning.to_owned(), |remedy| format!("{warning}; {remedy}"));
+            ("forward", Some(hint))
         }
     };
     warn!(connection, %peer, looks_like, action, hint = hint.as_deref(), "unknown protocol");
@@ -303,8 +290,8 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
         format!("{looks_like}: {hint}")
     });
     match treatment {
-        OnUnknown::Close => record.list_rejected(&format!("unknown protocol: {text}")),
-        OnUnknown::Forward => record.list(ProblemKind::UnknownForwarded, &text),
+        OnUnknown::Close => record.list(ClientRejected, &format!("unknown protocol: {text}")),
+        OnUnknown::Forward => record.list(UnknownForwarded, &text),
     }
 }
 

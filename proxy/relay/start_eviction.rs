@@ -22,10 +22,8 @@ pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
     start: F,
 ) -> impl Future<Output = Option<T>> + use<T, F> {
     let shared = Arc::clone(shared);
-    let stall = shared
-        .memory()
-        .is_limited()
-        .then(|| shared.memory().stall(0));
+    let memory = shared.memory();
+    let stall = memory.is_limited().then(|| memory.stall(0));
     let mut running = Some((Box::pin(start), stall));
     poll_fn(move |cx| {
         if let Some((_, Some(stall))) = &mut running

@@ -7,7 +7,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use gate::OwnMetric;
 use gate::internal::SharedSettings;
@@ -39,11 +39,12 @@ pub(crate) struct MetricRegistry {
 }
 
 impl MetricRegistry {
-    /// Metrics for these protocols, each with its name and its protocol-specific metrics.
+    /// Metrics for these protocols, each with its name and its protocol-specific metrics, and for the rules in force.
     ///
     /// Fails if two different metrics have the same name, which would be a programming error.
     pub(crate) fn new(
         known: impl Iterator<Item = (&'static str, &'static [OwnMetric])>,
+        settings: Option<SharedSettings>,
     ) -> Result<Self, Error> {
         let registry = Registry::new();
         let families = Families::new(&registry)?;
@@ -85,7 +86,7 @@ impl MetricRegistry {
         Ok(Self {
             registry,
             protocols,
-            rules: RuleMetrics::new(families.clone()),
+            rules: RuleMetrics::new(families.clone(), settings),
             started: SystemTime::now(),
             forwarded: Direction::ALL
                 .map(|it| families.forwarded.with_label_values(&[it.as_str()])),
@@ -107,15 +108,6 @@ impl MetricRegistry {
         for (_, protocol) in &self.protocols {
             protocol.start_denied(&pairs);
         }
-    }
-
-    /// Returns the metrics, which then show the rules of these settings and of those that replace them.
-    pub(crate) fn with_settings(self, settings: &SharedSettings) -> Self {
-        self.replace_labels(&settings.current().policy);
-        let rules = self.rules.following(settings.clone());
-        // Otherwise a reload before the first scrape would find no sizes to carry over.
-        rules.update(Duration::ZERO);
-        Self { rules, ..self }
     }
 
     /// Starts the counters for the vhosts, groups and quotas of a policy, and removes those for earlier ones.
@@ -246,9 +238,9 @@ impl MetricRegistry {
 }
 
 /// The protocol label while the protocol is unknown.
-pub(super) const UNKNOWN: &str = "unknown";
+pub(crate) const UNKNOWN: &str = "unknown";
 /// The label value for names that are not configured.
-pub(super) const OTHER: &str = "other";
+pub(crate) const OTHER: &str = "other";
 
 fn seconds(time: SystemTime) -> i64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -46,22 +46,16 @@ struct RuleTable {
 type SeriesKey = [String; 2];
 
 impl RuleMetrics {
-    pub(super) fn new(families: Families) -> Self {
+    pub(super) fn new(families: Families, settings: Option<SharedSettings>) -> Self {
         let metrics = Self {
             families,
-            settings: None,
+            settings,
             table: Mutex::default(),
         };
         for direction in Direction::ALL {
             metrics.start_oversize(&key(OTHER, direction));
         }
         metrics
-    }
-
-    /// Returns the metrics, which then follow these settings through each reload.
-    pub(super) fn following(self, settings: SharedSettings) -> Self {
-        let settings = Some(settings);
-        Self { settings, ..self }
     }
 
     /// Counts a message over its limit.

@@ -96,10 +96,8 @@ impl MemoryLimit {
                 warn!(used_bytes, limit = limit.bytes, hint, "{NEAR_HIGH}");
                 hint
             });
-            services
-                .traffic
-                .problems()
-                .replace(NEAR_HIGH, hint.into_iter());
+            let problems = services.traffic.problems();
+            problems.replace(NEAR_HIGH, hint.into_iter());
         }
         near.is_some()
     }
@@ -124,10 +122,8 @@ impl MemoryLimit {
         services.metrics.set_memory(level as u8, fitting_clients);
         let hint = || hint(limit, fitting_clients);
         let problem = (level >= ShortageLevel::NoClients).then(hint);
-        services
-            .traffic
-            .problems()
-            .replace(SHORT, problem.into_iter());
+        let problems = services.traffic.problems();
+        problems.replace(SHORT, problem.into_iter());
         if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
             let (used_bytes, limit) = (memory.used(), limit.bytes);
             if level == ShortageLevel::None {

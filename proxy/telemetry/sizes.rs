@@ -55,23 +55,16 @@ impl SizeHistograms {
     }
 
     /// Adds a series with these label values.
-    pub(super) fn series(&mut self, values: &[&str]) -> Arc<SizeHistogram> {
-        let mut labels: Vec<LabelPair> = self
-            .desc
-            .variable_labels
-            .iter()
-            .zip(values)
-            .map(|(name, &value)| {
-                let mut pair = LabelPair::default();
-                pair.set_name(name.clone());
-                pair.set_value(value.to_owned());
-                pair
-            })
-            .collect();
+    pub(super) fn series(&mut self, protocol: &str, direction: &str) -> Arc<SizeHistogram> {
         // The registry expects the labels of a series to be sorted.
-        labels.sort_by(|one, other| one.name().cmp(other.name()));
+        let labels = [("direction", direction), ("protocol", protocol)].map(|(name, value)| {
+            let mut pair = LabelPair::default();
+            pair.set_name(name.to_owned());
+            pair.set_value(value.to_owned());
+            pair
+        });
         let sizes = Arc::new(SizeHistogram::default());
-        self.series.push((labels, Arc::clone(&sizes)));
+        self.series.push((labels.into(), Arc::clone(&sizes)));
         sizes
     }
 }

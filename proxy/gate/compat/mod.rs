@@ -2,13 +2,13 @@
 //!
 //! It is frozen: new calls belong to [`RelayGate`], to which [`Adapter`] passes these.
 
-/// Defines methods of [`Adapter`]. The body of each is one expression, which calls the wrapped gate.
+/// Defines methods of [`Adapter`]. The body of each is one expression, which calls the field that is named first.
 macro_rules! pass_on {
-    ($gate:ident = &self, $($name:ident($($argument:ident: $type:ty),*) -> $result:ty = $body:expr;)*) => {
-        $(fn $name(&self, $($argument: $type),*) -> $result { let $gate = &self.gate; $body })*
+    (&self.$field:ident, $($name:ident($($argument:ident: $type:ty),*) -> $result:ty = $body:expr;)*) => {
+        $(fn $name(&self, $($argument: $type),*) -> $result { let $field = &self.$field; $body })*
     };
-    ($gate:ident = &mut self, $($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)? = $body:expr;)*) => {
-        $(fn $name(&mut self, $($argument: $type),*) $(-> $result)? { let $gate = &mut self.gate; $body })*
+    (&mut self.$field:ident, $($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)? = $body:expr;)*) => {
+        $(fn $name(&mut self, $($argument: $type),*) $(-> $result)? { let $field = &mut self.$field; $body })*
     };
 }
 
@@ -236,16 +236,11 @@ impl<P: FrameHandler> Gate for Adapter<P> {
         Some(Box::new(self.gate))
     }
 
-    fn is_lower_bound(&self, position: usize) -> bool {
-        self.reporter.hints_at(position).is_lower_bound
-    }
-
-    fn missed_answer(&self, position: usize, _: &Refusal) -> Option<MissedAnswer> {
-        self.reporter.hints_at(position).missed_answer
-    }
-
-    fn remedy(&self, position: usize, _: &Refusal) -> Option<Remedy> {
-        self.reporter.hints_at(position).remedy
+    pass_on! {
+        &self.reporter,
+        is_lower_bound(at: usize) -> bool = reporter.hints_at(at).is_lower_bound;
+        missed_answer(at: usize, _refusal: &Refusal) -> Option<MissedAnswer> = reporter.hints_at(at).missed_answer;
+        remedy(at: usize, _refusal: &Refusal) -> Option<Remedy> = reporter.hints_at(at).remedy;
     }
 
     fn paced(&mut self) -> Option<&mut dyn Paced> {
@@ -262,7 +257,7 @@ impl<P: FrameHandler> Gate for Adapter<P> {
     }
 
     pass_on! {
-        gate = &self,
+        &self.gate,
         pending(from: Side) -> bool = gate.pending(from);
         refused_ahead(from: Side) -> u64 = RelayGate::refused_ahead(gate, from);
         heartbeat(from: Side) -> Option<Duration> = gate.stream(from.other()).keep_alive.period();
@@ -271,16 +266,16 @@ impl<P: FrameHandler> Gate for Adapter<P> {
         phase() -> Phase = gate.guard().phase();
         login_outcome() -> Option<LoginOutcome> = gate.guard().login_outcome();
         identity() -> Identity<'_> = gate.identity();
-        library() -> Option<&str> = gate.guard().library();
+        library() -> Option<&str> = gate.info().library;
         limits() -> Option<&Limits> = gate.limits();
         advertised() -> Option<u64> = gate.advertised();
         ending() -> Option<Ending> = RelayGate::ending(gate);
         closed_by() -> Option<&PeerClose> = gate.guard().closed_by();
-        exceeded() -> Option<Ceiling> = gate.guard().exceeded();
+        exceeded() -> Option<Ceiling> = gate.info().exceeded;
     }
 
     pass_on! {
-        gate = &mut self,
+        &mut self.gate,
         finish_observed(recorder: &mut Recorder<'_>) = RelayGate::finish(gate, recorder);
         hang_up() = RelayGate::shut_down(gate, ShutdownCommand::Drain);
         refresh(_meter: &mut Meter) = gate.refresh();

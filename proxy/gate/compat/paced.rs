@@ -40,7 +40,7 @@ pub trait Paced {
 
 impl<P: FrameHandler> Paced for Adapter<P> {
     pass_on! {
-        gate = &self,
+        &self.gate,
         outline(input: &[u8]) -> Outline = RelayGate::outline(gate, input);
         frame_kind(input: &[u8]) -> Option<(usize, FrameKind)> = RelayGate::frame_kind(gate, input);
         uncounted() -> u64 = gate.uncounted();
@@ -50,7 +50,7 @@ impl<P: FrameHandler> Paced for Adapter<P> {
     }
 
     pass_on! {
-        gate = &mut self,
+        &mut self.gate,
         message_waits() = gate.handle_event(RelayEvent::MessageDelayed);
         client_unheard() = gate.handle_event(RelayEvent::ReadAheadFull);
         client_held() = gate.handle_event(RelayEvent::ClientHeld);

@@ -66,10 +66,11 @@ pub(super) struct Reporter {
 
 impl Observer for Reporter {
     fn observe(&mut self, message: &JudgedMessage<'_>, meter: &mut Meter) -> u64 {
-        if message.verdict == VerdictKind::Allowed {
-            meter.report_if_large(message.direction, message.size, || message.address);
+        let (direction, size) = (message.direction, message.size);
+        if message.verdict == VerdictKind::Allowed && !meter.is_small(direction, size) {
+            meter.report_large(direction, size, message.address);
         }
-        meter.threshold(message.direction)
+        meter.threshold(direction)
     }
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {
@@ -99,22 +100,12 @@ impl Meter {
         address: impl FnOnce() -> A,
     ) {
         self.message(direction, VerdictKind::Allowed, size);
-        self.report_if_large(direction, size, address);
-    }
-
-    /// Copies an allowed message into a [`Report::Large`].
-    #[inline]
-    fn report_if_large<A: AsRef<[u8]>>(
-        &mut self,
-        direction: Direction,
-        size: u64,
-        address: impl FnOnce() -> A,
-    ) {
         if !self.is_small(direction, size) {
             self.report_large(direction, size, address().as_ref());
         }
     }
 
+    /// Copies an allowed message into a [`Report::Large`].
     #[cold]
     fn report_large(&mut self, direction: Direction, size: u64, address: &[u8]) {
         let address = address.get(..LONGEST_ADDRESS).unwrap_or(address);

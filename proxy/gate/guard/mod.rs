@@ -37,9 +37,9 @@ use self::login::LoginState;
 use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
 use crate::contract::{
-    BrokerLimit, Ceiling, Ending, GateEvent, Hints, Identity, Limits, LoginRefusal, LoginReport,
-    Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Side, SocketFacts,
-    Standing, VerdictKind,
+    BrokerLimit, Ceiling, Ending, GateEvent, GateInfo, Hints, Identity, Limits, LoginRefusal,
+    LoginReport, Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Side,
+    SocketFacts, Standing, VerdictKind,
 };
 use crate::flags::GateFlags;
 use crate::policy::{AddressSyntax, Mode, OnOversize};
@@ -174,12 +174,19 @@ impl Guard {
         }
     }
 
-    /// How far these names can be trusted.
-    pub(crate) fn standing(&self) -> Standing {
-        match self.limits {
-            None => Standing::Unnamed,
-            Some(_) if self.admission.is_accepted() => Standing::Accepted,
-            Some(_) => Standing::Claimed,
+    /// The guard's part of the state of the connection.
+    pub(crate) fn info(&self) -> GateInfo<'_> {
+        GateInfo {
+            phase: self.phase(),
+            standing: match self.limits {
+                None => Standing::Unnamed,
+                Some(_) if self.admission.is_accepted() => Standing::Accepted,
+                Some(_) => Standing::Claimed,
+            },
+            library: self.library.as_deref().map(Library::name),
+            closed_by: self.closed_by(),
+            exceeded: self.exceeded.as_deref().copied(),
+            ..GateInfo::OPAQUE
         }
     }
 
@@ -229,11 +236,6 @@ impl Guard {
     /// Records the product and the version that the client announces.
     pub(crate) fn set_library(&mut self, product: Option<&[u8]>, version: Option<&[u8]>) {
         self.library = product.map(|product| Box::new(Library::new(product, version)));
-    }
-
-    /// The client's product and version, for the log.
-    pub(crate) fn library(&self) -> Option<&str> {
-        self.library.as_deref().map(Library::name)
     }
 
     pub(crate) fn library_quirks(&self) -> LibraryQuirks {
@@ -395,18 +397,13 @@ impl Guard {
         self.exceeded.get_or_insert_with(|| Box::new(ceiling));
     }
 
-    /// See [`GateInfo::exceeded`](crate::contract::GateInfo::exceeded).
-    pub(crate) fn exceeded(&self) -> Option<Ceiling> {
-        self.exceeded.as_deref().copied()
-    }
-
     /// Records the close of a side, with its reason for the log.
     pub(crate) fn record_close(&mut self, side: Side, why: Option<Box<str>>) {
         self.closed_by
             .get_or_insert(Box::new(PeerClose { side, why }));
     }
 
-    /// See [`GateInfo::closed_by`](crate::contract::GateInfo::closed_by).
+    /// See [`GateInfo::closed_by`].
     pub(crate) fn closed_by(&self) -> Option<&PeerClose> {
         self.closed_by.as_deref()
     }

@@ -17,22 +17,13 @@ pub use super::decide::usage::{
 use super::matcher::clients::Reading;
 pub use super::matcher::precedence::tie_key;
 pub use super::matcher::rule_set::RuleId;
-pub use super::options::{ClientRules, PolicyOptions, Provenance};
+pub use super::options::{ClientRules, PolicyOptions, Provenance, build_policy};
 use super::pattern::spelling::{each_name, split_key};
 pub use super::rules::limit_spec::{clients_spec, selectors};
 pub use super::rules::name::RuleName;
 pub use super::rules::rule::AnyRule;
 pub use super::rules::subject::{AmqpSize, split_user};
-use super::{AddressSyntax, Direction, Identity, Limit, Limits, Policy, PolicySpec};
-
-/// Compiles a whole configuration, without checking it for problems.
-pub fn build_policy(
-    spec: &PolicySpec,
-    for_clients: ClientRules<'_>,
-    options: PolicyOptions,
-) -> Policy {
-    Policy::build(spec, for_clients, options)
-}
+use super::{AddressSyntax, Direction, Identity, Limit, Limits, Policy};
 
 /// Whether each message of a client is to be logged.
 #[inline]

@@ -57,7 +57,7 @@ use decide::limits::OTHER;
 use decide::size_rules::SizeRules;
 use matcher::clients::{Clients, Reading};
 use matcher::rule_set::RuleSet;
-use options::{ClientRules, PolicyOptions};
+use options::{ClientRules, PolicyOptions, build_policy};
 use rules::subject::Both;
 
 /// The configured limits, shared by all connections.
@@ -94,31 +94,7 @@ impl Policy {
 
     /// Compiles a configuration without checking it for problems.
     pub fn compile(spec: &PolicySpec) -> Self {
-        Self::build(spec, ClientRules::default(), PolicyOptions::default())
-    }
-
-    /// Every policy is made here.
-    pub(crate) fn build(
-        spec: &PolicySpec,
-        for_clients: ClientRules<'_>,
-        options: PolicyOptions,
-    ) -> Self {
-        let rules = spec.send_rules.iter().chain(&spec.receive_rules);
-        let clients = Arc::new(Clients::new(rules, &spec.groups));
-        Self {
-            sizes: Both::new(|direction| {
-                let (rules, default) = spec.of(direction);
-                SizeRules::new(rules, default, Arc::clone(&clients))
-            }),
-            clients,
-            on_oversize: spec.on_oversize,
-            mode: spec.mode,
-            actions: rule_set(for_clients.actions, &spec.groups),
-            unadvertised: rule_set(for_clients.unadvertised, &spec.groups),
-            debugged: rule_set(for_clients.debugged, &spec.groups),
-            options,
-            actions_as_sizes: OnceLock::new(),
-        }
+        build_policy(spec, ClientRules::default(), PolicyOptions::default())
     }
 
     /// Whether the broker sees the names in the certificates of clients.

@@ -1,10 +1,10 @@
-//! The parts of a policy beyond the size limits of its [`PolicySpec`](super::PolicySpec).
+//! Builds a policy from the size limits of a [`PolicySpec`], and from its further parts.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::decide::client_rules::ClientRule;
-use super::{Limit, OnOversize, Quotas};
+use super::{Both, Clients, Limit, OnOversize, Policy, PolicySpec, Quotas, SizeRules, rule_set};
 use crate::flags::GateFlags;
 
 /// The rules that choose something for a whole client.
@@ -58,4 +58,28 @@ pub struct Provenance {
     pub path: Option<PathBuf>,
     /// The value of `--protocol`, if it was typed.
     pub protocol: Option<&'static str>,
+}
+
+/// Compiles a whole configuration, without checking it for problems. Every policy is made here.
+pub fn build_policy(
+    spec: &PolicySpec,
+    for_clients: ClientRules<'_>,
+    options: PolicyOptions,
+) -> Policy {
+    let rules = spec.send_rules.iter().chain(&spec.receive_rules);
+    let clients = Arc::new(Clients::new(rules, &spec.groups));
+    Policy {
+        sizes: Both::new(|direction| {
+            let (rules, default) = spec.of(direction);
+            SizeRules::new(rules, default, Arc::clone(&clients))
+        }),
+        clients,
+        on_oversize: spec.on_oversize,
+        mode: spec.mode,
+        actions: rule_set(for_clients.actions, &spec.groups),
+        unadvertised: rule_set(for_clients.unadvertised, &spec.groups),
+        debugged: rule_set(for_clients.debugged, &spec.groups),
+        options,
+        actions_as_sizes: OnceLock::new(),
+    }
 }

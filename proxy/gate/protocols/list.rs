@@ -1,7 +1,9 @@
 //! The list of protocols. The detection, `--protocol` and the metrics take their names from it.
 
-use super::{Opening, Recognition, amqp10, amqp091, mqtt};
+use super::{Opening, ProtocolChoice, Recognition, amqp10, amqp091, mqtt};
 use crate::contract::{OwnMetric, RelayGate, SocketFacts};
+use crate::policy::AddressSyntax;
+use crate::policy::internal::PROTOCOL_SYNTAXES;
 
 /// Every protocol, in the order of detection.
 pub static ALL_PROTOCOLS: &[ProtocolEntry] = &[
@@ -36,4 +38,11 @@ pub struct ProtocolEntry {
     pub open: fn(&Opening<'_>, SocketFacts) -> Box<dyn RelayGate>,
     /// The metrics that not all protocols have. Those with the same name are one series.
     pub metrics: &'static [OwnMetric],
+}
+
+/// The address syntaxes of the chosen protocols.
+pub fn syntaxes_of(choice: ProtocolChoice) -> Vec<AddressSyntax> {
+    let is_chosen = |name| [ProtocolChoice::Auto, ProtocolChoice::Only(name)].contains(&choice);
+    let chosen = PROTOCOL_SYNTAXES.into_iter().filter(|it| is_chosen(it.0));
+    chosen.map(|(_, syntax)| syntax).collect()
 }

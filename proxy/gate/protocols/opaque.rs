@@ -22,21 +22,11 @@ impl Opaque {
             ending: None,
         }
     }
-
-    fn apply_settings(&mut self) {
-        let replacement = self.settings.as_ref().and_then(|it| it.replacement());
-        if let Some(settings) = replacement {
-            if !settings.policy.only_observes() {
-                self.ending = Some(Ending::ours(Reason::UnknownProtocol));
-            }
-            self.settings = Some(settings);
-        }
-    }
 }
 
 impl RelayGate for Opaque {
     fn step(&mut self, _: Side, input: &[u8], _: &mut Recorder<'_>, _: &mut Vec<u8>) -> Step {
-        self.apply_settings();
+        self.refresh();
         match (self.ending, input.len()) {
             (Some(ending), _) => Step::End(ending),
             (None, 0) => Step::More(1),
@@ -49,7 +39,13 @@ impl RelayGate for Opaque {
     }
 
     fn refresh(&mut self) {
-        self.apply_settings();
+        let replacement = self.settings.as_ref().and_then(|it| it.replacement());
+        if let Some(settings) = replacement {
+            if !settings.policy.only_observes() {
+                self.ending = Some(Ending::ours(Reason::UnknownProtocol));
+            }
+            self.settings = Some(settings);
+        }
     }
 
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {

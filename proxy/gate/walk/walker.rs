@@ -83,17 +83,13 @@ impl<P: FrameHandler> RelayGate for P {
         let [to_client, to_broker] = SIDES.map(|to| self.stream(to).keep_alive.period());
         let is_open = FrameHandler::ending(self).is_none() && guard.closed_by().is_none();
         GateInfo {
-            phase: guard.phase(),
-            standing: guard.standing(),
             is_accepted: guard.phase() == Phase::Accepted && is_open,
-            library: guard.library(),
             advertised: self.advertised(),
             has_heartbeats: to_client.is_some() || to_broker.is_some(),
             broker_patience: to_broker.map(|period| period * P::PATIENCE),
-            closed_by: guard.closed_by(),
-            exceeded: guard.exceeded(),
             is_done_with_client: self.is_done_with_client(),
             may_be_closed_for_size: self.may_be_closed_for_size(),
+            ..guard.info()
         }
     }
 

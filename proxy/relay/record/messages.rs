@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use crate::names::bounded;
 use crate::services::Services;
 use crate::telemetry::{
-    self, ConnectionFields, DroppedMessages, Incident, MessageLine, ProtocolMetrics, RefusalEvent,
-    RefusalRemarks,
+    self, ConnectionFields, DroppedMessages, Incident, MessageLine, OTHER, ProtocolMetrics,
+    RefusalEvent, RefusalRemarks,
 };
 use crate::traffic::ProblemKind;
 
@@ -109,6 +109,3 @@ fn log_refusal(
         line.log(fields);
     }
 }
-
-/// The label for vhosts and groups that are not configured.
-const OTHER: &str = "other";

@@ -32,7 +32,7 @@ use crate::cli::Flags;
 use crate::services::Services;
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    MessageLine, Milestone, ProtocolMetrics, QuotaEvent,
+    MessageLine, Milestone, ProtocolMetrics, QuotaEvent, UNKNOWN,
 };
 use crate::traffic::ProblemKind;
 use crate::transport::{self, Hop};
@@ -339,11 +339,6 @@ impl ConnectionRecord {
         sums.zip(changes).for_each(|(sum, change)| *sum += change);
     }
 
-    /// Lists a rejected client in `sizegate top`.
-    pub(super) fn list_rejected(&self, text: &str) {
-        self.list(ProblemKind::ClientRejected, text);
-    }
-
     /// Lists a problem of a client without names in `sizegate top`.
     pub(super) fn list(&self, kind: ProblemKind, text: &str) {
         let problems = self.services.traffic.problems();
@@ -478,8 +473,6 @@ impl Drop for ConnectionRecord {
 
 /// The [`Meter::noted_from`] with which the gate shows all messages.
 const EVERY_MESSAGE: u64 = 1;
-/// The protocol label while the protocol is unknown.
-const UNKNOWN: &str = "unknown";
 
 #[cfg(test)]
 mod tests {

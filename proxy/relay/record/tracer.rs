@@ -96,11 +96,9 @@ impl Tracer {
             return;
         };
         if !is_debugged(limits) && !traces_all() {
-            let is_logged_in = gate.info().phase == Phase::Accepted;
-            *self = if is_logged_in {
-                Self::Off
-            } else {
-                Self::BeforeLogin
+            *self = match gate.info().phase {
+                Phase::Accepted => Self::Off,
+                Phase::Unidentified | Phase::Claimed => Self::BeforeLogin,
             };
             return;
         }

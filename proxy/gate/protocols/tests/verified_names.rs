@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::internal::{ClientRules, PolicyOptions};
+use crate::internal::{ClientRules, PolicyOptions, build_policy};
 use data_encoding::BASE64URL_NOPAD;
 
 use super::words::packet;
@@ -40,7 +40,7 @@ fn policy_with(local_users: &[&str], issuer: Issuer) -> Policy {
         has_issuer: issuer == Issuer::Present,
         ..PolicyOptions::default()
     };
-    Policy::build(&spec, ClientRules::default(), options)
+    build_policy(&spec, ClientRules::default(), options)
 }
 
 fn guard(policy: Policy, subject: Option<&str>) -> Guard {

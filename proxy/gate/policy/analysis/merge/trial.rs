@@ -13,7 +13,7 @@ use super::messages::Messages;
 use super::union::{Origin, UnitedRule};
 use crate::policy::matcher::clients::DEFAULT_VHOST;
 use crate::policy::matcher::rule_set::RuleId;
-use crate::policy::options::{ClientRules, PolicyOptions};
+use crate::policy::options::{ClientRules, PolicyOptions, build_policy};
 use crate::policy::pattern::Pattern;
 use crate::policy::rules::subject::VhostSource;
 use crate::policy::rules::subject::split_user;
@@ -180,7 +180,7 @@ impl<'a> Compiled<'a> {
             has_server_names: list.mqtt_vhost == VhostSource::ServerName,
             ..PolicyOptions::default()
         };
-        let policy = Policy::build(&spec, ClientRules::default(), options);
+        let policy = build_policy(&spec, ClientRules::default(), options);
         Self {
             list,
             policy: Arc::new(policy),

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::presettled::{DROPPED, PresettledOutcome, RESTORED, UNSETTLED};
 use super::{METRICS, Presettled};
 use crate::contract::Side;
-use crate::internal::{ClientRules, PolicyOptions};
+use crate::internal::{ClientRules, PolicyOptions, build_policy};
 use crate::policy::{ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec};
 use crate::protocols::tests::support::Harness;
 use crate::protocols::tests::support::client_rules;
@@ -103,7 +103,7 @@ impl Terms {
             ..ClientRules::default()
         };
         self.open_with(
-            Policy::build(&spec, for_clients, PolicyOptions::default()),
+            build_policy(&spec, for_clients, PolicyOptions::default()),
             None,
             None,
         )

@@ -12,10 +12,10 @@ use crate::contract::{
 };
 use crate::internal::{
     ALL_PROTOCOLS, AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions,
-    Remedy,
+    Remedy, build_policy,
 };
 use crate::policy::{
-    Action, ByteSize, Limit, Mode, OnOversize, Policy, PolicySpec, group_spec, limit_spec,
+    Action, ByteSize, Limit, Mode, OnOversize, PolicySpec, group_spec, limit_spec,
     unadvertised_spec,
 };
 use crate::protocols::mqtt::{self, MessageSize, VhostSource};
@@ -140,7 +140,7 @@ impl Terms {
         };
         options.flags.local_user = self.local_users.iter().map(|&it| it.into()).collect();
         options.flags.amqp_size = self.amqp_size;
-        let policy = Policy::build(&spec, for_clients, options);
+        let policy = build_policy(&spec, for_clients, options);
         Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,

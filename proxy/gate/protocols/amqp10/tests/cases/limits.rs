@@ -2,7 +2,7 @@
 //! advertisement.
 
 use super::*;
-use crate::internal::{ClientRules, PolicyOptions};
+use crate::internal::{ClientRules, PolicyOptions, build_policy};
 use crate::policy::{ByteSize, Limit, Policy, PolicySpec, limit_spec};
 use crate::protocols::Advertise;
 
@@ -13,7 +13,7 @@ fn with_room_for_management(spec: &PolicySpec) -> Harness {
         ..PolicyOptions::default()
     };
     Terms::USUAL.open_with(
-        Policy::build(spec, ClientRules::default(), options),
+        build_policy(spec, ClientRules::default(), options),
         None,
         None,
     )
