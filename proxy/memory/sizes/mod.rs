@@ -155,16 +155,18 @@ impl BufferSizes {
     /// Counts bytes from the source.
     #[inline]
     pub(crate) fn count(&mut self, bytes: usize) {
-        self.read = self
-            .read
-            .saturating_add(u32::try_from(bytes).unwrap_or(u32::MAX));
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        self.read = self.read.saturating_add(bytes);
     }
 
     /// Fixes the sizes of both sockets at the first call, so that the kernel no longer enlarges them.
     pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
         self.growth.get_or_insert_with(|| {
             sink.set(SocketOption::MaxUnsent(MIN_BATCH));
-            sink.set(SocketOption::ResendSteadily);
+            // With Reno, the end of an upload would wait for the broker, and the client's next login could overtake it.
+            if !self.is_to_broker {
+                sink.set(SocketOption::ResendSteadily);
+            }
             let now = Instant::now();
             Box::new(Growth {
                 batches: BorrowedSize::new(2 * MIN_BATCH),
@@ -172,9 +174,7 @@ impl BufferSizes {
                 width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
                 needed: None,
-                flight: source
-                    .distance()
-                    .map(|round_trip| RecentFlight::new(round_trip, now)),
+                flight: source.distance().map(|trip| RecentFlight::new(trip, now)),
                 recent: 0,
                 halved: now,
                 arrivals: Arrivals::default(),
@@ -327,10 +327,8 @@ impl Growth {
         let more_window = receive.as_ref().map_or(0, |(buffer, _)| {
             request.receive_size().saturating_sub(buffer.first())
         });
-        if !self
-            .width
-            .grant(request, more_window, memory.width_budget())
-        {
+        let budget = memory.width_budget();
+        if !self.width.grant(request, more_window, budget) {
             return;
         }
         if let Some((buffer, source)) = receive

@@ -67,6 +67,17 @@ async fn a_segment_that_a_local_receiver_drops_is_resent_without_a_growing_pause
     assert!(!options.tcp_congestion().unwrap().starts_with(b"bbr"));
 }
 
+#[cfg(all(target_os = "linux", not(portable)))]
+#[tokio::test]
+async fn the_socket_to_a_broker_keeps_the_congestion_control_of_the_system() {
+    let upload = Upload::begin(None).await;
+    let options = socket2::SockRef::from(upload.socket.socket());
+    let untouched = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let usual = socket2::SockRef::from(&untouched).tcp_congestion();
+    assert_eq!(options.tcp_congestion().unwrap(), usual.unwrap());
+    assert!(!options.tcp_thin_linear_timeouts().unwrap());
+}
+
 /// The direction from a client to its broker.
 struct Upload {
     sizes: BufferSizes,
