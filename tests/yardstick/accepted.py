@@ -91,9 +91,8 @@ ACCEPTED = [
         lambda case, _way, _faults: case.scenario is scenarios.one_connection_for_each_message,
         "In a large fleet under a memory limit, such a client occasionally loses a message that would arrive without"
         " sizegate.",
-        # With a first buffer of 8 KiB, 19 of the 20 messages are lost.
-        most=5,
-        # On a busy machine, about every second play loses one to three.
-        most_in_total=2 * PLAYS_AFTER_A_LOSS,
+        # Without the client's head start, a busy sizegate loses about half of the ten larger messages.
+        most=1,
+        most_in_total=2,
     ),
 ]

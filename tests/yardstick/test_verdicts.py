@@ -64,9 +64,9 @@ class Verdicts(unittest.TestCase):
 
     def test_an_accepted_loss_is_bounded_in_each_play_and_in_total(self):
         scenario = scenarios.one_connection_for_each_message
-        self.assertEqual(outcome([{LOST: 5}] * 2, [], scenario), (5, []))
-        self.assertEqual(outcome([{LOST: 5}, {LOST: 5}, {LOST: 1}], [], scenario), (5, ["11 lost in 5 plays"]))
-        self.assertEqual(outcome([{LOST: 6}], [], scenario), (5, ["lost (in no direct play)"]))
+        self.assertEqual(outcome([{LOST: 1}] * 2, [], scenario), (5, []))
+        self.assertEqual(outcome([{LOST: 1}] * 3, [], scenario), (5, ["3 lost in 5 plays"]))
+        self.assertEqual(outcome([{LOST: 2}], [], scenario), (5, ["lost (in no direct play)"]))
 
 
 if __name__ == "__main__":
