@@ -143,6 +143,7 @@ mod calls {
             unsent: u32_at(&info, TCPI_NOTSENT_BYTES).into(),
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
+            largest_window: u32_at(&info, TCPI_RCV_SSTHRESH),
             since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
         }
     }
@@ -183,6 +184,7 @@ mod calls {
     // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
     const TCPI_UNACKED: usize = 24;
     const TCPI_LAST_DATA_RECV: usize = 52;
+    const TCPI_RCV_SSTHRESH: usize = 64;
     const TCPI_BYTES_ACKED: usize = 120;
     const TCPI_BYTES_RECEIVED: usize = 128;
     const TCPI_NOTSENT_BYTES: usize = 144;

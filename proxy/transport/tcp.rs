@@ -303,6 +303,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn the_status_shows_the_window_that_the_peer_has_been_offered() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        FirstWindow::of(&listener).set(&listener, 64 << 10);
+        let peer = TcpStream::connect(listener.local_addr().unwrap());
+        let peer = SocketStream::Plain(peer.await.unwrap());
+        let accepted = SocketStream::Plain(listener.accept().await.unwrap().0);
+        let offered = accepted.status().largest_window as usize;
+        assert_eq!(Some(offered), peer.window());
+    }
+
+    #[tokio::test]
     async fn a_window_shrinks_by_the_bytes_that_the_peer_has_not_read() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap());

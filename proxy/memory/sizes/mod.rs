@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Both begin small and grow with the bytes that the receiver has recently taken. A large batch shrinks again. A
-//! receive buffer that its sender has needed never does, because its window has been promised.
+//! receive buffer never shrinks below its window, which has been promised to the sender.
 //!
 //! Clients often stall, but a broker nearly always reads. So most of a large payload from a client nearby is read as
 //! one *advance*, instead of many growing batches.
@@ -58,6 +58,8 @@ struct Growth {
     receive: Option<BorrowedSize>,
     /// During a [head start](BufferSizes::give_head_start): the receive buffer that the sender has needed so far.
     needed: Option<usize>,
+    /// Covers what a head start adds to that, for as long as the window takes it. The sizing rule has little room for this.
+    head_start: Loan,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
@@ -174,6 +176,7 @@ impl BufferSizes {
                 width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
                 needed: None,
+                head_start: Loan::default(),
                 flight: source.distance().map(|trip| RecentFlight::new(trip, now)),
                 recent: 0,
                 halved: now,
@@ -190,13 +193,16 @@ impl BufferSizes {
         if memory.first_buffers().from_client >= USUAL_RECEIVE_SIZE || source.distance().is_none() {
             return;
         }
+        // A large fleet does not widen, so that budget is free.
+        let mut loan = Loan::default();
+        loan.raise(memory.width_budget(), HEAD_START, Priority::Spare);
         self.limit(source, sink);
-        if let Some(growth) = &mut self.growth
+        if let Some(growth) = self.growth.as_mut().filter(|_| loan.bytes() == HEAD_START)
             && let Some(receive) = &mut growth.receive
             && let needed = receive.size()
             && receive.enlarge(memory.budget(), needed + HEAD_START, Priority::Spare)
         {
-            growth.needed = Some(needed);
+            (growth.needed, growth.head_start) = (Some(needed), loan);
             source.set(SocketOption::ReceiveSize(receive.size()));
         }
     }
@@ -288,9 +294,13 @@ impl BufferSizes {
             let Some(receive) = &mut growth.receive else {
                 return;
             };
-            // The sizing rule has no room for an unused head start. Linux opens a window only as bytes arrive.
-            if growth.needed.take().is_some_and(|it| receive.shrink(it)) {
-                source.set(SocketOption::ReceiveSize(receive.size()));
+            if let Some(needed) = growth.needed.take() {
+                // On Ethernet, the kernel's overhead takes two fifths of a buffer.
+                let kept = needed.max(source.status().largest_window as usize * 5 / 3);
+                growth.head_start.lower(kept - needed);
+                if receive.shrink(kept) {
+                    source.set(SocketOption::ReceiveSize(receive.size()));
+                }
             }
             receive.lower_loan(lasting);
         }

@@ -13,7 +13,7 @@ use super::super::{CONNACK_V311, CONNECT_V311, Setting, expect, log_in, with_mem
 use super::network::SimSocket;
 use super::permits::connection;
 use super::stream::TestStream;
-use crate::memory::tests::{TestGauge, percent};
+use crate::memory::tests::{LIMIT, TestGauge, percent};
 use crate::relay::Relay;
 
 #[tokio::test(start_paused = true)]
@@ -40,6 +40,7 @@ async fn a_client_keeps_only_the_buffer_that_its_messages_have_needed() {
         assert_eq!(device.kib(), kib + 64, "{size}");
         sleep(Duration::from_millis(1_100)).await;
         assert_eq!((device.kib(), site.memory().budget().used()), (kib, 0));
+        assert_eq!(site.memory().width_budget().used(), 0);
     }
 }
 
@@ -56,14 +57,32 @@ async fn the_first_two_flights_count_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_of_logins_leaves_three_quarters_of_the_budget() {
+async fn a_storm_of_logins_takes_an_eighth_of_the_budget() {
     let (site, mut devices) = (site(LARGE_FLEET, 20), Vec::new());
     for _ in 0..150 {
         devices.push(Device::log_in(&site, DISTANT).await);
     }
     let budget = site.memory().budget();
-    assert!((budget.size() / 5..=budget.size() / 4).contains(&budget.used()));
+    assert!((budget.size() / 9..=budget.size() / 8).contains(&budget.used()));
     assert_eq!(devices[149].kib(), 64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_opened_window_keeps_its_buffer_but_all_of_these_take_a_32nd_of_the_limit() {
+    let (site, mut devices) = (site(LARGE_FLEET, 20), Vec::new());
+    for _ in 0..4 {
+        for _ in 0..20 {
+            let device = Device::log_in(&site, DISTANT).await;
+            let window = (device.kib() * 9 / 16) << 10;
+            device.near.with(|it| it.announced = Some(window));
+            devices.push(device);
+        }
+        sleep(Duration::from_millis(1_100)).await;
+    }
+    assert_eq!([devices[0].kib(), devices[79].kib()], [120, 64]);
+    let kept: usize = devices.iter().map(|it| (it.kib() - 64) << 10).sum();
+    assert!(kept <= LIMIT / 32, "{kept}");
+    assert_eq!(site.memory().budget().used(), 0);
 }
 
 fn site(clients: usize, used_percent: usize) -> Arc<Relay> {
@@ -88,7 +107,7 @@ impl Device {
     async fn log_in(site: &Arc<Relay>, round_trip: Duration) -> Self {
         let [mut client, near] = connection([FIRST_BUFFER; 2]);
         let [near_broker, broker] = connection([FIRST_BUFFER; 2]);
-        near.with(|it| (it.round_trip, it.announced) = (round_trip, Some(FIRST_BUFFER)));
+        near.with(|it| (it.round_trip, it.announced) = (round_trip, Some(FIRST_BUFFER / 2)));
         let stream = |it: SimSocket| TestStream::over(Box::new(it.clone()), it, None);
         spawn_relay(site, stream(near.clone()), dial_once(stream(near_broker)));
         let broker = log_in(&mut client, async { broker }, CONNECT_V311, CONNACK_V311).await;
