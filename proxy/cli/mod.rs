@@ -79,10 +79,8 @@ impl Invocation {
     /// The flags of the command line that a limits file could have too, each as one word.
     pub(crate) fn typed_limits(&self) -> Vec<String> {
         let is_limit = |flag| definition(flag).is_some_and(|it| it.scope == Scope::LimitsFile);
-        let typed = self
-            .typed
-            .iter()
-            .filter(|it| it.line.is_none() && is_limit(it.flag));
+        let typed = self.typed.iter();
+        let typed = typed.filter(|it| it.line.is_none() && is_limit(it.flag));
         let words = typed.map(|it| match &it.value {
             Some(value) => format!("{}={value}", it.flag),
             None => it.flag.to_owned(),

@@ -78,10 +78,9 @@ fn may_loop(route: &ListenerConfig, upstream: &Upstream) -> bool {
     match upstream.host.parse::<IpAddr>() {
         // Connecting a UDP socket sends nothing. It shows the source that the host would use.
         Ok(ip) => UdpSocket::bind((listen.ip(), 0)).is_ok_and(|socket| {
-            socket.connect((ip, upstream.port)).is_ok()
-                && socket
-                    .local_addr()
-                    .is_ok_and(|it| it.ip().to_canonical() == ip.to_canonical())
+            let connected = socket.connect((ip, upstream.port));
+            let source = connected.and_then(|()| socket.local_addr());
+            source.is_ok_and(|it| it.ip().to_canonical() == ip.to_canonical())
         }),
         Err(_) => rustix::system::uname()
             .nodename()

@@ -60,10 +60,8 @@ impl<'a> Expiries<'a> {
             (ProblemKind::CertificateExpired, Expiry::Past),
             (ProblemKind::CertificateExpiresSoon, Expiry::Soon),
         ] {
-            let texts = all
-                .iter()
-                .filter(|it| Expiry::of(it, now) == state)
-                .map(|it| state.text(it));
+            let dated = all.iter().filter(|it| Expiry::of(it, now) == state);
+            let texts = dated.map(|it| state.text(it));
             self.services.traffic.problems().replace(&kind, texts);
         }
     }
@@ -86,9 +84,8 @@ impl<'a> Expiries<'a> {
         self.ahead
             .sort_by_key(|(_, it)| std::cmp::Reverse(it.not_after));
         for (role, lifetime) in &self.ahead {
-            self.services
-                .metrics
-                .certificate_expiry(role, lifetime.not_after);
+            let metrics = &self.services.metrics;
+            metrics.certificate_expiry(role, lifetime.not_after);
         }
         self.ahead.retain(|(_, it)| it.not_after >= now);
         all

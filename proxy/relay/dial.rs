@@ -23,15 +23,12 @@ pub(super) struct BrokerConnection<B> {
 
 /// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker
 /// restarts are over before clients notice.
-pub(super) async fn dial_again<T, F>(
+pub(super) async fn dial_again<T, F: Future<Output = Result<T, ConnectError>>>(
     shared: &Relay,
     broker: &str,
     dial: impl Fn() -> F,
     timeout_error: impl Fn() -> ConnectError,
-) -> Result<T, ConnectError>
-where
-    F: Future<Output = Result<T, ConnectError>>,
-{
+) -> Result<T, ConnectError> {
     let deadline = Instant::now() + shared.flags.connect_timeout;
     let mut last_error = None;
     loop {

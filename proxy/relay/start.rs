@@ -315,13 +315,10 @@ async fn await_greeting<S: Socket>(
             let Ok(BrokerConnection { broker, .. }) = &mut **result else {
                 return;
             };
-            if read(greeting, broker)
-                .await
-                .is_err_and(|reason| reason != Reason::Closed)
-            {
-                let error = greeting
-                    .take_fault()
-                    .unwrap_or(io::ErrorKind::ConnectionReset.into());
+            let greeted = read(greeting, broker).await;
+            if greeted.is_err_and(|reason| reason != Reason::Closed) {
+                let fault = greeting.take_fault();
+                let error = fault.unwrap_or(io::ErrorKind::ConnectionReset.into());
                 **result = Err(broker_lost(shared, error));
                 return;
             }

@@ -214,12 +214,6 @@ impl MetricRegistry {
         rules
     }
 
-    /// Sets the level of the shortage of memory, and the number of clients that fit.
-    pub(super) fn set_memory(&self, level: u8, fitting_clients: usize) {
-        self.families.pressure.set(level.into());
-        self.families.fitting_clients.set(clamped(fitting_clients));
-    }
-
     /// All metrics in Prometheus' text format 0.0.4.
     pub(crate) fn render(&self, memory: &Memory) -> String {
         let (families, budget) = (&self.families, memory.budget());

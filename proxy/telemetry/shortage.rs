@@ -7,6 +7,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
+use super::metrics::clamped;
 use crate::memory::{CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Pressure, Room};
 use crate::services::Services;
 use crate::traffic::ProblemKind;
@@ -49,7 +50,7 @@ impl MemoryLimit {
 
     /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
     pub(crate) async fn run(self, services: Arc<Services>) {
-        let memory = &services.memory;
+        let (memory, gauges) = (&services.memory, &services.metrics.families);
         let mut logged = Logged {
             level: ShortageLevel::None,
             at: Instant::now(),
@@ -68,7 +69,8 @@ impl MemoryLimit {
             match limit.zip(memory.room(clients)) {
                 Some((limit, room)) => self.report(limit, room, clients, &services, &mut logged),
                 None => {
-                    services.metrics.set_memory(ShortageLevel::None as u8, 0);
+                    gauges.pressure.set(ShortageLevel::None as i64);
+                    gauges.fitting_clients.set(0);
                     services.traffic.problems().replace(SHORT, None.into_iter());
                     logged.level = ShortageLevel::None;
                 }
@@ -110,7 +112,7 @@ impl MemoryLimit {
         services: &Services,
         logged: &mut Logged,
     ) {
-        let memory = &services.memory;
+        let (memory, gauges) = (&services.memory, &services.metrics.families);
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
@@ -119,7 +121,8 @@ impl MemoryLimit {
             Pressure::None => ShortageLevel::None,
         };
         let fitting_clients = room.fitting_clients(self.cost);
-        services.metrics.set_memory(level as u8, fitting_clients);
+        gauges.pressure.set(level as i64);
+        gauges.fitting_clients.set(clamped(fitting_clients));
         let hint = || hint(limit, fitting_clients);
         let problem = (level >= ShortageLevel::NoClients).then(hint);
         let problems = services.traffic.problems();

@@ -328,16 +328,10 @@ impl Guard {
             hints.is_job_at_risk = false;
         }
         if let Some(claimed) = self.names.unproven() {
-            let limits = self
-                .settings
-                .policy
-                .identify(&claimed, self.grammar.addresses);
-            let address = refusal.address.as_deref().unwrap_or_default();
-            if limits
-                .limit(refusal.direction, address.as_bytes())
-                .ceiling()
-                > refusal.limit
-            {
+            let policy = &self.settings.policy;
+            let limits = policy.identify(&claimed, self.grammar.addresses);
+            let address = refusal.address.as_deref().unwrap_or_default().as_bytes();
+            if limits.limit(refusal.direction, address).ceiling() > refusal.limit {
                 hints.remedy.get_or_insert(Remedy::ProveUser);
             }
         }

@@ -88,9 +88,8 @@ fn log_refusal(
         let problems = services.traffic.problems();
         problems.add(ProblemKind::MissedRefusal, fields, warning);
     }
-    let remedy = hints
-        .remedy
-        .map(|remedy| remedy.hint(&telemetry::verified_selector_for(fields)));
+    let verified = || telemetry::verified_selector_for(fields);
+    let remedy = hints.remedy.map(|remedy| remedy.hint(&verified()));
     let hint = remedy
         .into_iter()
         .chain(hints.about_close(|| telemetry::selector_for(fields)))
