@@ -144,8 +144,8 @@ pub(crate) struct TcpStatus {
     pub(crate) received: u64,
     /// The peer's segments with bytes, also those that were dropped. This count wraps around.
     pub(crate) data_segments: u32,
-    /// How far the window for the peer has opened. It opens only as bytes arrive.
-    pub(crate) largest_window: u32,
+    /// The bound on the window for the peer. Linux raises it with each segment of at least 128 bytes.
+    pub(crate) window_bound: u32,
     /// The time since the peer's last bytes arrived.
     pub(crate) since_data: Duration,
 }

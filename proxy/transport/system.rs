@@ -143,7 +143,7 @@ mod calls {
             unsent: u32_at(&info, TCPI_NOTSENT_BYTES).into(),
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
-            largest_window: u32_at(&info, TCPI_RCV_SSTHRESH),
+            window_bound: u32_at(&info, TCPI_RCV_SSTHRESH),
             since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
         }
     }

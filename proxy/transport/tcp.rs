@@ -309,7 +309,7 @@ mod tests {
         let peer = TcpStream::connect(listener.local_addr().unwrap());
         let peer = SocketStream::Plain(peer.await.unwrap());
         let accepted = SocketStream::Plain(listener.accept().await.unwrap().0);
-        let offered = accepted.status().largest_window as usize;
+        let offered = accepted.status().window_bound as usize;
         assert_eq!(Some(offered), peer.window());
     }
 

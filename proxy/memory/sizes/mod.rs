@@ -56,10 +56,10 @@ struct Growth {
     width: Width,
     /// None if the kernel sizes the buffer.
     receive: Option<BorrowedSize>,
-    /// During a [head start](BufferSizes::give_head_start): the receive buffer that the sender has needed so far.
-    needed: Option<usize>,
-    /// Covers what a head start adds to that, for as long as the window takes it. The sizing rule has little room for this.
+    /// The part of the receive buffer that is a [head start](BufferSizes::give_head_start).
     head_start: Loan,
+    /// The window when that began; none once the sender has used it, or has been quiet.
+    unused_window: Option<u32>,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
@@ -175,7 +175,7 @@ impl BufferSizes {
                 advance: Loan::default(),
                 width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
-                needed: None,
+                unused_window: None,
                 head_start: Loan::default(),
                 flight: source.distance().map(|trip| RecentFlight::new(trip, now)),
                 recent: 0,
@@ -185,7 +185,7 @@ impl BufferSizes {
         });
     }
 
-    /// Lends a larger receive buffer to a distant client of a large fleet, from its login until it is first quiet.
+    /// Lends a larger receive buffer to a distant client of a large fleet that has just logged in.
     ///
     /// Linux acknowledges unread bytes only while its window does not shrink, and in 64 KiB that ends after two segments.
     /// The rest of a first message would then wait for sizegate's read, and the client's next connection could overtake it.
@@ -193,17 +193,22 @@ impl BufferSizes {
         if memory.first_buffers().from_client >= USUAL_RECEIVE_SIZE || source.distance().is_none() {
             return;
         }
-        // A large fleet does not widen, so that budget is free.
+        // A large fleet does not widen, so that budget is free. It bounds all head starts, which the sizing rule omits.
         let mut loan = Loan::default();
         loan.raise(memory.width_budget(), HEAD_START, Priority::Spare);
         self.limit(source, sink);
         if let Some(growth) = self.growth.as_mut().filter(|_| loan.bytes() == HEAD_START)
             && let Some(receive) = &mut growth.receive
-            && let needed = receive.size()
-            && receive.enlarge(memory.budget(), needed + HEAD_START, Priority::Spare)
+            && receive.size() == receive.first()
+            && receive.enlarge(
+                memory.budget(),
+                receive.size() + HEAD_START,
+                Priority::Spare,
+            )
         {
-            (growth.needed, growth.head_start) = (Some(needed), loan);
             source.set(SocketOption::ReceiveSize(receive.size()));
+            growth.unused_window = Some(source.status().window_bound);
+            growth.head_start = loan;
         }
     }
 
@@ -245,7 +250,7 @@ impl BufferSizes {
             && receive.size() < MAX_RELIEVED_SIZE
             && growth.arrivals.overflow(source.status())
         {
-            growth.needed = None;
+            growth.unused_window = None;
             // A small step lets the sender's backlog close the window exactly, which ends the drops.
             let wanted = receive.size() + (receive.size() / 4).max(MIN_RELIEF);
             if receive.enlarge(budget, wanted, Priority::Low) {
@@ -294,13 +299,12 @@ impl BufferSizes {
             let Some(receive) = &mut growth.receive else {
                 return;
             };
-            if let Some(needed) = growth.needed.take() {
-                // On Ethernet, the kernel's overhead takes two fifths of a buffer.
-                let kept = needed.max(source.status().largest_window as usize * 5 / 3);
-                growth.head_start.lower(kept - needed);
-                if receive.shrink(kept) {
-                    source.set(SocketOption::ReceiveSize(receive.size()));
-                }
+            // A window that has opened by even a few KiB would overflow the first buffer, so its sender keeps the loan.
+            let is_unchanged = |window| window == source.status().window_bound;
+            if growth.unused_window.take().is_some_and(is_unchanged) {
+                growth.head_start.lower(0);
+                receive.shrink(receive.first());
+                source.set(SocketOption::ReceiveSize(receive.size()));
             }
             receive.lower_loan(lasting);
         }
@@ -394,12 +398,9 @@ impl Growth {
         };
         let has_grown = match (&mut self.flight, self.recent) {
             (Some(flight), _) => {
-                let mut wanted = flight.wanted_size(read, now);
-                if let Some(needed) = &mut self.needed {
-                    *needed = wanted.max(*needed);
-                    // The window has opened earlier, so it would otherwise shrink within the second flight.
-                    wanted += HEAD_START;
-                }
+                self.unused_window = None;
+                // A head start opens the window earlier, so it would otherwise shrink within the second flight.
+                let wanted = flight.wanted_size(read, now) + self.head_start.bytes();
                 receive.enlarge(budget, wanted, Priority::High)
             }
             (None, ..USUAL_RECEIVE_SIZE) => false,

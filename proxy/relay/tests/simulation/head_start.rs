@@ -30,16 +30,24 @@ async fn only_a_distant_client_of_a_large_fleet_gets_a_head_start_and_only_from_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_keeps_only_the_buffer_that_its_messages_have_needed() {
-    for (size, kib) in [(100, 64), (5_000, 64), (9_000, 128), (24_000, 320)] {
+async fn only_an_unused_head_start_is_returned_before_the_connection_ends() {
+    for (size, during, after, kept) in [
+        (100, 128, 64, 0),
+        (5_000, 128, 128, 64),
+        (24_000, 384, 384, 64),
+    ] {
         let site = site(LARGE_FLEET, 20);
         let mut device = Device::log_in(&site, DISTANT).await;
         let message = sized_publish(Version::V311, 0, "t", size);
         device.client.write_all(&message).await.unwrap();
         expect(&mut device.broker, &message).await;
-        assert_eq!(device.kib(), kib + 64, "{size}");
+        assert_eq!(device.kib(), during, "{size}");
         sleep(Duration::from_millis(1_100)).await;
-        assert_eq!((device.kib(), site.memory().budget().used()), (kib, 0));
+        assert_eq!((device.kib(), site.memory().budget().used()), (after, 0));
+        assert_eq!(site.memory().width_budget().used(), kept << 10);
+        device.client.close();
+        device.broker.close();
+        sleep(DISTANT).await;
         assert_eq!(site.memory().width_budget().used(), 0);
     }
 }
@@ -73,13 +81,13 @@ async fn an_opened_window_keeps_its_buffer_but_all_of_these_take_a_32nd_of_the_l
     for _ in 0..4 {
         for _ in 0..20 {
             let device = Device::log_in(&site, DISTANT).await;
-            let window = (device.kib() * 9 / 16) << 10;
+            let window = FIRST_BUFFER / 2 + 1_000;
             device.near.with(|it| it.announced = Some(window));
             devices.push(device);
         }
         sleep(Duration::from_millis(1_100)).await;
     }
-    assert_eq!([devices[0].kib(), devices[79].kib()], [120, 64]);
+    assert_eq!([devices[0].kib(), devices[79].kib()], [128, 64]);
     let kept: usize = devices.iter().map(|it| (it.kib() - 64) << 10).sum();
     assert!(kept <= LIMIT / 32, "{kept}");
     assert_eq!(site.memory().budget().used(), 0);

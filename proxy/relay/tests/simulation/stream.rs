@@ -161,7 +161,7 @@ impl Socket for TestStream {
             .as_ref()
             .map_or_else(TcpStatus::default, |socket| TcpStatus {
                 round_trip: socket.with(|it| it.round_trip),
-                largest_window: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
+                window_bound: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
                 acknowledged: socket.acknowledged(),
                 unsent: socket.with(|it| it.unsent.len() as u64),
                 ..TcpStatus::default()
