@@ -113,7 +113,7 @@ pub(crate) enum SocketOption {
     MaxUnsent(usize),
     /// The socket is readable only with this many bytes, a full buffer, or the end of its stream.
     WakeAfter(usize),
-    /// For a peer on this host: resends a dropped segment about every 200 ms, instead of doubling that pause.
+    /// For a client on this host: resends a dropped segment about every 200 ms, instead of doubling that pause.
     ///
     /// On loopback, a receiver's window assumes segments of 64 KiB, and leaves no room for the overhead of smaller ones.
     /// So a fixed buffer can overflow at the window's last bytes while its owner pauses. The open window does not end

@@ -25,18 +25,16 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
     /// The heartbeat periods of silence after which every known broker has given a client up.
     const PATIENCE: u32;
 
-    // The state that the walker shares with the protocol.
+    // The state that the walker shares with the protocol. `share_state!` implements these.
 
     /// The walker's state for one side.
     fn stream(&self, side: Side) -> &Stream<Self::FollowUp>;
 
-    /// The walker's state for one side, mutable.
     fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp>;
 
     /// The shared part of the gate.
     fn guard(&self) -> &Guard;
 
-    /// The shared part of the gate, mutable.
     fn guard_mut(&mut self) -> &mut Guard;
 
     // 1. New limits.
