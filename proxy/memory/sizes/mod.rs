@@ -58,7 +58,7 @@ struct Growth {
     receive: Option<BorrowedSize>,
     /// The part of the receive buffer that is a [head start](BufferSizes::give_head_start).
     head_start: Loan,
-    /// The window when that began; none once the sender has used it, or has been quiet.
+    /// The window at the login. It is set only while the head start may still be taken back.
     unused_window: Option<u32>,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
@@ -424,7 +424,7 @@ const USUAL_BATCH: usize = 32 << 10;
 const MAX_BATCH: usize = 1 << 20;
 /// Linux's default.
 const USUAL_RECEIVE_SIZE: usize = 128 << 10;
-/// What the first buffer of a large fleet lacks of that.
+/// Raises the first buffer of a large fleet to Linux's default.
 const HEAD_START: usize = 64 << 10;
 /// The kernel opens a window only for a whole segment, and an overflowing buffer is already a segment over its size.
 const MIN_RELIEF: usize = 8 << 10;

@@ -27,7 +27,7 @@ pub(super) struct SimEnd {
     pub(super) unread: VecDeque<u8>,
     /// The most unread bytes.
     pub(super) window: usize,
-    /// The part of `window` that the sender has been promised; none for all of it.
+    /// The bytes that the sender has been promised. By default, that is the whole `window`.
     pub(super) announced: Option<usize>,
     pub(super) max_unsent: usize,
     /// The bytes that wake a reader.
