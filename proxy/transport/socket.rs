@@ -86,6 +86,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// The further bytes that the peer's host takes even if the peer does not read; none where the system does not tell.
     fn window(&self) -> Option<usize>;
 
+    /// The ceiling for the window that the peer is offered; none where the system does not tell.
+    fn window_clamp(&self) -> Option<u32>;
+
     /// The whole time in which written bytes were unacknowledged; none where the system does not tell.
     fn busy_time(&self) -> Option<Duration> {
         None
@@ -105,8 +108,10 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
 /// A setting of a socket.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SocketOption {
-    /// Sets the fixed receive buffer. It must still hold the window that has been announced.
+    /// Sets the fixed receive buffer and the window clamp. The buffer must still hold the window that has been announced.
     ReceiveSize(usize),
+    /// Sets the ceiling for the window that the peer is offered.
+    WindowClamp(u32),
     /// Tells the sender about new room in the receive buffer, without a read. Bytes must be waiting there.
     AnnounceWindow,
     /// The bytes that the socket accepts although it cannot send them yet.

@@ -90,7 +90,17 @@ mod calls {
             setsockopt(socket, ReceiveLowMark, &1)?;
             setsockopt(socket, BufferLock, &RECEIVE_LOCK)?;
         }
-        Ok(setsockopt(socket, WindowClamp, &size)?)
+        clamp_window(socket, size)
+    }
+
+    pub(crate) fn clamp_window(socket: &TcpStream, bytes: usize) -> io::Result<()> {
+        Ok(setsockopt(socket, WindowClamp, &bytes)?)
+    }
+
+    pub(crate) fn window_clamp(socket: &TcpStream) -> Option<u32> {
+        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
+        let clamp = unless_shorter(&IS_SHORTER, || getsockopt(socket, WindowClamp))?;
+        u32::try_from(clamp).ok()
     }
 
     /// Discards up to `most` received bytes without copying them (tcp(7)).
@@ -251,7 +261,7 @@ mod calls {
         sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
         sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 160]);
         sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 232]);
-        sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
+        sockopt_impl!(WindowClamp, Both, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
     }
 }
 
@@ -266,7 +276,7 @@ mod calls {
 
     pub(crate) use self::{
         unsupported as resize_receive_buffer, unsupported as limit_unsent,
-        unsupported as wake_after, unsupported as discard,
+        unsupported as wake_after, unsupported as discard, unsupported as clamp_window,
     };
     use crate::transport::TcpStatus;
 
@@ -304,6 +314,10 @@ mod calls {
     }
 
     pub(crate) fn window(_: &TcpStream) -> Option<usize> {
+        None
+    }
+
+    pub(crate) fn window_clamp(_: &TcpStream) -> Option<u32> {
         None
     }
 

@@ -134,6 +134,10 @@ impl Socket for SocketStream {
         system::window(self.socket())
     }
 
+    fn window_clamp(&self) -> Option<u32> {
+        system::window_clamp(self.socket())
+    }
+
     fn busy_time(&self) -> Option<Duration> {
         system::busy_time(self.socket())
     }
@@ -155,6 +159,7 @@ impl Socket for SocketStream {
         let socket = self.socket();
         let _ = match option {
             SocketOption::ReceiveSize(size) => system::resize_receive_buffer(socket, size),
+            SocketOption::WindowClamp(bytes) => system::clamp_window(socket, bytes as usize),
             // The kernel reconsiders its window after each call that receives.
             SocketOption::AnnounceWindow => SockRef::from(socket)
                 .peek(&mut [MaybeUninit::uninit()])
@@ -311,6 +316,17 @@ mod tests {
         let accepted = SocketStream::Plain(listener.accept().await.unwrap().0);
         let offered = accepted.status().window_bound as usize;
         assert_eq!(Some(offered), peer.window());
+    }
+
+    #[tokio::test]
+    async fn the_window_clamp_follows_the_buffer_until_it_is_set() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap());
+        let stream = SocketStream::Plain(socket.await.unwrap());
+        stream.set(SocketOption::ReceiveSize(64 << 10));
+        assert_eq!(stream.window_clamp(), Some(64 << 10));
+        stream.set(SocketOption::WindowClamp(30_000));
+        assert_eq!(stream.window_clamp(), Some(30_000));
     }
 
     #[tokio::test]

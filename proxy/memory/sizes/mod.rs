@@ -21,6 +21,7 @@
 
 mod borrowed;
 mod flight;
+mod head_start;
 mod width;
 
 use std::num::NonZeroUsize;
@@ -30,6 +31,7 @@ use tokio::time::Instant;
 
 use self::borrowed::BorrowedSize;
 use self::flight::RecentFlight;
+use self::head_start::HeadStart;
 use self::width::{Width, WidthRequest, keeps_up};
 use super::Memory;
 use super::budget::{Budget, Loan, Priority};
@@ -56,10 +58,7 @@ struct Growth {
     width: Width,
     /// None if the kernel sizes the buffer.
     receive: Option<BorrowedSize>,
-    /// The part of the receive buffer that is a [head start](BufferSizes::give_head_start).
-    head_start: Loan,
-    /// The window at the login. It is set only while the head start may still be taken back.
-    unused_window: Option<u32>,
+    head_start: HeadStart,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
@@ -175,8 +174,7 @@ impl BufferSizes {
                 advance: Loan::default(),
                 width: Width::default(),
                 receive: source.fix_receive_size().map(BorrowedSize::new),
-                unused_window: None,
-                head_start: Loan::default(),
+                head_start: HeadStart::default(),
                 flight: source.distance().map(|trip| RecentFlight::new(trip, now)),
                 recent: 0,
                 halved: now,
@@ -185,30 +183,17 @@ impl BufferSizes {
         });
     }
 
-    /// Lends a larger receive buffer to a distant client of a large fleet that has just logged in.
-    ///
-    /// Linux acknowledges unread bytes only while its window does not shrink, and in 64 KiB that ends after two segments.
-    /// The rest of a first message would then wait for sizegate's read, and the client's next connection could overtake it.
+    /// Gives a [`HeadStart`] to a client that has just logged in, if it needs one.
     pub(crate) fn give_head_start<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
-        if memory.first_buffers().from_client >= USUAL_RECEIVE_SIZE || source.distance().is_none() {
+        let Some(reservation) = HeadStart::reserve(source, memory) else {
             return;
-        }
-        // A large fleet does not widen, so that budget is free. It bounds all head starts, which the sizing rule omits.
-        let mut loan = Loan::default();
-        loan.raise(memory.width_budget(), HEAD_START, Priority::Spare);
+        };
         self.limit(source, sink);
-        if let Some(growth) = self.growth.as_mut().filter(|_| loan.bytes() == HEAD_START)
+        if let Some(growth) = &mut self.growth
             && let Some(receive) = &mut growth.receive
-            && receive.size() == receive.first()
-            && receive.enlarge(
-                memory.budget(),
-                receive.size() + HEAD_START,
-                Priority::Spare,
-            )
         {
-            source.set(SocketOption::ReceiveSize(receive.size()));
-            growth.unused_window = Some(source.status().window_bound);
-            growth.head_start = loan;
+            let budget = memory.budget();
+            growth.head_start.give(reservation, receive, source, budget);
         }
     }
 
@@ -250,7 +235,7 @@ impl BufferSizes {
             && receive.size() < MAX_RELIEVED_SIZE
             && growth.arrivals.overflow(source.status())
         {
-            growth.unused_window = None;
+            growth.head_start.keep();
             // A small step lets the sender's backlog close the window exactly, which ends the drops.
             let wanted = receive.size() + (receive.size() / 4).max(MIN_RELIEF);
             if receive.enlarge(budget, wanted, Priority::Low) {
@@ -296,17 +281,10 @@ impl BufferSizes {
         if growth.recent < USUAL_BATCH && growth.flight.as_ref().is_none_or(|it| it.is_over(now)) {
             let lasting = growth.lasting();
             growth.batches.lower_loan(0);
-            let Some(receive) = &mut growth.receive else {
-                return;
-            };
-            // A window that has opened by even a few KiB would overflow the first buffer, so its sender keeps the loan.
-            let is_unchanged = |window| window == source.status().window_bound;
-            if growth.unused_window.take().is_some_and(is_unchanged) {
-                growth.head_start.lower(0);
-                receive.shrink(receive.first());
-                source.set(SocketOption::ReceiveSize(receive.size()));
+            if let Some(receive) = &mut growth.receive {
+                growth.head_start.take_back(receive, source);
+                receive.lower_loan(lasting);
             }
-            receive.lower_loan(lasting);
         }
     }
 }
@@ -398,7 +376,7 @@ impl Growth {
         };
         let has_grown = match (&mut self.flight, self.recent) {
             (Some(flight), _) => {
-                self.unused_window = None;
+                self.head_start.keep();
                 // A head start opens the window earlier, so it would otherwise shrink within the second flight.
                 let wanted = flight.wanted_size(read, now) + self.head_start.bytes();
                 receive.enlarge(budget, wanted, Priority::High)
@@ -424,8 +402,6 @@ const USUAL_BATCH: usize = 32 << 10;
 const MAX_BATCH: usize = 1 << 20;
 /// Linux's default.
 const USUAL_RECEIVE_SIZE: usize = 128 << 10;
-/// Raises the first buffer of a large fleet to Linux's default.
-const HEAD_START: usize = 64 << 10;
 /// The kernel opens a window only for a whole segment, and an overflowing buffer is already a segment over its size.
 const MIN_RELIEF: usize = 8 << 10;
 /// A sender could feign drops, so they enlarge a buffer only this far. It then holds over ten thousand small messages.

@@ -53,6 +53,14 @@ async fn only_an_unused_head_start_is_returned_before_the_connection_ends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_returned_head_start_restores_the_first_window_clamp() {
+    let device = Device::log_in(&site(LARGE_FLEET, 20), DISTANT).await;
+    assert_eq!(device.near.with(|it| it.window_clamp), 128 << 10);
+    sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(device.near.with(|it| it.window_clamp), FIRST_CLAMP);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_first_two_flights_count_together() {
     let mut device = Device::log_in(&site(LARGE_FLEET, 20), DISTANT).await;
     let message = sized_publish(Version::V311, 0, "t", 24_000);
@@ -88,6 +96,9 @@ async fn an_opened_window_keeps_its_buffer_but_all_of_these_take_a_32nd_of_the_l
         sleep(Duration::from_millis(1_100)).await;
     }
     assert_eq!([devices[0].kib(), devices[79].kib()], [128, 64]);
+    // A login without a head start spends no system call on sizes.
+    let is_limited = |device: &Device| device.near_broker.with(|it| it.max_unsent == 4 << 10);
+    assert!(is_limited(&devices[0]) && !is_limited(&devices[79]));
     let kept: usize = devices.iter().map(|it| (it.kib() - 64) << 10).sum();
     assert!(kept <= LIMIT / 32, "{kept}");
     assert_eq!(site.memory().budget().used(), 0);
@@ -109,6 +120,8 @@ struct Device {
     broker: SimSocket,
     /// The relay's end of the client's connection.
     near: SimSocket,
+    /// The relay's end of the broker's connection.
+    near_broker: SimSocket,
 }
 
 impl Device {
@@ -116,13 +129,16 @@ impl Device {
         let [mut client, near] = connection([FIRST_BUFFER; 2]);
         let [near_broker, broker] = connection([FIRST_BUFFER; 2]);
         near.with(|it| (it.round_trip, it.announced) = (round_trip, Some(FIRST_BUFFER / 2)));
+        near.with(|it| it.window_clamp = FIRST_CLAMP);
         let stream = |it: SimSocket| TestStream::over(Box::new(it.clone()), it, None);
-        spawn_relay(site, stream(near.clone()), dial_once(stream(near_broker)));
+        let dial = dial_once(stream(near_broker.clone()));
+        spawn_relay(site, stream(near.clone()), dial);
         let broker = log_in(&mut client, async { broker }, CONNECT_V311, CONNACK_V311).await;
         Self {
             client,
             broker,
             near,
+            near_broker,
         }
     }
 
@@ -134,4 +150,5 @@ impl Device {
 
 const LARGE_FLEET: usize = 1_000;
 const FIRST_BUFFER: usize = 64 << 10;
+const FIRST_CLAMP: u32 = 33_000;
 const DISTANT: Duration = Duration::from_millis(100);

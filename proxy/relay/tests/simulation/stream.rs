@@ -172,6 +172,10 @@ impl Socket for TestStream {
         self.socket.as_ref().map(SimSocket::room_at_the_peer)
     }
 
+    fn window_clamp(&self) -> Option<u32> {
+        Some(self.socket.as_ref()?.with(|it| it.window_clamp))
+    }
+
     fn memory(&self) -> usize {
         self.socket.as_ref().map_or(0, |socket| {
             socket.with(|it| it.unread.len() + it.unsent.len())
@@ -192,7 +196,9 @@ impl Socket for TestStream {
                     let announced = end.announced.unwrap_or(end.window);
                     assert!(size >= announced, "a window is taken back");
                     end.window = size;
+                    end.window_clamp = size as u32;
                 }
+                SocketOption::WindowClamp(bytes) => end.window_clamp = bytes,
                 // A simulated sender always knows the window, and no segment is dropped.
                 SocketOption::AnnounceWindow | SocketOption::ResendSteadily => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
