@@ -7,7 +7,6 @@ use std::sync::Arc;
 use crate::cli::{Flags, OnBrokerDown};
 use crate::config::{Destination, ListenerConfig};
 use crate::listen::{self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect};
-use crate::run::RunError;
 use crate::upstream::{OwnConnections, Route};
 
 /// The ports for clients.
@@ -37,8 +36,15 @@ struct BoundPort {
     closable: Option<ClosablePort>,
 }
 
+/// A port that could not be opened.
+#[derive(Debug)]
+pub(crate) struct PortError {
+    pub(crate) address: SocketAddr,
+    pub(crate) source: io::Error,
+}
+
 impl ClientPorts {
-    pub(crate) fn open(flags: &Flags, listeners: &[ListenerConfig]) -> Result<Self, RunError> {
+    pub(crate) fn open(flags: &Flags, listeners: &[ListenerConfig]) -> Result<Self, PortError> {
         let bound = listeners.iter().map(|listener| {
             BoundPort::new(flags, listener)
                 .map_err(|error| listen_error("--listen", listener.listen.address, &error))
@@ -115,13 +121,16 @@ fn route(
 }
 
 /// Opens a port for operators, and returns its address.
-pub(crate) fn open(flag: &str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), RunError> {
+pub(crate) fn open(
+    flag: &str,
+    address: SocketAddr,
+) -> Result<(TcpListener, SocketAddr), PortError> {
     let socket = listen::bind(address, PortSharing::Exclusive);
     let opened = socket.and_then(|socket| socket.local_addr().map(|address| (socket, address)));
     opened.map_err(|error| listen_error(flag, address, &error))
 }
 
-fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> RunError {
+fn listen_error(flag: &str, address: SocketAddr, error: &io::Error) -> PortError {
     let source = io::Error::new(error.kind(), format!("{error}; change {flag}"));
-    RunError::Listen { address, source }
+    PortError { address, source }
 }

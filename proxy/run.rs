@@ -20,7 +20,7 @@ use crate::config::{LimitsFile, Setup, TlsFiles, Warning, blind_to_certificates,
 use crate::lifecycle::{DrainOutcome, DrainTimes, Reloader, Signals, drain};
 use crate::listen;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
-use crate::ports::{self, ClientPorts, ListeningSocket};
+use crate::ports::{self, ClientPorts, ListeningSocket, PortError};
 use crate::relay::{ClientReception, Relay, TimeShare};
 use crate::services::Services;
 use crate::telemetry::{self, MemoryLimit, NamedAddresses};
@@ -312,6 +312,12 @@ pub enum RunError {
     /// A thread could not be started.
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
+}
+
+impl From<PortError> for RunError {
+    fn from(PortError { address, source }: PortError) -> Self {
+        Self::Listen { address, source }
+    }
 }
 
 /// The list of events then takes less than a page, so it lies in pages that are in use already. The first use of a page
