@@ -1,7 +1,10 @@
 //! How the sizes follow the bytes. The clock stands still unless a test advances it.
 
+use std::time::Duration;
+
 use tokio::net::{TcpListener, TcpStream};
 
+use super::growth::{HALF_LIFE, VERY_FAST};
 use super::*;
 use crate::transport::SocketStream;
 
@@ -96,8 +99,7 @@ impl Upload {
         sizes.limit(&socket, &socket);
         // These two would depend on the kernel.
         let growth = sizes.growth.as_mut().unwrap();
-        growth.receive = Some(BorrowedSize::new(USUAL_RECEIVE_SIZE));
-        growth.flight = distance.map(|round_trip| RecentFlight::new(round_trip, Instant::now()));
+        growth.assume_source(USUAL_RECEIVE_SIZE, distance);
         Self {
             sizes,
             socket,
@@ -116,6 +118,6 @@ impl Upload {
 
     fn receive_size(&self) -> usize {
         let growth = self.sizes.growth.as_ref().unwrap();
-        growth.receive.as_ref().unwrap().size()
+        growth.receive_size()
     }
 }

@@ -1,10 +1,13 @@
 //! When a direction widens, and how far. The clock stands still unless a test advances it.
 
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::advance;
 
+use super::growth::HALF_LIFE;
+use super::width::{Width, keeps_up};
 use super::*;
 use crate::memory::tests::{TestGauge, percent};
 use crate::transport::{SocketStream, TcpStatus};
@@ -145,8 +148,7 @@ impl Paced {
         sizes.limit(&socket, &socket);
         // These two would depend on the kernel.
         let growth = sizes.growth.as_mut().unwrap();
-        growth.receive = Some(BorrowedSize::new(8 << 10));
-        growth.flight = None;
+        growth.assume_source(8 << 10, None);
         Self {
             sizes,
             socket,
@@ -184,8 +186,8 @@ impl Paced {
 
     /// The width and the receive buffer.
     fn kib(&self) -> [usize; 2] {
-        let receive = self.sizes.growth.as_ref().unwrap().receive.as_ref();
-        [self.sizes.width() >> 10, receive.unwrap().size() >> 10]
+        let receive = self.sizes.growth.as_ref().unwrap().receive_size();
+        [self.sizes.width() >> 10, receive >> 10]
     }
 }
 
