@@ -57,6 +57,7 @@ impl HeadStart {
             && buffer.enlarge(budget, buffer.size() + SIZE, Priority::Spare)
         {
             client.set(SocketOption::ReceiveSize(buffer.size()));
+            client.set(SocketOption::WindowClamp(MAX_WINDOW.max(clamp)));
             let bound = client.status().window_bound;
             self.at_login = Some(LoginWindow { bound, clamp });
             self.loan = loan;
@@ -88,3 +89,6 @@ impl HeadStart {
 
 /// Raises the first buffer of a large fleet to Linux's default.
 const SIZE: usize = 64 << 10;
+/// Linux would offer half of that buffer, but it charges over twice their size for segments of about 1,100 bytes. This
+/// window leaves as much room for them as that of the first buffer does.
+const MAX_WINDOW: u32 = 56 << 10;

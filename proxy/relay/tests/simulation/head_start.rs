@@ -53,9 +53,9 @@ async fn only_an_unused_head_start_is_returned_before_the_connection_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_returned_head_start_restores_the_first_window_clamp() {
+async fn the_window_leaves_room_for_small_segments_during_and_after_a_head_start() {
     let device = Device::log_in(&site(LARGE_FLEET, 20), DISTANT).await;
-    assert_eq!(device.near.with(|it| it.window_clamp), 128 << 10);
+    assert_eq!(device.near.with(|it| it.window_clamp), 56 << 10);
     sleep(Duration::from_millis(1_100)).await;
     assert_eq!(device.near.with(|it| it.window_clamp), FIRST_CLAMP);
 }
