@@ -90,5 +90,6 @@ impl HeadStart {
 /// Raises the first buffer of a large fleet to Linux's default.
 const SIZE: usize = 64 << 10;
 /// Linux would offer half of that buffer, but it charges over twice their size for segments of about 1,100 bytes. This
-/// window leaves as much room for them as that of the first buffer does.
+/// window leaves as much room for them as that of the first buffer does. Newer kernels replace it when they have
+/// measured the overhead of full segments.
 const MAX_WINDOW: u32 = 56 << 10;
