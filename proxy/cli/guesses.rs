@@ -29,6 +29,9 @@ pub(super) fn answer(name: &str) -> Option<String> {
         _ => {}
     }
     let name = name.trim_start_matches('-');
+    if let Some(advice) = tls_file(name) {
+        return Some(advice.to_owned());
+    }
     if subcommands().iter().any(|it| it.name == name) {
         return Some(format!("did you mean sizegate {name}?"));
     }
@@ -37,6 +40,19 @@ pub(super) fn answer(name: &str) -> Option<String> {
     let mut guesses = GUESSES.into_iter();
     let (_, advice) = guesses.find(|(words, _)| words.split(' ').any(is_meant))?;
     Some(advice.to_owned())
+}
+
+/// The advice for a broker's name of a TLS file. It must match exactly, because many other words end in "file".
+fn tls_file(name: &str) -> Option<&'static str> {
+    match name.replace(['-', '_'], "").as_str() {
+        "certfile" => Some("did you mean --tls-cert?"),
+        "keyfile" => Some("did you mean --tls-key?"),
+        "crlfile" => Some("did you mean --tls-client-crl?"),
+        "cafile" | "cacert" | "cacertfile" => {
+            Some("did you mean --tls-client-ca? To verify the broker, use --upstream-tls-ca")
+        }
+        _ => None,
+    }
 }
 
 /// Each entry lists synonyms from other programs, and the advice for them.
