@@ -16,6 +16,7 @@ use gate::internal::RelayGate;
 use gate::{Histogram, Meter, PerSide, Reason, Side};
 use tokio::time::Instant;
 
+use super::closing::Closing;
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
 use crate::memory::{Budget, BufferSizes, Memory};
@@ -118,6 +119,24 @@ impl<S: Socket> Directions<S> {
     pub(super) fn shut(&mut self, cx: &mut Context<'_>, to: Side) -> bool {
         let (forwarder, sockets) = self.split(to.other());
         forwarder.shut(cx, sockets.receiver)
+    }
+
+    /// Resets the client's connection, and leaves that to the broker open.
+    pub(super) fn reset_client(&mut self, cx: &mut Context<'_>) {
+        // A client that reads finds the usual end of the stream first.
+        self.shut(cx, Side::Client);
+        self.set(Side::Client, SocketOption::Abort);
+        self.set(Side::Client, SocketOption::Disconnect);
+        self.forwarders.client.source().abandon();
+    }
+
+    /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
+    /// broker's next write would reset the connection.
+    pub(super) fn unsent_to_broker(&self, closing: &Closing) -> u64 {
+        match &self.sockets.broker {
+            Some(broker) if !closing.is_exhausted(Side::Broker) => broker.status().unsent,
+            _ => 0,
+        }
     }
 
     /// Sets an option of a side's socket, if it has one.

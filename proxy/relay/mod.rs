@@ -12,6 +12,8 @@ mod dial;
 mod directions;
 mod forwarder;
 mod handshake;
+mod linger;
+mod parts;
 mod pump;
 mod quota;
 mod reception;

@@ -19,8 +19,10 @@ use super::closing::{Closing, ClosingEvent, StreamState};
 use super::directions::{Directions, SIDES};
 use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
 use super::handshake::Handshake;
+use super::linger::Linger;
+use super::parts::ConnectionParts;
 use super::record::ConnectionRecord;
-use super::shutdown::{ConnectionParts, Shutdown};
+use super::shutdown::Shutdown;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
@@ -41,8 +43,8 @@ pub(super) struct Pump<S: Socket> {
     /// None unless the connection is held up, or has borrowed memory.
     watch: Option<Box<Watch>>,
     rest: Rest,
-    /// The unsent bytes in the broker's socket at the last look; 0 until the connection ends.
-    last_unsent: u32,
+    /// None until the connection ends.
+    linger: Option<Box<Linger>>,
     shutdown: Shutdown,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
@@ -88,7 +90,7 @@ impl<S: Socket> Pump<S> {
             timers: Timers::default(),
             watch: None,
             rest: Rest::default(),
-            last_unsent: 0,
+            linger: None,
             shutdown: Shutdown::new(&shared.services.lifecycle, connection),
             handshake: Some(Box::new(handshake)),
             record,
@@ -185,7 +187,7 @@ impl<S: Socket> Pump<S> {
             self.directions.of(from).discard(&mut *self.gate);
         }
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
-        lost += self.unsent_to_broker();
+        lost += self.directions.unsent_to_broker(&self.closing);
         let mut is_whole = self.closing.is_whole() || self.gate.info().phase == Phase::Unidentified;
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
@@ -211,11 +213,7 @@ impl<S: Socket> Pump<S> {
     /// Reports a broker that has ended the connection by itself.
     #[cold]
     fn report_broker_leaving(&mut self) {
-        // After a close in the protocol, the order in which the sockets close says little.
-        let first = self.gate.info().closed_by.map(|close| close.side);
-        if self.closing.has_left(Side::Broker)
-            && first.or(self.closing.ending().side) == Some(Side::Broker)
-        {
+        if self.closing.is_ended_by_broker(&*self.gate) {
             self.record
                 .broker_left(self.closing.ending().reason, &*self.gate);
         }
@@ -302,6 +300,9 @@ impl<S: Socket> Pump<S> {
         }
         if awaits_batch {
             self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
+        }
+        if self.closing.is_finishing_frames() || self.closing.is_lingering() {
+            self.check_linger(cx, meter, now);
         }
         self.check_timers(cx, now);
         Poll::Pending
@@ -398,7 +399,7 @@ impl<S: Socket> Pump<S> {
         }
         if self.closing.is_finishing_frames()
             && self.directions.both().iter().all(|it| it.is_quiet())
-            && self.unsent_to_broker() == 0
+            && self.directions.unsent_to_broker(&self.closing) == 0
         {
             self.handle(ClosingEvent::NothingInFlight);
         }
@@ -486,9 +487,6 @@ impl<S: Socket> Pump<S> {
     fn check_timers(&mut self, cx: &mut Context<'_>, now: Instant) {
         let tick = self.gate.next_tick(now.into_std());
         self.timers.set(Deadline::Gate, tick.map(Instant::from_std));
-        if self.closing.is_finishing_frames() || self.closing.is_lingering() {
-            self.check_unsent(now);
-        }
         if self.closing.is_lingering() && !self.shutdown.holds_close() {
             self.timers
                 .set_at_latest(Deadline::Linger, now + self.shared.flags.linger);
@@ -521,7 +519,11 @@ impl<S: Socket> Pump<S> {
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
-            Deadline::Quota | Deadline::Rest | Deadline::Unsent | Deadline::Trace => {}
+            Deadline::Quota
+            | Deadline::Rest
+            | Deadline::Unsent
+            | Deadline::Dismissal
+            | Deadline::Trace => {}
             Deadline::DrainReached => self.shutdown.set_due(),
             Deadline::Batch => self.directions.end_batches(),
         }
@@ -529,30 +531,12 @@ impl<S: Socket> Pump<S> {
         cx.waker().wake_by_ref();
     }
 
-    /// Looks at the broker's socket of an ending connection from time to time, because it does not wake the task when
-    /// its last bytes are sent. `--linger` begins again whenever the broker has read some of them.
     #[cold]
-    fn check_unsent(&mut self, now: Instant) {
-        if self.timers.get(Deadline::Unsent).is_some() {
-            return;
-        }
-        let unsent = u32::try_from(self.unsent_to_broker()).unwrap_or(u32::MAX);
-        if unsent < self.last_unsent && !self.closing.is_exhausted(Side::Broker) {
-            self.timers.set(Deadline::Linger, None);
-        }
-        self.last_unsent = unsent;
-        if unsent > 0 {
-            self.timers.set(Deadline::Unsent, Some(now + UNSENT_WAIT));
-        }
-    }
-
-    /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
-    /// broker's next write would reset the connection.
-    fn unsent_to_broker(&self) -> u64 {
-        match self.directions.socket(Side::Broker) {
-            Some(broker) if !self.closing.is_exhausted(Side::Broker) => broker.status().unsent,
-            _ => 0,
-        }
+    fn check_linger(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) {
+        let mut linger = self.linger.take().unwrap_or_else(|| Linger::new(now));
+        let (_, mut parts) = self.split();
+        linger.end_turn(cx, &mut parts, meter, now);
+        self.linger = Some(linger);
     }
 
     fn split(&mut self) -> (&mut Shutdown, ConnectionParts<'_, S>) {
@@ -616,5 +600,3 @@ impl<S: Socket> Pump<S> {
 
 /// The longest wait for a batch of refused bytes. A sender may slow down, or give up its message.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
-/// The time between two looks at the unsent bytes of an ending connection.
-const UNSENT_WAIT: Duration = Duration::from_millis(100);

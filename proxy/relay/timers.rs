@@ -26,6 +26,8 @@ pub(super) enum Deadline {
     Watch,
     /// The last bytes in the broker's socket are looked at, while the connection ends.
     Unsent,
+    /// The client of an ending connection is looked at, and perhaps reset.
+    Dismissal,
     /// `--linger` has passed, and the sockets are closed.
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
@@ -113,7 +115,7 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 10] = [
+const ALL: [Deadline; 11] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
@@ -121,6 +123,7 @@ const ALL: [Deadline; 10] = [
     Deadline::Rest,
     Deadline::Watch,
     Deadline::Unsent,
+    Deadline::Dismissal,
     Deadline::Linger,
     Deadline::DrainTimedOut,
     Deadline::Trace,

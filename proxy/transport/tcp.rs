@@ -175,7 +175,7 @@ impl Socket for SocketStream {
             SocketOption::Abort => SockRef::from(socket).set_linger(Some(Duration::ZERO)),
             #[cfg(target_os = "linux")]
             SocketOption::Disconnect => rustix::net::connect_unspec(socket).map_err(Into::into),
-            // Only Linux has the memory limits for which this is needed.
+            // Only Linux has the memory limits and the status of TCP on which the callers act.
             #[cfg(not(target_os = "linux"))]
             SocketOption::Disconnect => Ok(()),
         };

@@ -60,3 +60,14 @@ impl GateInfo<'_> {
         may_be_closed_for_size: false,
     };
 }
+
+/// What the gate knows about the bytes that it drops while a connection ends.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DropFacts {
+    /// Whether the gate has handed out its last bytes for the client, although it may still await the broker's close.
+    pub has_finished_output: bool,
+    /// Whether the broker awaits an acknowledgement for each delivery, and so takes the dropped ones back.
+    pub are_deliveries_kept: bool,
+    /// The size of the client's largest lost message, if a limit might have refused it; otherwise 0.
+    pub largest_oversized: u64,
+}

@@ -5,8 +5,8 @@
 use std::time::Instant;
 
 use super::{
-    ConsumedQueues, ConsumerStatus, Ending, FrameKind, GateEvent, GateInfo, Identity, Limits,
-    Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
+    ConsumedQueues, ConsumerStatus, DropFacts, Ending, FrameKind, GateEvent, GateInfo, Identity,
+    Limits, Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
 };
 
 /// Decides on each byte between the two sides of one connection.
@@ -17,7 +17,7 @@ use super::{
 /// | when | the relay calls |
 /// | --- | --- |
 /// | in each turn, while a side has input or `pending` is true | `step`, and carries it out |
-/// | while it drops bytes | `lost_of`, `drop_unseen`, `refused_ahead` |
+/// | while it drops bytes | `lost_of`, `drop_unseen`, `refused_ahead`, and at the end `drop_facts` |
 /// | under a rate or a connection limit | `quota_names`, and `outline` before a step |
 /// | at the end of each turn | `poll_event`, `next_tick`, and at that time `tick` |
 /// | at a shutdown, or when the client has gone | `shut_down` or `client_left`; further steps follow |
@@ -60,7 +60,7 @@ pub trait RelayGate: Send {
     /// Does what is due.
     fn tick(&mut self, _now: Instant) {}
 
-    /// The state of the connection. It takes too long for each message, unlike the next three methods.
+    /// The state of the connection. It takes too long for each message, unlike the next four methods.
     fn info(&self) -> GateInfo<'_> {
         GateInfo::OPAQUE
     }
@@ -68,6 +68,11 @@ pub trait RelayGate: Send {
     /// The names of the client.
     fn identity(&self) -> Identity<'_> {
         Identity::default()
+    }
+
+    /// A hash of the client's password; none unless the broker closes an earlier connection with the same client id.
+    fn takeover_password(&self) -> Option<u32> {
+        None
     }
 
     /// The limits of the client, once its names are known.
@@ -106,6 +111,11 @@ pub trait RelayGate: Send {
     /// rest of that step, if the relay has not completed it.
     fn discard(&mut self, _from: Side, _unfinished: Option<Step>, bytes: &[u8]) -> u64 {
         bytes.len() as u64
+    }
+
+    /// What decides how long the peers of an ending connection may keep sending.
+    fn drop_facts(&self) -> DropFacts {
+        DropFacts::default()
     }
 
     // Rates and connection limits.

@@ -13,6 +13,7 @@
 //! | a message is over its limit | [`Guard::over_limit`] |
 
 mod admission;
+mod deliveries;
 mod escalation;
 mod events;
 mod excess;
@@ -27,6 +28,7 @@ use std::sync::Arc;
 
 use self::admission::Admission;
 pub(crate) use self::admission::{Unadmitted, observe_control};
+use self::deliveries::DeliveryKinds;
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
@@ -64,6 +66,7 @@ pub(crate) struct Guard {
     /// The library that the client has announced.
     library: Option<Box<Library>>,
     pub(crate) sockets: SocketFacts,
+    pub(crate) deliveries: DeliveryKinds,
     /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
     broker: BrokerKind,
     /// Whether the broker has called itself RabbitMQ, so that this is more than an assumption.
@@ -126,6 +129,7 @@ impl Guard {
             chosen_action: None,
             library: None,
             sockets,
+            deliveries: DeliveryKinds::default(),
             broker: BrokerKind::default(),
             has_met_rabbitmq: false,
             reading: Reading::Frames,

@@ -17,8 +17,10 @@ use crate::contract::{Side, Step};
 /// Consecutive bytes that are all a loss, or all no loss.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leftover {
-    pub(crate) len: u64,
-    pub(crate) is_loss: bool,
+    len: u64,
+    is_loss: bool,
+    /// The size of their message, as far as their frame shows it; otherwise 0.
+    message_size: u64,
 }
 
 impl Leftover {
@@ -26,13 +28,23 @@ impl Leftover {
     const UNREADABLE: Self = Self::lost(u64::MAX);
 
     pub(crate) const fn lost(len: u64) -> Self {
-        Self { len, is_loss: true }
+        Self::lost_message(len, 0)
+    }
+
+    /// Lost bytes of a message that has this size.
+    pub(crate) const fn lost_message(len: u64, message_size: u64) -> Self {
+        Self {
+            len,
+            is_loss: true,
+            message_size,
+        }
     }
 
     pub(crate) const fn harmless(len: u64) -> Self {
         Self {
             len,
             is_loss: false,
+            message_size: 0,
         }
     }
 }
@@ -44,6 +56,7 @@ pub(super) struct Leftovers {
     known: VecDeque<Leftover>,
     /// The first bytes of a frame that were too few to read its head; at most [`MAX_HEAD`].
     head: Vec<u8>,
+    largest_message: u64,
 }
 
 /// Begins to follow the dropped bytes of a side, unless that has begun. `unfinished` is the rest of a step that the
@@ -68,8 +81,10 @@ pub(super) fn follow<P: FrameHandler>(protocol: &mut P, from: Side, unfinished: 
     if protocol.guard().is_unread() {
         known.push_back(Leftover::UNREADABLE);
     }
-    let head = Vec::new();
-    protocol.stream_mut(from).leftovers = Some(Box::new(Leftovers { known, head }));
+    protocol.stream_mut(from).leftovers = Some(Box::new(Leftovers {
+        known,
+        ..Leftovers::default()
+    }));
 }
 
 /// See [`RelayGate::lost_of`](crate::contract::RelayGate::lost_of).
@@ -86,6 +101,11 @@ pub(super) fn lost_of<P: FrameHandler>(protocol: &mut P, from: Side, seen: &[u8]
 }
 
 impl Leftovers {
+    /// The size of the largest lost message so far.
+    pub(super) fn largest_message(&self) -> u64 {
+        self.largest_message
+    }
+
     /// Moves past `len` bytes that begin with `seen`, and returns the loss. The bytes of a head count once it is
     /// complete.
     fn advance<P: FrameHandler>(
@@ -105,6 +125,7 @@ impl Leftovers {
                 if frame.is_loss {
                     lost += earlier;
                 }
+                self.largest_message = self.largest_message.max(frame.message_size);
                 frame.len = frame.len.saturating_sub(earlier);
                 self.known.push_back(frame);
                 continue;

@@ -55,5 +55,9 @@ pub(crate) trait EndHandler {
         false
     }
 
+    fn takeover_password(&self) -> Option<u32> {
+        None
+    }
+
     fn ended(&mut self, _ending: Ending) {}
 }

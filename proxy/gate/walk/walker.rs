@@ -6,9 +6,9 @@ use super::{
     EndHandler, FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step,
 };
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Ending, FrameKind, GateEvent, GateInfo, Identity, Limits,
-    Outline, Phase, QuotaNames, Recorder, RelayEvent, RelayGate, SIDES, ShutdownCommand, Side,
-    Step,
+    ConsumedQueues, ConsumerStatus, Direction, DropFacts, Ending, FrameKind, GateEvent, GateInfo,
+    Identity, Limits, Outline, Phase, QuotaNames, Recorder, RelayEvent, RelayGate, SIDES,
+    ShutdownCommand, Side, Step,
 };
 use crate::timer::earliest;
 
@@ -97,6 +97,10 @@ impl<P: FrameHandler> RelayGate for P {
         self.guard().identity()
     }
 
+    fn takeover_password(&self) -> Option<u32> {
+        EndHandler::takeover_password(self)
+    }
+
     fn limits(&self) -> Option<&Limits> {
         self.guard().limits()
     }
@@ -123,6 +127,25 @@ impl<P: FrameHandler> RelayGate for P {
             return 0;
         }
         self.lost_of(from, bytes, bytes.len() as u64)
+    }
+
+    fn drop_facts(&self) -> DropFacts {
+        let guard = self.guard();
+        let drops_deliveries =
+            self.drops_all(Side::Broker) || self.stream(Side::Broker).follows_leftovers();
+
+        let from_client = self.stream(Side::Client).leftovers.as_ref();
+        let largest = from_client.map_or(0, |leftovers| leftovers.largest_message());
+        let is_allowed = |limits: &Limits| limits.allow_anywhere(Direction::ToBroker, largest);
+
+        DropFacts {
+            has_finished_output: drops_deliveries && !self.has_frames_for(Side::Client),
+            are_deliveries_kept: guard.deliveries.are_kept() && !guard.is_unread(),
+            largest_oversized: match guard.limits().is_some_and(is_allowed) {
+                true => 0,
+                false => largest,
+            },
+        }
     }
 
     fn quota_names(&self) -> Option<QuotaNames<'_>> {

@@ -42,7 +42,7 @@ use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
-use super::closing::{ClosingEvent, StreamState};
+use super::closing::{ClosingEvent, MAX_LOST_DELIVERIES, StreamState};
 use super::record::InFlight;
 use crate::memory::Memory;
 use crate::transport::Socket;
@@ -66,7 +66,7 @@ pub(super) enum Awaited {
     Input,
     /// Room in the sink, or a connection to the broker.
     Sink,
-    /// Progress in the other direction, or the admission of the client.
+    /// Progress in the other direction, the admission of the client, or the end of a broker that is no longer read.
     Gate,
     /// Its rate, while it keeps reading.
     Rate,
@@ -104,6 +104,10 @@ impl<S: Socket> Forwarder<S> {
             if round.closing.is_unreachable(to) {
                 self.sink.close();
             }
+            if self.sink.dropped() > MAX_LOST_DELIVERIES && from == Side::Broker {
+                round.report(ClosingEvent::DeliveriesLost);
+            }
+
             self.awaits = Awaited::Input;
             let next_move = match round.closing.stream(from) {
                 StreamState::Open | StreamState::Parting => self.poll_open(round, &mut sockets),
@@ -378,6 +382,10 @@ impl<S: Socket> Forwarder<S> {
         if round.closing.is_exhausted(from) {
             return Poll::Pending;
         }
+        if !round.closing.discards(from) {
+            self.awaits = Awaited::Gate;
+            return Poll::Pending;
+        }
         // Without a broker there is no further input.
         let (Some(sender), _) = sockets.both() else {
             return Poll::Pending;
@@ -471,6 +479,11 @@ impl<S: Socket> Forwarder<S> {
         self.core.run() == Run::Undecided && self.sink.held() == 0
     }
 
+    /// Whether bytes for the receiver have yet to reach its socket.
+    pub(super) fn has_output(&self) -> bool {
+        matches!(self.core.run(), Run::Forward(_)) || self.sink.held() > 0 || self.sink.is_blocked()
+    }
+
     /// Whether no frame is in flight.
     pub(super) fn is_quiet(&self) -> bool {
         self.is_between_steps() && self.source.held() == 0
@@ -499,6 +512,12 @@ impl<S: Socket> Forwarder<S> {
         pacer.is_behind() && (has_received || !is_quiet)
     }
 
+    /// Bytes forwarded in this turn.
+    #[inline]
+    pub(super) fn carried(&self) -> u64 {
+        self.carried
+    }
+
     /// Bytes forwarded since the last call.
     #[inline]
     pub(super) fn take_carried(&mut self) -> u64 {
@@ -521,6 +540,16 @@ impl<S: Socket> Forwarder<S> {
         self.core.abandon();
         self.sink.lose(self.source.free() as u64);
         self.sink.close();
+    }
+
+    /// Counts bytes as lost that the receiver's socket has taken.
+    pub(super) fn lose(&mut self, bytes: u64) {
+        self.sink.lose(bytes);
+    }
+
+    /// The bytes that are lost so far.
+    pub(super) fn dropped(&self) -> u64 {
+        self.sink.dropped()
     }
 
     /// The lost bytes, with those that have not reached the receiver's socket. Call [`Forwarder::discard`] first.

@@ -71,6 +71,11 @@ impl<S: Socket> Sink<S> {
         std::mem::take(&mut self.has_new_failure)
     }
 
+    #[inline]
+    pub(super) fn dropped(&self) -> u64 {
+        self.lost
+    }
+
     /// The bytes that were dropped, or would be if the socket were closed now.
     pub(super) fn lost(&self) -> u64 {
         self.lost + self.held() as u64

@@ -296,8 +296,9 @@ impl Source {
                 self.sizes.limit(socket, receiver);
                 ready!(sink.poll_room(cx, receiver));
             }
-            self.sizes
-                .next_batch(socket, receiver.as_deref(), memory.budget());
+            // Lost bytes earn no larger buffers, which would only hold more of them.
+            let taker = receiver.as_deref().filter(|_| sink.dropped() == 0);
+            self.sizes.next_batch(socket, taker, memory.budget());
             if let (Need::Forward(rest), Some(_)) = (need, &receiver) {
                 self.sizes.prepare_for(at_most(rest), memory.budget());
             }

@@ -1,7 +1,7 @@
 //! Owns one connection's part in sizegate's shutdown.
 //!
 //! [`Drain`] decides when the connection ends, and the [`BarrierMember`] when its jobs return. This file gives them
-//! their facts, and turns their decisions into commands for the gate, timers, and events for [`Closing`].
+//! their facts, and turns their decisions into commands for the gate, timers, and [`ClosingEvent`]s.
 
 mod drain;
 
@@ -9,14 +9,13 @@ use std::task::Context;
 use std::time::Duration;
 
 use gate::Side;
-use gate::internal::{RelayGate, ShutdownCommand};
+use gate::internal::ShutdownCommand;
 use tokio::time::Instant;
 
 use self::drain::{Drain, DrainStep, Situation, result_wait};
-use super::Relay;
-use super::closing::{Closing, ClosingEvent};
-use super::directions::Directions;
-use super::timers::{Deadline, Timers};
+use super::closing::ClosingEvent;
+use super::parts::ConnectionParts;
+use super::timers::Deadline;
 use crate::lifecycle::{BarrierMember, Enrolment, Lifecycle};
 use crate::transport::Socket;
 
@@ -24,15 +23,6 @@ pub(super) struct Shutdown {
     drain: Drain,
     barrier: BarrierMember,
     enrolment: Enrolment,
-}
-
-/// What the shutdown borrows from its connection.
-pub(super) struct ConnectionParts<'a, S: Socket> {
-    pub(super) shared: &'a Relay,
-    pub(super) gate: &'a mut dyn RelayGate,
-    pub(super) directions: &'a mut Directions<S>,
-    pub(super) closing: &'a mut Closing,
-    pub(super) timers: &'a mut Timers,
 }
 
 impl Shutdown {
@@ -49,7 +39,7 @@ impl Shutdown {
         if parts.closing.is_draining() {
             return;
         }
-        parts.closing.handle(ClosingEvent::DrainBegan, parts.gate);
+        parts.handle(ClosingEvent::DrainBegan);
         if parts.closing.is_over() {
             return;
         }
@@ -96,11 +86,11 @@ impl Shutdown {
                 let time = Instant::now() + result_wait(round_trip);
                 parts.timers.set_at_latest(Deadline::DrainReached, time);
             }
-            DrainStep::End { abort_at } => parts.end(abort_at),
+            DrainStep::End { abort_at } => end(&mut parts, abort_at),
             DrainStep::EndWorker { close_by, abort_at } => {
                 parts.gate.shut_down(ShutdownCommand::WithholdJobs);
                 self.barrier.wait(barrier, close_by);
-                parts.end(abort_at);
+                end(&mut parts, abort_at);
             }
         }
         true
@@ -126,10 +116,8 @@ impl Shutdown {
     }
 }
 
-impl<S: Socket> ConnectionParts<'_, S> {
-    fn end(self, abort_at: Instant) {
-        self.timers.set(Deadline::DrainReached, None);
-        self.timers.set(Deadline::DrainTimedOut, Some(abort_at));
-        self.closing.handle(ClosingEvent::DrainReached, self.gate);
-    }
+fn end<S: Socket>(parts: &mut ConnectionParts<'_, S>, abort_at: Instant) {
+    parts.timers.set(Deadline::DrainReached, None);
+    parts.timers.set(Deadline::DrainTimedOut, Some(abort_at));
+    parts.handle(ClosingEvent::DrainReached);
 }

@@ -328,8 +328,10 @@ impl FrameHandler for Connection {
 
     /// Of a partial frame, only the frame-end is undecided.
     fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
-        let is_loss = self.sides.of(from).partial?.passes;
-        Some(Leftover { len: 1, is_loss })
+        Some(match self.sides.of(from).partial?.passes {
+            true => Leftover::lost(1),
+            false => Leftover::harmless(1),
+        })
     }
 
     fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {

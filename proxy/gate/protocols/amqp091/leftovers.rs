@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use parsers::amqp091::{Channel, FrameType, frame_header};
+use parsers::amqp091::{Channel, FrameType, content_header, frame_header};
 
 use super::channels::Channels;
 use super::{BASIC_PUBLISH, Halt, METHOD_ID};
@@ -49,8 +49,16 @@ impl RefusedContents {
             }
             _ => false,
         };
+
         let len = header.frame_len() as u64;
-        Ok(Leftover { len, is_loss })
+        Ok(match header.frame_type {
+            _ if !is_loss => Leftover::harmless(len),
+            FrameType::Header => {
+                let content = arrived(content_header(&header, input)?)?;
+                Leftover::lost_message(len, content.message_size())
+            }
+            _ => Leftover::lost(len),
+        })
     }
 
     /// Adds a content whose method has been dropped.

@@ -56,6 +56,12 @@ impl Connection {
             }
             return self.content_method(from, header, content, input, recorder);
         }
+        if let M::BasicConsume(Consume { no_ack, .. }) | M::BasicGet(Get { no_ack, .. }) = method {
+            match no_ack {
+                true => self.guard.deliveries.add_settled(),
+                false => self.guard.deliveries.add_jobs(),
+            }
+        }
         let is_settling = matches!(method, M::BasicAck(_) | M::BasicReject(_) | M::BasicNack(_));
         if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {
             state.consumers.request();

@@ -1,5 +1,7 @@
 //! The client of a connection, as its CONNECT describes it.
 
+use std::hash::{DefaultHasher, Hasher};
+
 use parsers::mqtt::{Connect, Credentials, QoS, Version, connack, disconnect};
 
 use super::codes::NOT_AUTHORIZED;
@@ -22,12 +24,28 @@ pub(super) struct Client {
     pub(super) takes_reasons: bool,
     /// Whether its Will shows it to be a mosquitto bridge.
     pub(super) is_bridge: bool,
+    /// Shows whether two logins have the same password; 0 without one.
+    pub(super) password_hash: u32,
 }
 
 impl Client {
     /// Reads a CONNECT.
-    pub(super) fn new(version: Version, connect: &Connect<'_>) -> Self {
+    pub(super) fn new(
+        version: Version,
+        connect: &Connect<'_>,
+        credentials: Option<&Credentials<'_>>,
+    ) -> Self {
+        let password_hash = match credentials {
+            Some(Credentials::Password(password)) => {
+                let mut hasher = DefaultHasher::new();
+                hasher.write(password);
+                hasher.finish() as u32
+            }
+            Some(Credentials::Method) | None => 0,
+        };
+
         Self {
+            password_hash,
             version,
             maximum_packet_size: connect.maximum_packet_size.unwrap_or(u32::MAX),
             own_limit: connect
@@ -45,6 +63,7 @@ impl Client {
             maximum_packet_size: u32::MAX,
             own_limit: None,
             is_bridge: false,
+            password_hash: 0,
             takes_reasons: false,
         }
     }

@@ -222,6 +222,14 @@ impl FrameHandler for Connection {
         self.has_own_step(from).then_some(Step::End(ending))
     }
 
+    #[inline]
+    fn drops_all(&self, from: Side) -> bool {
+        (self.stage, from) == (Stage::Disconnected, Side::Client)
+            && self.sides.client.long_properties.is_none()
+            && !self.guard.is_unread()
+            && (!self.guard.only_observes() || self.is_refused())
+    }
+
     fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
         self.sides.of(from).rest_of_packet()
     }

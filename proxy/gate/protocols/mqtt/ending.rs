@@ -43,6 +43,11 @@ impl EndHandler for Connection {
             && !self.has_odd_packet
     }
 
+    fn takeover_password(&self) -> Option<u32> {
+        let has_id = self.guard.identity().client.is_some();
+        has_id.then_some(self.client.as_ref()?.password_hash)
+    }
+
     fn ended(&mut self, ending: Ending) {
         let has_left = ending.side == Some(Side::Client)
             && matches!(ending.reason, Reason::Closed | Reason::Reset);

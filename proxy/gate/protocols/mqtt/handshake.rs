@@ -59,8 +59,10 @@ impl Connection {
     ) -> Result<usize, Halt> {
         self.client = Some(Client::unread(version));
         let connect = connect(header, version, packet)?;
-        let client = self.client.insert(Client::new(version, &connect));
         let credentials = credentials(header, version, packet);
+        let client = self
+            .client
+            .insert(Client::new(version, &connect, credentials.as_ref()));
         log_in(&mut self.guard, &connect, credentials)?;
         self.guard.identify();
         if let (Some(will), Some(limits)) = (&connect.will, self.guard.limits()) {

@@ -10,7 +10,7 @@ use super::measure::PublishHead;
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
 use crate::contract::{BrokerLimit, LimitSign, Meter, Notice, Recorder, Side, VerdictKind};
-use crate::walk::arrived;
+use crate::walk::{FrameHandler, arrived};
 
 impl Connection {
     /// Reads the first packets of `input`. Returns their length if they are forwarded unchanged.
@@ -32,7 +32,9 @@ impl Connection {
             (Stage::Disconnected, Side::Client, _) => {
                 return match input.len() {
                     0 => Err(Halt::NeedMore(1)),
-                    len if self.guard.only_observes() && !self.is_refused() => Ok(len),
+                    len if !self.drops_all(from) => Ok(len),
+                    // The packets before this one get a step of their own, because they are no loss.
+                    _ if !self.sides.client.walk.follows_leftovers() => Err(Halt::NeedMore(1)),
                     len => Err(Halt::drop(len)),
                 };
             }

@@ -161,9 +161,10 @@ impl Peer {
     /// See [`FrameHandler::rest_of_frame`](walk::FrameHandler::rest_of_frame).
     pub(super) fn rest_of_packet(&self) -> Option<Leftover> {
         let rest = self.long_properties.as_ref()?;
-        Some(Leftover {
-            len: (rest.left + rest.payload_len) as u64,
-            is_loss: rest.fate.is_forwarded(),
+        let len = (rest.left + rest.payload_len) as u64;
+        Some(match rest.fate {
+            Fate::Forwarded { .. } => Leftover::lost(len),
+            Fate::Refused { .. } => Leftover::harmless(len),
         })
     }
 
@@ -171,9 +172,10 @@ impl Peer {
     pub(super) fn leftover(&mut self, input: &[u8]) -> Result<Leftover, Halt> {
         let header = arrived(fixed_header(input)?)?;
         let is_refused = std::mem::take(&mut self.ends_with_refusal);
-        Ok(Leftover {
-            len: header.packet_len() as u64,
-            is_loss: header.packet_type == PacketType::Publish && !is_refused,
+        let len = header.packet_len() as u64;
+        Ok(match header.packet_type {
+            PacketType::Publish if !is_refused => Leftover::lost_message(len, len),
+            _ => Leftover::harmless(len),
         })
     }
 }

@@ -167,6 +167,19 @@ fn a_message_behind_a_refused_one_is_allowed_with_its_last_byte() {
 }
 
 #[test]
+fn only_the_messages_after_an_mqtt_disconnect_are_lost() {
+    let next = message("mqtt", Side::Client, 0, 50);
+    let input = [&next, &close("mqtt")[..], heartbeat("mqtt"), &next].concat();
+    for piece_len in [1, 7, usize::MAX] {
+        let mut gate = ready(Terms::DEFAULT, "mqtt", Side::Client);
+        input
+            .chunks(piece_len)
+            .for_each(|piece| gate.feed(Side::Client, piece));
+        assert_eq!(gate.lost(Side::Client), next.len() as u64);
+    }
+}
+
+#[test]
 fn a_close_is_no_loss() {
     for (protocol, from) in cases() {
         let mut gate = ready(Terms::DEFAULT, protocol, from);

@@ -5,6 +5,7 @@
 //!
 //! `seeds` chooses a `scene`. `play` runs it with two `actor`s, whose `speakers` talk over the `network`, until the
 //! `director` ends it. Then the `laws` judge the result, and `coverage` checks that each of them has applied often.
+//! `one_socket` has the law that compares each kind of end with a connection without sizegate.
 
 mod actor;
 mod coverage;
@@ -15,7 +16,9 @@ mod fates;
 mod figures;
 mod head_start;
 mod laws;
+mod line;
 mod network;
+mod one_socket;
 mod permits;
 mod play;
 mod scene;

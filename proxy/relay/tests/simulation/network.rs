@@ -53,7 +53,7 @@ pub(super) struct SimEnd {
     pub(super) is_closed: bool,
     /// Whether closing resets the connection.
     pub(super) aborts: bool,
-    sends_reset: bool,
+    pub(super) sends_reset: bool,
     pub(super) round_trip: Duration,
     pub(super) vanished: Option<Instant>,
     /// Whether a vanished end answers each segment with a reset.

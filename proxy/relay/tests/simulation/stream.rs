@@ -163,6 +163,7 @@ impl Socket for TestStream {
                 round_trip: socket.with(|it| it.round_trip),
                 window_bound: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
                 acknowledged: socket.acknowledged(),
+                received: socket.with(|it| it.arrived),
                 unsent: socket.with(|it| it.unsent.len() as u64),
                 ..TcpStatus::default()
             })
@@ -208,7 +209,8 @@ impl Socket for TestStream {
                 }
                 SocketOption::KeepAlive => end.has_keepalive = true,
                 SocketOption::Probe => (end.has_keepalive, end.probes) = (true, true),
-                SocketOption::Abort | SocketOption::Disconnect => end.aborts = true,
+                SocketOption::Abort => end.aborts = true,
+                SocketOption::Disconnect => end.sends_reset = true,
             }
             end.wake();
         });

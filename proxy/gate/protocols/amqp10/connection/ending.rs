@@ -247,11 +247,17 @@ impl Connection {
         if body.descriptor != Descriptor::Transfer {
             return Ok(Leftover::harmless(len));
         }
+
         let transfer = body.transfer()?;
+        self.record_delivery_kind(from, &transfer);
         let session = self.session_of(from, header.channel);
-        let is_loss =
-            session.is_none_or(|at| !self.sessions[at].continues_refusal(from, &transfer));
-        Ok(Leftover { len, is_loss })
+        if session.is_some_and(|at| self.sessions[at].continues_refusal(from, &transfer)) {
+            return Ok(Leftover::harmless(len));
+        }
+
+        // A message that continues in further frames may have any size.
+        let size = if transfer.more { u64::MAX } else { len };
+        Ok(Leftover::lost_message(len, size))
     }
 
     /// Whether a side has been sent an open, so that it can be sent a close.

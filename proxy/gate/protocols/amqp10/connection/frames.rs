@@ -33,6 +33,13 @@ impl Connection {
         {
             return 0;
         }
+        // Settled deliveries that are many enough to matter soon begin a run.
+        if from == Side::Broker {
+            match first.is_settled(input) {
+                true => self.guard.deliveries.add_settled(),
+                false => self.guard.deliveries.add_jobs(),
+            }
+        }
         let ceiling = self.sides.of(from.other()).frame_ceiling();
         match self.session_of(from, first.channel) {
             Some(at) => self.sessions[at].pass_whole(from, first, input, ceiling, meter),
@@ -115,6 +122,9 @@ impl Connection {
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
+            if matches!(body.descriptor, Descriptor::Detach | Descriptor::End) {
+                self.shared.lost_after_detach = 0;
+            }
             if len >= broker_limit::MIN_REFUSAL && !self.sides.broker.is_closed() {
                 let session = self
                     .session_of(from, header.channel)
@@ -217,6 +227,7 @@ impl Connection {
         input: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
+        self.record_delivery_kind(from, transfer);
         let incoming = &IncomingTransfer {
             from,
             header,
@@ -242,6 +253,15 @@ impl Connection {
             return Err(Halt::Wait);
         }
         self.with_session(at, |session, cx| session.transfer(incoming, cx, recorder))
+    }
+
+    #[inline]
+    pub(super) fn record_delivery_kind(&mut self, from: Side, transfer: &Transfer<'_>) {
+        match (from, transfer.settled) {
+            (Side::Client, _) => {}
+            (Side::Broker, Some(true)) => self.guard.deliveries.add_settled(),
+            (Side::Broker, _) => self.guard.deliveries.add_jobs(),
+        }
     }
 
     fn begin(

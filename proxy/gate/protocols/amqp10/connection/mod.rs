@@ -62,6 +62,8 @@ pub(super) struct Shared {
     pub(super) transactions: FailedTransactions,
     pub(super) reports: Reports,
     pub(super) job_supply: JobSupply,
+    /// The bytes of settled deliveries that were dropped since the broker last answered a detach.
+    pub(super) lost_after_detach: u32,
 }
 
 /// One side of the connection.

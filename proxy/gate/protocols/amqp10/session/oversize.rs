@@ -15,7 +15,7 @@ use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{NotAccepted, Recorder, Side};
+use crate::contract::{Ceiling, NotAccepted, Recorder, Side};
 use crate::guard::Escalation;
 use crate::policy::{Action, OnOversize};
 
@@ -235,6 +235,21 @@ impl Session {
             }
             return cx.shared.unknown(from, incoming.header, cx.guard);
         };
+
+        // A broker that does not read the detach would empty its queue into this link.
+        let is_later = transfer
+            .delivery_id
+            .is_some_and(|id| Some(id) != unfinished);
+        let continues_loss = transfer.delivery_id.is_none() && cx.shared.lost_after_detach > 0;
+        if from == Side::Broker && (is_later && transfer.settled == Some(true) || continues_loss) {
+            let lost = &mut cx.shared.lost_after_detach;
+            if *lost as usize > MAX_LOST_AFTER_DETACH {
+                let what = "bytes of deliveries after a detach";
+                return Err(cx.too_many(Ceiling::new(what, MAX_LOST_AFTER_DETACH)));
+            }
+            *lost = lost.saturating_add(incoming.len() as u32);
+        }
+
         deliveries.window.receive();
         // A delivery that was sent before the detach arrived has used up a delivery-id.
         if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
@@ -272,3 +287,6 @@ fn record_dropped(
         from => recorder.dropped_after_detach(from.direction(), address),
     }
 }
+
+/// Linux's largest send buffer by default. A broker may have written this much before the detach reached it.
+const MAX_LOST_AFTER_DETACH: usize = 4 << 20;

@@ -4,11 +4,18 @@
 //! discarded for `--linger`. Then the sockets are closed. A socket closed with unread input would send a reset,
 //! which can destroy the last output. What the peers are sent is left to the gate.
 //!
+//! A sender takes discarded input for a success, so a peer that loses messages is stopped sooner. The broker is no
+//! longer read, and the client is reset when its [`Dismissal`] is due.
+//!
 //! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
+
+mod dismissal;
 
 use gate::contract::Ceiling;
 use gate::internal::{RelayGate, ShutdownCommand};
 use gate::{Ending, PerSide, Phase, Reason, Side};
+
+pub(super) use self::dismissal::{Dismissal, DismissalStep, EndCause, LastOutput};
 
 /// How far a connection has ended.
 #[derive(Debug, Default)]
@@ -56,6 +63,8 @@ struct SideEnd {
     presence: PeerState,
     /// Whether its socket has been read to the end.
     is_exhausted: bool,
+    /// Whether sizegate has stopped it from losing further messages.
+    is_stopped: bool,
 }
 
 /// The state of the bytes from one side. It only moves to the right.
@@ -104,6 +113,10 @@ pub(super) enum ClosingEvent {
     Flushed(Side),
     /// This many bytes of a side were dropped after its stream had ended.
     Discarded(Side, usize),
+    /// More than [`MAX_LOST_DELIVERIES`] bytes of the broker have been dropped.
+    DeliveriesLost,
+    /// sizegate has reset the client. Its earlier bytes may still be on their way to the broker.
+    ClientDismissed,
     /// Nothing more is forwarded, and the broker connection is closed or never made.
     Abandoned(Ending),
     /// The broker has ended TLS before it sent any data.
@@ -138,7 +151,9 @@ impl Closing {
                 let is_open_client = side == Side::Client && self.stream(side) == StreamState::Open;
                 if is_open_client && gate.client_left() {
                     self.sides.client.stream = StreamState::Parting;
-                    self.advance_to(ClosingStage::Lingering);
+                    if !self.sides.client.is_stopped {
+                        self.advance_to(ClosingStage::Lingering);
+                    }
                 } else {
                     self.end_stream(side);
                 }
@@ -157,6 +172,11 @@ impl Closing {
                 self.sides.of_mut(side).stream = StreamState::Sent;
             }
             ClosingEvent::Discarded(side, len) => self.discarded(side, len),
+            ClosingEvent::DeliveriesLost => self.deliveries_lost(gate),
+            ClosingEvent::ClientDismissed => {
+                self.sides.client.is_stopped = true;
+                self.sides.client.presence = PeerState::Unreachable;
+            }
             ClosingEvent::Abandoned(ending) => self.abandoned(ending, gate),
             // This is more exact than the reset that the forwarder has reported.
             ClosingEvent::TlsRefused => {
@@ -253,6 +273,34 @@ impl Closing {
         self.sides.of(side).presence == PeerState::Unreachable
     }
 
+    /// Whether the input of a side is read after its stream has ended. A peer that has left sends nothing new.
+    pub(super) fn discards(&self, from: Side) -> bool {
+        !self.sides.of(from).is_stopped || self.has_left(from)
+    }
+
+    /// Whether the broker has ended the connection by itself.
+    pub(super) fn is_ended_by_broker(&self, gate: &dyn RelayGate) -> bool {
+        // After a close in the protocol, the order in which the sockets close says little.
+        let first = gate.info().closed_by.map(|close| close.side);
+        self.has_left(Side::Broker) && first.or(self.ending().side) == Some(Side::Broker)
+    }
+
+    /// The kind of end, as far as it matters to a client that keeps sending.
+    pub(super) fn cause(&self, gate: &dyn RelayGate) -> EndCause {
+        match self.ending().reason {
+            Reason::Closed | Reason::Reset | Reason::Tls if self.is_ended_by_broker(gate) => {
+                match self.is_unreachable(Side::Broker) {
+                    true => EndCause::BrokerReset,
+                    false => EndCause::BrokerClosed,
+                }
+            }
+            Reason::Oversize | Reason::Malformed => EndCause::Refusal {
+                largest_oversized: gate.drop_facts().largest_oversized,
+            },
+            _ => EndCause::Other,
+        }
+    }
+
     pub(super) fn is_finishing_frames(&self) -> bool {
         self.stage == ClosingStage::FinishingFrames
     }
@@ -295,6 +343,8 @@ impl Closing {
         match Ending::by(side, reason) {
             // After such a half close, the client may still receive for as long as it likes.
             CLIENT_CLOSED => self.record(CLIENT_CLOSED, gate),
+            // sizegate's own reset must not shorten the time that a shutdown gives to a slow broker.
+            _ if side == Side::Client && self.sides.client.is_stopped => {}
             ending => self.linger(ending, gate),
         }
     }
@@ -315,6 +365,21 @@ impl Closing {
         if self.discarded > MAX_DISCARDED {
             self.advance_to(ClosingStage::Over);
         }
+    }
+
+    /// A broker that does not read misses the end, and would deliver its whole queue. A full socket stops it too, and
+    /// unlike a reset, that leaves it `--linger` to read the client's last bytes.
+    fn deliveries_lost(&mut self, gate: &dyn RelayGate) {
+        if gate.drop_facts().are_deliveries_kept {
+            return;
+        }
+        // The pump may not have reported the gate's decision yet.
+        if let Some(ending) = gate.ending() {
+            self.gate_ends(ending, gate);
+        }
+
+        self.sides.broker.is_stopped = true;
+        self.end_stream(Side::Broker);
     }
 
     fn abandoned(&mut self, ending: Ending, gate: &dyn RelayGate) {
@@ -384,3 +449,6 @@ const DRAINED: Ending = Ending {
 };
 /// The most bytes that are read and discarded from a client after its stream has ended.
 const MAX_DISCARDED: u64 = 64 << 20;
+/// The lost bytes of deliveries after which the broker is no longer read. A broker that reads usually sends fewer
+/// before it answers the close.
+pub(super) const MAX_LOST_DELIVERIES: u64 = 1 << 20;

@@ -1,0 +1,174 @@
+//! Decides when the client of an ending connection is reset, before `--linger` is over. It has no sockets and no clock.
+//!
+//! Many publishers never read. They learn of an end only from a failed write, and lose each message until then. But a
+//! reset also destroys the output that is on its way, and a library that fails to write drops what it has not handled.
+//! So the reset follows the last output, and spares a client that loses no message.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::transport::TcpStatus;
+
+/// What a client has done since its connection began to end.
+#[derive(Debug)]
+pub(in crate::relay) struct Dismissal {
+    /// None while it has sent nothing.
+    last_input: Option<Instant>,
+    losses: Option<LossTimes>,
+    /// The bytes that its host had acknowledged at the last look.
+    acknowledged: u64,
+    /// When that number last grew.
+    last_progress: Instant,
+}
+
+/// When the client has lost messages: `first < repeated <= last`.
+#[derive(Clone, Copy, Debug)]
+struct LossTimes {
+    first: Instant,
+    /// The first loss that was no part of the first [`BURST`].
+    repeated: Option<Instant>,
+    last: Instant,
+}
+
+/// Why a connection ends. That decides how long its client may keep sending.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::relay) enum EndCause {
+    /// The broker has ended its stream, and may still read.
+    BrokerClosed,
+    /// The broker's host has reset the connection, perhaps because of bytes that followed the broker's close.
+    BrokerReset,
+    /// sizegate sends a reason, which the client should read.
+    Refusal {
+        /// See [`DropFacts`](gate::internal::DropFacts).
+        largest_oversized: u64,
+    },
+    /// Any other end, such as a drain or an unreachable broker.
+    Other,
+}
+
+/// How far the last output for the client has come.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::relay) struct LastOutput {
+    /// Whether all of it is in the client's socket.
+    pub(in crate::relay) is_written: bool,
+    pub(in crate::relay) socket: TcpStatus,
+}
+
+/// The result of [`Dismissal::look`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::relay) enum DismissalStep {
+    Reset,
+    LookAt(Instant),
+    /// Only further bytes of the client can make a reset due.
+    AwaitInput,
+}
+
+impl Dismissal {
+    pub(in crate::relay) fn new(now: Instant) -> Self {
+        Self {
+            last_input: None,
+            losses: None,
+            acknowledged: 0,
+            last_progress: now,
+        }
+    }
+
+    /// Records that the client has sent bytes of any kind.
+    pub(in crate::relay) fn input_arrived(&mut self, now: Instant) {
+        self.last_input = Some(now);
+    }
+
+    pub(in crate::relay) fn message_lost(&mut self, now: Instant) {
+        let losses = self.losses.get_or_insert(LossTimes {
+            first: now,
+            repeated: None,
+            last: now,
+        });
+        losses.last = now;
+        if now > losses.first + BURST {
+            losses.repeated.get_or_insert(now);
+        }
+    }
+
+    pub(in crate::relay) fn look(
+        &mut self,
+        cause: EndCause,
+        output: LastOutput,
+        now: Instant,
+    ) -> DismissalStep {
+        // A system that reports only zeros cannot show that the output has arrived.
+        let socket = output.socket;
+        if socket.received == 0 {
+            return DismissalStep::AwaitInput;
+        }
+        if socket.acknowledged > self.acknowledged {
+            self.acknowledged = socket.acknowledged;
+            self.last_progress = now;
+        }
+
+        let has_arrived = output.is_written && socket.unsent == 0 && socket.segments_in_flight == 0;
+        match self.due_at(cause, socket.round_trip, now) {
+            Some(due) if now < due => DismissalStep::LookAt(due),
+            Some(_) if has_arrived || self.is_stuck(cause, socket) => DismissalStep::Reset,
+            // No task is woken by an acknowledgement, nor by a reset that follows the broker's close.
+            Some(_) => DismissalStep::LookAt(self.next_look(now)),
+            None if cause == EndCause::BrokerClosed => DismissalStep::LookAt(self.next_look(now)),
+            None => DismissalStep::AwaitInput,
+        }
+    }
+
+    /// When the client is to be reset, if it has its last output by then.
+    fn due_at(&self, cause: EndCause, round_trip: Duration, now: Instant) -> Option<Instant> {
+        // A subscriber's own acknowledgements may have caused the reset, so a client that sends gets it at its first loss.
+        if cause == EndCause::BrokerReset && self.last_input.is_none() {
+            return Some(now);
+        }
+
+        let losses = self.losses?;
+        let grace_end = losses.first + GRACE + 2 * round_trip;
+        match cause {
+            // Directly, that message would have caused the reset too.
+            EndCause::BrokerClosed | EndCause::BrokerReset => Some(losses.first),
+            // The sender of several large messages may read only after the last one.
+            EndCause::Refusal {
+                largest_oversized: MIN_UPLOAD..,
+            } => None,
+            // The first messages may have left with the refused one. A library that reads after each write finds
+            // the reason only with a later message, which therefore must not fail.
+            EndCause::Refusal { .. } => Some(grace_end.max(losses.repeated? + READ_TIME)),
+            EndCause::Other => Some(grace_end),
+        }
+    }
+
+    /// Whether the client keeps losing messages while its last output does not move, usually because it never reads.
+    fn is_stuck(&self, cause: EndCause, socket: TcpStatus) -> bool {
+        // The reason may still wait for the broker's earlier acknowledgements, or for TCP to resend it.
+        if matches!(cause, EndCause::Refusal { .. }) && socket.unsent == 0 {
+            return false;
+        }
+        self.losses.is_some_and(|losses| {
+            let since = losses.first.max(self.last_progress);
+            losses.last >= since + MAX_STALL + 2 * socket.round_trip
+        })
+    }
+
+    /// The looks become rarer while nothing happens, because a whole fleet may linger at once.
+    fn next_look(&self, now: Instant) -> Instant {
+        let last_input = self.last_input.unwrap_or(self.last_progress);
+        let quiet = now - last_input.max(self.last_progress);
+        now + MIN_PAUSE.max(quiet / 2)
+    }
+}
+
+/// With two round trips, the time in which a client that reads learns of the end by itself.
+const GRACE: Duration = Duration::from_millis(250);
+/// Messages that arrive within this time were sent together.
+const BURST: Duration = Duration::from_millis(50);
+/// The time for a library to finish a message, and to read what has arrived.
+const READ_TIME: Duration = Duration::from_millis(150);
+/// A smaller message fits into its sender's socket, and so does not keep the sender from reading.
+const MIN_UPLOAD: u64 = 16 << 10;
+/// A slow reader opens its window in large steps, so it needs longer than [`GRACE`] to show progress.
+const MAX_STALL: Duration = Duration::from_millis(500);
+const MIN_PAUSE: Duration = Duration::from_millis(10);

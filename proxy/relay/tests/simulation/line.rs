@@ -1,0 +1,167 @@
+//! A client and a broker that do only what a test tells them, with the relay between them or on one socket.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use peers::Side::{Broker, Client};
+use support::From;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, sleep};
+
+use super::super::relay::spawn_relay;
+use super::dial::BrokerPort;
+use super::network::SimSocket;
+use super::scene::{Dial, Scene, Transport};
+use super::seeds;
+use super::stream::Io;
+use super::transports::streams;
+use crate::relay::Relay;
+
+pub(super) struct Line {
+    pub(super) client: Puppet,
+    pub(super) broker: Puppet,
+}
+
+/// One peer.
+pub(super) struct Puppet {
+    pub(super) socket: SimSocket,
+    stream: Box<dyn Io>,
+    uses_websocket: bool,
+    /// What its socket has not taken yet.
+    output: Vec<u8>,
+    /// What it has read, with the framing of WebSocket.
+    pub(super) heard: Vec<u8>,
+    pub(super) reads: bool,
+    pub(super) has_failed_to_write: bool,
+}
+
+impl Line {
+    pub(super) fn direct() -> Self {
+        let [client, broker] = SimSocket::pair([WINDOW; 2])
+            .map(|socket| Puppet::new(Box::new(socket.clone()), socket));
+        Self { client, broker }
+    }
+
+    pub(super) async fn relayed(shared: &Arc<Relay>, transport: Transport, dial: Dial) -> Self {
+        let scene = &Scene {
+            transport,
+            ..seeds::ordinary(0)
+        };
+        let [client, near_client] = SimSocket::pair([WINDOW; 2]);
+        let [near_broker, broker] = SimSocket::pair([WINDOW; 2]);
+        let (client_io, to_client) = streams(scene, Client, &client, &near_client).await;
+        let (broker_io, to_broker) = streams(scene, Broker, &broker, &near_broker).await;
+
+        let port = Arc::new(BrokerPort::new(dial, to_broker));
+        spawn_relay(shared, to_client, move || {
+            let port = Arc::clone(&port);
+            async move { port.connect().await }
+        });
+
+        let mut client = Puppet::new(client_io, client);
+        client.uses_websocket = transport == Transport::WebSocket;
+        let broker = Puppet::new(broker_io, broker);
+        Self { client, broker }
+    }
+
+    /// Lets the peers send these bytes one after the other.
+    pub(super) async fn play(&mut self, steps: &[(From, Vec<u8>)]) {
+        for (from, bytes) in steps {
+            match from {
+                From::Client => self.client.send(bytes),
+                From::Broker => self.broker.send(bytes),
+            }
+            self.run(3 * TICK).await;
+        }
+    }
+
+    /// Lets the network and the relay work for this time.
+    pub(super) async fn run(&mut self, time: Duration) {
+        let end = Instant::now() + time;
+        while Instant::now() < end {
+            self.act();
+            sleep(TICK).await;
+        }
+    }
+
+    pub(super) fn act(&mut self) {
+        for peer in [&mut self.client, &mut self.broker] {
+            peer.write();
+            peer.socket.carry(usize::MAX);
+            peer.read();
+        }
+    }
+}
+
+impl Puppet {
+    fn new(stream: Box<dyn Io>, socket: SimSocket) -> Self {
+        Self {
+            socket,
+            stream,
+            uses_websocket: false,
+            output: Vec::new(),
+            heard: Vec::new(),
+            reads: true,
+            has_failed_to_write: false,
+        }
+    }
+
+    pub(super) fn send(&mut self, bytes: &[u8]) {
+        match self.uses_websocket {
+            true => self.output.extend(support::websocket::frame(0x82, bytes)),
+            false => self.output.extend_from_slice(bytes),
+        }
+        self.write();
+    }
+
+    /// Whether its socket has taken all that it has sent.
+    pub(super) fn may_send(&self) -> bool {
+        self.output.is_empty() && !self.has_failed_to_write
+    }
+
+    pub(super) fn has_heard(&self, bytes: &[u8]) -> bool {
+        self.heard.windows(bytes.len()).any(|heard| heard == bytes)
+    }
+
+    pub(super) fn reset(&mut self) {
+        self.socket.with(|end| end.aborts = true);
+        self.socket.close();
+    }
+
+    pub(super) fn is_reset(&self) -> bool {
+        self.socket.with(|end| end.reset.is_some())
+    }
+
+    fn write(&mut self) {
+        let cx = &mut Context::from_waker(Waker::noop());
+        while !self.output.is_empty() && !self.has_failed_to_write {
+            match Pin::new(&mut self.stream).poll_write(cx, &self.output) {
+                Poll::Ready(Ok(len)) => drop(self.output.drain(..len)),
+                Poll::Ready(Err(_)) => self.has_failed_to_write = true,
+                Poll::Pending => return,
+            }
+        }
+        let flushed = Pin::new(&mut self.stream).poll_flush(cx);
+        self.has_failed_to_write |= matches!(flushed, Poll::Ready(Err(_)));
+    }
+
+    fn read(&mut self) {
+        let cx = &mut Context::from_waker(Waker::noop());
+        let mut room = Box::new_uninit_slice(WINDOW);
+        let mut buffer = ReadBuf::uninit(&mut room);
+        if self.reads
+            && Pin::new(&mut self.stream)
+                .poll_read(cx, &mut buffer)
+                .is_ready()
+        {
+            self.heard.extend_from_slice(buffer.filled());
+        }
+    }
+}
+
+/// The time in which bytes cross one connection.
+pub(super) const TICK: Duration = Duration::from_millis(5);
+pub(super) const WINDOW: usize = 32_000;
+pub(super) const BROKER_IS_UP: Dial = Dial::WorksAfter(Duration::ZERO);
