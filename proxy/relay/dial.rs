@@ -10,6 +10,23 @@ use super::Relay;
 use crate::transport::{self};
 use crate::upstream::{ConnectError, OwnConnectionEntry};
 
+/// The way to a client's broker.
+pub(super) enum Dial<'a, B> {
+    /// Gets the argument of [`Dial::begin`].
+    Prepared(Box<dyn FnOnce(Duration) -> DialFuture<'a, B> + Send + 'a>),
+    Begun(DialFuture<'a, B>),
+}
+
+impl<'a, B> Dial<'a, B> {
+    /// `waited` is the part of `--connect-timeout` that the client has spent already.
+    pub(super) fn begin(self, waited: Duration) -> DialFuture<'a, B> {
+        match self {
+            Self::Prepared(begin) => begin(waited),
+            Self::Begun(dial) => dial,
+        }
+    }
+}
+
 /// Connects to the broker when polled.
 pub(super) type DialFuture<'a, B> =
     Pin<Box<dyn Future<Output = Result<BrokerConnection<B>, ConnectError>> + Send + 'a>>;
@@ -26,10 +43,11 @@ pub(super) struct BrokerConnection<B> {
 pub(super) async fn dial_again<T, F: Future<Output = Result<T, ConnectError>>>(
     shared: &Relay,
     broker: &str,
+    waited: Duration,
     dial: impl Fn() -> F,
     timeout_error: impl Fn() -> ConnectError,
 ) -> Result<T, ConnectError> {
-    let deadline = Instant::now() + shared.flags.connect_timeout;
+    let deadline = Instant::now() + shared.flags.connect_timeout.saturating_sub(waited);
     let mut last_error = None;
     loop {
         let result = timeout_at(deadline, dial()).await;

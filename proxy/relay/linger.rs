@@ -45,6 +45,7 @@ impl Linger {
     }
 
     /// Call this at the end of each turn, with the meter of that turn.
+    #[cold]
     pub(super) fn end_turn<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,

@@ -21,6 +21,7 @@ mod record;
 mod shutdown;
 mod start;
 mod start_eviction;
+mod takeover;
 mod task;
 mod time_share;
 mod timers;
@@ -45,13 +46,14 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::warn;
 
-use self::dial::{BrokerConnection, DialFuture, broker_lost, record_failure};
+use self::dial::{BrokerConnection, broker_lost, record_failure};
 use self::handshake::{Handshake, LARGE_BUFFERS};
 use self::pump::{Pump, PumpEvent};
 pub(crate) use self::quota::QuotaUsage;
 pub(crate) use self::reception::ClientReception;
 use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
+use self::takeover::LoginRegistry;
 use self::task::run_relay;
 use self::time_share::Ticket;
 pub(crate) use self::time_share::TimeShare;
@@ -125,6 +127,8 @@ pub(crate) struct PendingClients {
     unidentified: Arc<UnidentifiedClients>,
     /// Free large buffers for clients that the broker has not accepted.
     large_buffers: Arc<Semaphore>,
+    /// The connections that their logins may replace.
+    logins: Arc<LoginRegistry>,
 }
 
 impl Default for PendingClients {
@@ -134,6 +138,7 @@ impl Default for PendingClients {
             without_broker: Arc::default(),
             unidentified: Arc::default(),
             large_buffers: Arc::new(Semaphore::new(LARGE_BUFFERS)),
+            logins: Arc::default(),
         }
     }
 }
@@ -225,7 +230,12 @@ async fn establish<S: Socket>(
                 (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     pump.pause_handshake();
-                    pump.reached(Milestone::Dialling(broker));
+                    let dial = async {
+                        let began = Instant::now();
+                        pump.await_takeover(&broker.to_string()).await;
+                        pump.reached(Milestone::Dialling(broker));
+                        dial.begin(began.elapsed()).await
+                    };
                     tokio::select! {
                         biased;
                         result = dial => result,

@@ -23,6 +23,7 @@ use super::linger::Linger;
 use super::parts::ConnectionParts;
 use super::record::ConnectionRecord;
 use super::shutdown::Shutdown;
+use super::takeover::Takeover;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
@@ -45,6 +46,8 @@ pub(super) struct Pump<S: Socket> {
     rest: Rest,
     /// None until the connection ends.
     linger: Option<Box<Linger>>,
+    /// None unless the next login of the client replaces this connection.
+    takeover: Option<Takeover>,
     shutdown: Shutdown,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
@@ -91,6 +94,7 @@ impl<S: Socket> Pump<S> {
             watch: None,
             rest: Rest::default(),
             linger: None,
+            takeover: None,
             shutdown: Shutdown::new(&shared.services.lifecycle, connection),
             handshake: Some(Box::new(handshake)),
             record,
@@ -111,6 +115,12 @@ impl<S: Socket> Pump<S> {
     /// Counts the client as connected until the connection has ended.
     pub(super) fn keep_slot(&mut self, slot: Counted) {
         self._slot = Some(slot);
+    }
+
+    /// Waits until the client's login can overtake no bytes of its earlier connections.
+    pub(super) async fn await_takeover(&mut self, broker: &str) {
+        self.takeover =
+            Takeover::begin(&self.shared, broker, &mut *self.gate, &mut self.record).await;
     }
 
     /// Pauses the handshake timer while the broker is dialled.
@@ -301,9 +311,7 @@ impl<S: Socket> Pump<S> {
         if awaits_batch {
             self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
         }
-        if self.closing.is_finishing_frames() || self.closing.is_lingering() {
-            self.check_linger(cx, meter, now);
-        }
+        self.check_ends(cx, meter, now);
         self.check_timers(cx, now);
         Poll::Pending
     }
@@ -523,6 +531,7 @@ impl<S: Socket> Pump<S> {
             | Deadline::Rest
             | Deadline::Unsent
             | Deadline::Dismissal
+            | Deadline::Takeover
             | Deadline::Trace => {}
             Deadline::DrainReached => self.shutdown.set_due(),
             Deadline::Batch => self.directions.end_batches(),
@@ -531,12 +540,24 @@ impl<S: Socket> Pump<S> {
         cx.waker().wake_by_ref();
     }
 
-    #[cold]
-    fn check_linger(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) {
-        let mut linger = self.linger.take().unwrap_or_else(|| Linger::new(now));
-        let (_, mut parts) = self.split();
-        linger.end_turn(cx, &mut parts, meter, now);
-        self.linger = Some(linger);
+    /// Looks after a connection that ends, or that a login is about to replace.
+    #[inline]
+    fn check_ends(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) {
+        let parts = &mut ConnectionParts {
+            shared: &self.shared,
+            gate: &mut *self.gate,
+            directions: &mut self.directions,
+            closing: &mut self.closing,
+            timers: &mut self.timers,
+        };
+
+        if parts.closing.is_finishing_frames() || parts.closing.is_lingering() {
+            let linger = self.linger.get_or_insert_with(|| Linger::new(now));
+            linger.end_turn(cx, parts, meter, now);
+        }
+        if let Some(takeover) = &mut self.takeover {
+            takeover.end_turn(cx, parts, now);
+        }
     }
 
     fn split(&mut self) -> (&mut Shutdown, ConnectionParts<'_, S>) {

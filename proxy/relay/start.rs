@@ -1,6 +1,6 @@
 //! The start of a connection: PROXY header, TLS, and protocol detection.
 
-use std::future::{pending, poll_fn};
+use std::future::{pending, poll_fn, ready};
 use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use super::detect::{
     Detection, detect, is_remote, is_unknown_to_all, may_be_amqp, may_carry_messages,
     policy_address,
 };
-use super::dial::dial_again;
+use super::dial::{Dial, dial_again};
 use super::forwarder::Source;
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::time_share::Ticket;
-use super::{BrokerConnection, DialFuture, Needs, Relay, broker_lost};
+use super::{BrokerConnection, Needs, Relay, broker_lost};
 use crate::listen::{
     IncomingClient, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
     requests_websocket,
@@ -39,7 +39,7 @@ use crate::upstream::{self, BrokerLeg, ConnectError, Route};
 pub(super) struct StartedRelay<'a, S: Socket> {
     pub(super) pump: Box<Pump<S>>,
     /// Connects to the broker; none once that has finished.
-    pub(super) dial: Option<DialFuture<'a, S>>,
+    pub(super) dial: Option<Dial<'a, S>>,
     /// The result, if the broker was dialled before the client sent its first bytes.
     pub(super) dialled: Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
 }
@@ -114,16 +114,20 @@ pub(super) async fn start_client(
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let tls = negotiation.tls;
-    let mut dial: DialFuture<'_, _> = Box::pin(async move {
-        let _needs = needs.broker;
-        let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
-        let connected = dial_again(&context, &broker, attempt, || route.timeout_error()).await?;
-        let (broker, entry) = (connected.stream, connected.entry.map(Box::new));
-        Ok(BrokerConnection { broker, entry })
-    });
-    if let Some(ticket) = for_broker {
-        dial = Box::pin(ticket.run(dial));
-    }
+    let dial = Dial::Prepared(Box::new(move |waited| {
+        let dial = Box::pin(async move {
+            let _needs = needs.broker;
+            let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
+            let connected =
+                dial_again(&context, &broker, waited, attempt, || route.timeout_error()).await?;
+            let (broker, entry) = (connected.stream, connected.entry.map(Box::new));
+            Ok(BrokerConnection { broker, entry })
+        });
+        match for_broker {
+            Some(ticket) => Box::pin(ticket.run(dial)),
+            None => dial,
+        }
+    }));
     let sockets = SocketFacts {
         is_broker_plain: !has_broker_tls,
         is_remote: is_remote(&opening, &record),
@@ -193,14 +197,14 @@ async fn reject(
 }
 
 /// Detects the protocol and creates the gate and the pump; `None` if the connection ended.
-pub(super) async fn start_relay<'a, S: Socket>(
+pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
     shared: &Arc<Relay>,
     mut client: S,
     mut record: Box<ConnectionRecord>,
     opening: &Opening<'_>,
     sockets: SocketFacts,
     mut handshake: Handshake,
-    dial: DialFuture<'a, S>,
+    dial: Dial<'a, S>,
 ) -> Option<StartedRelay<'a, S>> {
     let buffers = &shared.services.pending_clients.large_buffers;
     let mut source = Source::with_memory(HandshakeMemory::new(buffers));
@@ -254,6 +258,13 @@ pub(super) async fn start_relay<'a, S: Socket>(
         }
         None => {}
     }
+
+    // A login waits for its earlier connection before the dial, so it must not find a broker that is connected already.
+    let takes_over = || gate.quota_names().is_some_and(|names| names.takes_over);
+    if let Some(result) = dialled.take_if(|_| takes_over()) {
+        dial = Some(Dial::Begun(Box::pin(ready(*result))));
+    }
+
     let sources = PerSide {
         client: source,
         broker: greeting,
@@ -302,13 +313,17 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
 /// bytes still select the gate.
 async fn await_greeting<S: Socket>(
     shared: &Relay,
-    dial: &mut Option<DialFuture<'_, S>>,
+    dial: &mut Option<Dial<'_, S>>,
     dialled: &mut Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
     greeting: &mut Source,
 ) {
     if shared.flags.on_unknown == OnUnknown::Forward {
         sleep(SILENCE).await;
-        if let Some(attempt) = dial {
+        // The client's first bytes may cancel this function, and the attempt then continues later.
+        *dial = dial
+            .take()
+            .map(|dial| Dial::Begun(dial.begin(Duration::ZERO)));
+        if let Some(Dial::Begun(attempt)) = dial {
             let result = Box::new(attempt.await);
             *dial = None;
             let result = dialled.insert(result);

@@ -28,6 +28,8 @@ pub(super) enum Deadline {
     Unsent,
     /// The client of an ending connection is looked at, and perhaps reset.
     Dismissal,
+    /// The sockets are looked at, because the client's next login waits.
+    Takeover,
     /// `--linger` has passed, and the sockets are closed.
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
@@ -115,7 +117,7 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 11] = [
+const ALL: [Deadline; 12] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
@@ -124,6 +126,7 @@ const ALL: [Deadline; 11] = [
     Deadline::Watch,
     Deadline::Unsent,
     Deadline::Dismissal,
+    Deadline::Takeover,
     Deadline::Linger,
     Deadline::DrainTimedOut,
     Deadline::Trace,

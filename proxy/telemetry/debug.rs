@@ -24,6 +24,10 @@ pub(crate) enum Milestone<'a> {
     ProtocolDetected,
     /// The client has sent its names.
     Identified,
+    /// The login waits for the last bytes of the connection that it replaces.
+    AwaitingOldConnection,
+    /// That wait has reached its bound.
+    WaitTimedOut,
     Dialling(&'a dyn Display),
     Dialled(&'a dyn Display),
     /// The broker has accepted the client, with the limit that was advertised to it.
@@ -81,6 +85,8 @@ impl Milestone<'_> {
             Self::WebSocket => plain("WebSocket established"),
             Self::ProtocolDetected => plain("protocol detected"),
             Self::Identified => plain("client identified"),
+            Self::AwaitingOldConnection => plain("awaiting old connection"),
+            Self::WaitTimedOut => plain("wait timed out"),
             Self::Dialling(broker) => with_broker("dialling broker", broker),
             Self::Dialled(broker) => with_broker("broker connected", broker),
             Self::LoggedIn(limits, advertised) => {

@@ -43,6 +43,8 @@ declare_metrics! {
     forwarded: IntCounterVec = "sizegate_forwarded_bytes_total" ["direction"];
     /// Bytes that were received and not forwarded, because their connection ended.
     lost: IntCounterVec = "sizegate_lost_bytes_total" ["direction"];
+    /// MQTT logins that stopped waiting for their client's old connection, which may then have lost messages.
+    reconnect_timeouts: IntCounter = "sizegate_reconnect_wait_timeouts_total";
     /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients are closed, 3 if stalled connections are closed. Else 0.
     pressure: IntGauge = "sizegate_memory_pressure";
     /// The clients that fit into the container's memory limit: the connected ones and further idle ones. 0 without a limit.

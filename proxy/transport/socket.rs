@@ -94,6 +94,9 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
         None
     }
 
+    /// The received bytes that wait in the socket.
+    fn unread(&self) -> u64;
+
     /// Roughly what the kernel charges for the bytes that wait in the socket, in both directions.
     fn memory(&self) -> usize;
 

@@ -142,9 +142,12 @@ impl Socket for SocketStream {
         system::busy_time(self.socket())
     }
 
+    fn unread(&self) -> u64 {
+        rustix::io::ioctl_fionread(self.socket()).unwrap_or(0)
+    }
+
     fn memory(&self) -> usize {
-        let unread = rustix::io::ioctl_fionread(self.socket()).unwrap_or(0);
-        let queues = [unread, self.status().unsent].into_iter();
+        let queues = [self.unread(), self.status().unsent].into_iter();
         let charges = queues
             .filter(|bytes| *bytes > 0)
             .map(|bytes| bytes + QUEUE_OVERHEAD);

@@ -243,6 +243,11 @@ impl Pacer {
             || findings.has_overtaken
     }
 
+    /// Lets the waiting messages pass as debt, because a takeover would lose them. Returns whether they pass now.
+    pub(in crate::relay) fn release_backlog(&mut self) -> bool {
+        self.tenant.throttle().allow_overdraft(Overdraft::ReadAhead)
+    }
+
     /// Records that the next bytes have to come from the socket.
     #[inline]
     pub(super) fn input_used_up(&mut self) {

@@ -36,7 +36,7 @@ pub(in crate::relay) struct Throttle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::relay) enum Overdraft {
     None,
-    /// Those that were read ahead, because the cancel of a consumer waits behind them.
+    /// Those that were read ahead, because the cancel of a consumer or the client's next login waits behind them.
     ReadAhead,
     /// All further ones, because the connection ends.
     All,

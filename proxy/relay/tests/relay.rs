@@ -8,7 +8,7 @@ use gate::protocols::Opening;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::relay::dial::dial_again;
+use crate::relay::dial::{Dial, dial_again};
 use crate::relay::handshake::Handshake;
 use crate::relay::start::start_relay;
 use crate::relay::{BrokerConnection, Relay, establish, run_relay};
@@ -54,13 +54,16 @@ where
         subject: None,
     };
     let handshake = Handshake::until(Instant::now() + shared.flags.handshake_timeout, None);
-    let dial = Box::pin(async move {
-        let broker = dial_again(shared, "broker", dial, || ConnectError::Timeout).await?;
-        Ok(BrokerConnection {
-            broker,
-            entry: None,
+    let dial = Dial::Prepared(Box::new(move |waited| {
+        Box::pin(async move {
+            let broker =
+                dial_again(shared, "broker", waited, dial, || ConnectError::Timeout).await?;
+            Ok(BrokerConnection {
+                broker,
+                entry: None,
+            })
         })
-    });
+    }));
     if let Some(started) = start_relay(
         shared,
         client,

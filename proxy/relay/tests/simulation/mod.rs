@@ -27,6 +27,7 @@ mod shortage;
 mod slow_broker;
 mod speakers;
 mod stream;
+mod takeover;
 mod transcript;
 mod transports;
 mod unseen_loss;

@@ -37,6 +37,7 @@ pub(super) struct SimEnd {
     pub(super) has_keepalive: bool,
     pub(super) written: u64,
     pub(super) arrived: u64,
+    pub(super) last_arrival: Option<Instant>,
     /// The calls that have changed the socket.
     pub(super) calls: u64,
     /// The bytes that were taken without a copy: into a pipe, and to be dropped.
@@ -199,6 +200,9 @@ impl SimEnd {
             other.unread.extend(&self.unsent.make_contiguous()[..len]);
             self.unsent.drain(..len);
             other.arrived += len as u64;
+            if len > 0 {
+                other.last_arrival = Some(now);
+            }
             if self.is_shut && self.unsent.is_empty() {
                 other.fin.get_or_insert(now);
             }

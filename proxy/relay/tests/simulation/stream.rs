@@ -164,6 +164,10 @@ impl Socket for TestStream {
                 window_bound: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
                 acknowledged: socket.acknowledged(),
                 received: socket.with(|it| it.arrived),
+                since_data: socket
+                    .with(|it| it.last_arrival)
+                    .map(|time| time.elapsed())
+                    .unwrap_or_default(),
                 unsent: socket.with(|it| it.unsent.len() as u64),
                 ..TcpStatus::default()
             })
@@ -175,6 +179,11 @@ impl Socket for TestStream {
 
     fn window_clamp(&self) -> Option<u32> {
         Some(self.socket.as_ref()?.with(|it| it.window_clamp))
+    }
+
+    fn unread(&self) -> u64 {
+        let socket = self.socket.as_ref();
+        socket.map_or(0, |socket| socket.with(|it| it.unread.len() as u64))
     }
 
     fn memory(&self) -> usize {

@@ -107,6 +107,7 @@ pub(in super::super) fn a_silent_client_stays_until_its_broker_gives_it_up(playe
 pub(in super::super) fn everything_is_free(played: &Played<'_>) {
     assert_eq!(played.shared.memory().budget().used(), 0);
     assert!(played.shared.services.quotas.has_no_places());
+    assert!(played.shared.services.pending_clients.logins.is_empty());
     assert!(played.sockets.iter().all(|it| it.with(|it| it.is_closed)));
     assert_eq!(
         played

@@ -1,0 +1,172 @@
+//! Keeps an MQTT login from overtaking the last bytes of the connection that it replaces.
+//!
+//! A broker closes a client's old connection at its next login, and drops what it has not read from it. So before it
+//! dials, a login waits while the old connection has bytes on their way, for at most [`MAX_WAIT`].
+//!
+//! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
+//! delays only logins with its own address and password. Those have to wait, because some clients publish and leave
+//! without reading the CONNACK.
+
+mod registry;
+
+use std::future::poll_fn;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use gate::Side;
+use gate::contract::Standing;
+use gate::internal::RelayGate;
+use tokio::time::{Instant, timeout_at};
+
+pub(super) use self::registry::LoginRegistry;
+use self::registry::{LoginKey, Registration};
+use super::Relay;
+use super::closing::StreamState;
+use super::forwarder::{Awaited, Forwarder};
+use super::parts::ConnectionParts;
+use super::record::ConnectionRecord;
+use super::timers::Deadline;
+use crate::telemetry::Milestone;
+use crate::transport::Socket;
+
+/// A connection that the next login of its client will replace.
+#[derive(Debug)]
+pub(super) struct Takeover {
+    registration: Registration,
+    /// Its key once the broker has accepted it.
+    client: LoginKey,
+    /// When the client's bytes were last forwarded; none before the first turn with a broker.
+    last_forwarded: Option<Instant>,
+}
+
+impl Takeover {
+    /// Registers a login, and waits for the earlier connections of its client. None if no login can replace it.
+    pub(super) async fn begin(
+        shared: &Relay,
+        broker: &str,
+        gate: &mut dyn RelayGate,
+        record: &mut ConnectionRecord,
+    ) -> Option<Self> {
+        let password = gate.takeover_password()?;
+        let registry = &shared.services.pending_clients.logins;
+        let (_, peer) = record.client();
+        let names = gate.identity();
+        let client = registry.key((broker, names.vhost, names.user, names.client));
+        let claim = registry.key((client, peer.ip(), password));
+
+        let task = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+        let (registration, unaccepted) = registry.register(claim, password, task);
+
+        // The wait is a part of `--connect-timeout`, and must leave time for the dial.
+        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
+        for release in [unaccepted, registration.ask(client)].into_iter().flatten() {
+            record.reached(Milestone::AwaitingOldConnection, Some(gate));
+            // Most logins do not wait, so their task reserves no space for the timer.
+            if Box::pin(timeout_at(deadline, release)).await.is_err() {
+                record.reached(Milestone::WaitTimedOut, Some(gate));
+                shared.services.metrics.families.reconnect_timeouts.inc();
+                break;
+            }
+        }
+
+        Some(Self {
+            registration,
+            client,
+            last_forwarded: None,
+        })
+    }
+
+    /// Call this at the end of each turn.
+    #[inline]
+    pub(super) fn end_turn<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut ConnectionParts<'_, S>,
+        now: Instant,
+    ) {
+        if parts.directions.of(Side::Client).carried() > 0 || self.last_forwarded.is_none() {
+            self.last_forwarded = Some(now);
+        }
+        if !self.is_accepted() && parts.gate.info().standing == Standing::Accepted {
+            self.registration.move_to(self.client);
+        }
+        if self.registration.is_awaited() {
+            self.answer_logins(cx, parts, now);
+        }
+    }
+
+    #[inline]
+    fn is_accepted(&self) -> bool {
+        self.registration.key() == self.client
+    }
+
+    /// Gives way to the waiting logins, or looks again soon.
+    #[cold]
+    fn answer_logins<S: Socket>(
+        &self,
+        cx: &mut Context<'_>,
+        parts: &mut ConnectionParts<'_, S>,
+        now: Instant,
+    ) {
+        if !self.has_bytes_under_way(parts, now) {
+            return self.registration.give_way();
+        }
+        parts
+            .timers
+            .set_at_latest(Deadline::Takeover, now + LOOK_PAUSE);
+
+        // A login that the broker will refuse must not be a way around a rate.
+        let has_own_password = self.registration.review_waiters();
+        let awaits = parts.directions.of(Side::Client).awaits();
+        if has_own_password
+            && matches!(awaits, Awaited::Rate | Awaited::RateAndMemory)
+            && let Some(pacer) = parts.directions.pacer()
+            && pacer.release_backlog()
+        {
+            cx.waker().wake_by_ref();
+        }
+    }
+
+    /// Whether a takeover could cost bytes of the client now.
+    fn has_bytes_under_way<S: Socket>(&self, parts: &ConnectionParts<'_, S>, now: Instant) -> bool {
+        let ConnectionParts {
+            closing,
+            directions,
+            ..
+        } = parts;
+        let closed_by = parts.gate.info().closed_by.map(|close| close.side);
+        let has_broker = !closing.has_left(Side::Broker) && closed_by != Some(Side::Broker);
+        let Some(client) = directions.socket(Side::Client).filter(|_| has_broker) else {
+            return false;
+        };
+
+        let [from_client, from_broker] = directions.both().map(Forwarder::awaits);
+        if from_client != Awaited::Input
+            || client.unread() > 0
+            || directions.unsent_to_broker(closing) > 0
+        {
+            return true;
+        }
+
+        // Only its close shows that the broker has read all. Behind stalled deliveries, that close would stay unseen.
+        let has_closed = closed_by.is_some() || closing.stream(Side::Client) > StreamState::Open;
+        if has_closed && self.is_accepted() && from_broker == Awaited::Input {
+            return true;
+        }
+
+        // Further bytes may be in the network, or in the broker's socket. Some systems report only zeros.
+        let status = client.status();
+        let mut silence = now - self.last_forwarded.unwrap_or(now);
+        if status.received > 0 {
+            silence = silence.min(status.since_data);
+        }
+        silence < MIN_SILENCE + 2 * status.round_trip
+    }
+}
+
+/// The longest wait of a login. A twin with the same id may never stop sending.
+const MAX_WAIT: Duration = Duration::from_secs(2);
+/// After this and two round trips, no further bytes are expected. Linux resends a lost segment after about 200 ms.
+const MIN_SILENCE: Duration = Duration::from_millis(250);
+/// The time between two looks at the sockets while a login waits.
+const LOOK_PAUSE: Duration = Duration::from_millis(20);

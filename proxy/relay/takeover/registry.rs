@@ -1,0 +1,162 @@
+//! The table in which a login finds the connection that it will replace, and asks it to give way.
+//!
+//! Each entry belongs to an open connection, and each waiter to a login. A connection takes a lock only at its login,
+//! at its end, and while a login waits for it.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, Hash, RandomState};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::task::Waker;
+
+use tokio::sync::oneshot;
+
+use crate::lock::lock;
+
+/// The latest connection for each key.
+#[derive(Debug, Default)]
+pub(in crate::relay) struct LoginRegistry {
+    hasher: RandomState,
+    latest: Mutex<HashMap<LoginKey, Arc<Entry>>>,
+}
+
+/// A keyed hash of names, so that their length costs nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct LoginKey(u64);
+
+/// How a login reaches a connection. Only the task of that connection can look at its sockets.
+#[derive(Debug)]
+struct Entry {
+    task: Waker,
+    /// A hash of the client's password.
+    password: u32,
+    /// Whether `waiters` has an element. It changes only under that lock.
+    is_awaited: AtomicBool,
+    waiters: Mutex<Vec<Waiter>>,
+}
+
+/// A login that waits until this is dropped.
+#[derive(Debug)]
+struct Waiter {
+    password: u32,
+    release: oneshot::Sender<()>,
+}
+
+/// Completes when a connection gives way, or ends.
+pub(super) type Release = oneshot::Receiver<()>;
+
+/// The entry of one connection, until this is dropped.
+#[derive(Debug)]
+pub(super) struct Registration {
+    registry: Arc<LoginRegistry>,
+    key: LoginKey,
+    entry: Arc<Entry>,
+}
+
+impl LoginRegistry {
+    pub(super) fn key(&self, names: impl Hash) -> LoginKey {
+        LoginKey(self.hasher.hash_one(names))
+    }
+
+    /// Makes a connection the latest for its key, and asks the one before it to give way.
+    pub(super) fn register(
+        self: &Arc<Self>,
+        key: LoginKey,
+        password: u32,
+        task: Waker,
+    ) -> (Registration, Option<Release>) {
+        let entry = Arc::new(Entry {
+            task,
+            password,
+            is_awaited: AtomicBool::new(false),
+            waiters: Mutex::default(),
+        });
+        let earlier = lock(&self.latest).insert(key, Arc::clone(&entry));
+
+        let registry = Arc::clone(self);
+        let release = earlier.map(|earlier| earlier.add_waiter(password));
+        (
+            Registration {
+                registry,
+                key,
+                entry,
+            },
+            release,
+        )
+    }
+
+    #[cfg(test)]
+    pub(in crate::relay) fn is_empty(&self) -> bool {
+        lock(&self.latest).is_empty()
+    }
+}
+
+impl Entry {
+    fn add_waiter(&self, password: u32) -> Release {
+        let (release, released) = oneshot::channel();
+        let mut waiters = lock(&self.waiters);
+        waiters.push(Waiter { password, release });
+        self.is_awaited.store(true, Relaxed);
+        self.task.wake_by_ref();
+        released
+    }
+}
+
+impl Registration {
+    #[inline]
+    pub(super) fn key(&self) -> LoginKey {
+        self.key
+    }
+
+    /// Asks the latest connection for another key to give way, without replacing it.
+    pub(super) fn ask(&self, key: LoginKey) -> Option<Release> {
+        let other = lock(&self.registry.latest).get(&key).cloned()?;
+        Some(other.add_waiter(self.entry.password))
+    }
+
+    /// Makes this connection the latest for another key. Its waiters stay.
+    pub(super) fn move_to(&mut self, key: LoginKey) {
+        // The new entry comes first, so that a login on another thread finds one of the two.
+        lock(&self.registry.latest).insert(key, Arc::clone(&self.entry));
+        self.remove();
+        self.key = key;
+    }
+
+    #[inline]
+    pub(super) fn is_awaited(&self) -> bool {
+        self.entry.is_awaited.load(Relaxed)
+    }
+
+    /// Forgets the logins that have stopped waiting. Returns whether one of the others has this connection's password.
+    pub(super) fn review_waiters(&self) -> bool {
+        let mut waiters = lock(&self.entry.waiters);
+        waiters.retain(|waiter| !waiter.release.is_closed());
+        self.entry.is_awaited.store(!waiters.is_empty(), Relaxed);
+        waiters
+            .iter()
+            .any(|waiter| waiter.password == self.entry.password)
+    }
+
+    /// Lets the waiting logins continue. The entry stays, because the broker may refuse them.
+    pub(super) fn give_way(&self) {
+        let mut waiters = lock(&self.entry.waiters);
+        *waiters = Vec::new();
+        self.entry.is_awaited.store(false, Relaxed);
+    }
+
+    fn remove(&self) {
+        let mut latest = lock(&self.registry.latest);
+        if latest
+            .get(&self.key)
+            .is_some_and(|entry| Arc::ptr_eq(entry, &self.entry))
+        {
+            latest.remove(&self.key);
+        }
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.remove();
+    }
+}
