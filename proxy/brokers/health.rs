@@ -14,7 +14,6 @@ use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
 use super::cuts::Cuts;
-use super::erlang::may_run_erlang;
 use super::limits::BrokerLimits;
 use crate::lock::lock;
 use crate::traffic::SizeClass;
@@ -43,8 +42,6 @@ pub(crate) struct BrokerState {
     pub(crate) is_rabbitmq: bool,
     /// The latest remote MQTT client without a name or a certificate that it has accepted, and has seen as local.
     pub(crate) anonymous_peer: Option<IpAddr>,
-    /// Looked up once, because that can take milliseconds.
-    may_be_erlang: Option<bool>,
     is_configured: bool,
     was_ever_up: bool,
     last_client: Option<Instant>,
@@ -108,15 +105,6 @@ impl BrokerStates {
         if let Some(state) = lock(&self.states).get_mut(broker) {
             state.is_rabbitmq = true;
         }
-    }
-
-    /// Whether a running broker on this host may close a connection whose socket stays full for some seconds.
-    pub(crate) fn may_time_out_writes(&self, broker: &str) -> bool {
-        let mut states = lock(&self.states);
-        // RabbitMQ names itself only in AMQP, so its port for MQTT can be any of the others.
-        states.values().any(|state| state.is_rabbitmq)
-            || (states.get_mut(broker))
-                .is_none_or(|state| *state.may_be_erlang.get_or_insert_with(may_run_erlang))
     }
 
     /// See [`BrokerState::anonymous_peer`].

@@ -3,7 +3,6 @@
 //! The relay and the probes in `upstream` report what they find. This module opens no connection itself.
 
 mod cuts;
-mod erlang;
 mod health;
 mod limits;
 mod rule_use;

@@ -148,12 +148,3 @@ async fn only_the_first_cuts_of_each_listed_sender_cause_a_port_check() {
         assert_eq!(causes_check(&sender.to_string()).await, sender <= 128);
     }
 }
-
-#[test]
-fn rabbitmq_on_one_port_may_time_out_writes_on_all() {
-    let brokers = super::BrokerStates::new(prometheus::IntGauge::new("up", "up").unwrap());
-    brokers.configure("amqp".into());
-    brokers.configure("mqtt".into());
-    brokers.named_itself_rabbitmq("amqp");
-    assert!(brokers.may_time_out_writes("mqtt"));
-}

@@ -28,14 +28,18 @@ impl ClientCost {
 
     /// The clients that can all send at once under a limit. This is the sizing rule of docs/guide/size-memory.md.
     pub(crate) fn simultaneous_senders(self, limit: usize, buffers: ChargedBuffers) -> usize {
+        simultaneous_senders(limit, self.of_sender(buffers))
+    }
+
+    /// The part of the limit that the sizing rule allows for each client.
+    pub(super) fn of_sender(self, buffers: ChargedBuffers) -> usize {
         let plain = match buffers {
             ChargedBuffers::Chosen => SENDING_CLIENT,
             ChargedBuffers::SystemDefault => SENDING_CLIENT_ON_OLD_LINUX,
         };
-        let each = plain
+        plain
             + SENDING_TLS * usize::from(self.has_client_tls)
-            + IDLE_TLS * usize::from(self.has_broker_tls);
-        limit.saturating_sub(PROGRAM) / each
+            + IDLE_TLS * usize::from(self.has_broker_tls)
     }
 
     /// The bytes of the idle client, with its free page.
@@ -103,7 +107,7 @@ impl FirstBuffers {
     pub(super) fn new(limit: Option<usize>, connected: usize) -> Self {
         Self {
             from_client: share(limit, connected).max(MIN_FROM_CLIENT),
-            from_broker: if is_small_fleet(limit, connected) {
+            from_broker: if share(limit, connected) >= SHARE_IN_SMALL_FLEET {
                 MAX_FROM_BROKER
             } else {
                 MIN_FROM_BROKER
@@ -112,9 +116,10 @@ impl FirstBuffers {
     }
 }
 
-/// Whether the limit has memory to spare for so many clients.
-pub(super) fn is_small_fleet(limit: Option<usize>, connected: usize) -> bool {
-    share(limit, connected) >= SHARE_IN_SMALL_FLEET
+/// The sizing rule, for clients that need this much each.
+#[inline]
+pub(super) fn simultaneous_senders(limit: usize, each: usize) -> usize {
+    limit.saturating_sub(PROGRAM) / each
 }
 
 /// The next client's share of the limit.
@@ -168,8 +173,8 @@ const SENDING_TLS: usize = 50 << 10;
 /// With 32 KiB, a distant client that opens a connection for each message loses messages that arrive directly: its next
 /// connection ends the last one while that still sends.
 const MIN_FROM_CLIENT: usize = 64 << 10;
-/// While a client's share is this large, the fleet is small enough for [`MAX_FROM_BROKER`], and for widening. That holds
-/// for about two clients for each MiB of the limit.
+/// While a client's share is this large, the fleet is small enough for [`MAX_FROM_BROKER`]. That holds for
+/// about two clients for each MiB of the limit.
 const SHARE_IN_SMALL_FLEET: usize = 64 << 10;
 /// A message to all clients must fit into their free pages, and from 3,328 bytes a full buffer takes two. At 2,816 or
 /// less, the window can be smaller than a segment, and the broker then waits for its persist timer of 200 ms. Both

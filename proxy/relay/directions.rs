@@ -159,25 +159,16 @@ impl<S: Socket> Directions<S> {
 
     /// Lets the buffers follow the sizes of the messages that this turn has finished.
     #[inline]
-    pub(super) fn record_messages(&mut self, meter: &Meter, may_widen: impl Fn(Side) -> bool) {
+    pub(super) fn record_messages(&mut self, meter: &Meter) {
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.
             if sizes.sum > BufferSizes::MIN_READ as u64
                 && let [_allowed, 0, 0] = verdicts
                 && let Some(size) = largest(sizes).filter(|size| *size > BufferSizes::MIN_READ)
-                && may_widen(from)
             {
                 self.of(from).source().message_forwarded(size);
             }
-        }
-    }
-
-    /// See [`BufferSizes::give_head_start`].
-    pub(super) fn give_head_start(&mut self, memory: &Memory) {
-        if let (Some(client), Some(broker)) = (&self.sockets.client, &self.sockets.broker) {
-            let sizes = self.forwarders.client.source().sizes();
-            sizes.give_head_start(client, broker, memory);
         }
     }
 
@@ -259,11 +250,11 @@ impl<S: Socket> Directions<S> {
         let sender = sockets.sender?;
         let receiver = sockets.receiver?;
         if forwarder.awaits() == Awaited::Input {
-            forwarder.source().sizes().repay(sender, receiver);
+            forwarder.source().sizing(sender, receiver).repay();
             return None;
         }
         if forwarder.awaits() == Awaited::Sink {
-            forwarder.source().sizes().relieve_overflow(sender, budget);
+            forwarder.source().sizing(sender, receiver).stalled(budget);
         }
         // A client that times out on a closed window sends no reset by itself.
         if forwarder.awaits() == Awaited::RateAndMemory {

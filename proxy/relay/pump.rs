@@ -106,8 +106,7 @@ impl<S: Socket> Pump<S> {
 
     /// Sets the broker connection.
     pub(super) fn attach(&mut self, BrokerConnection { broker, entry }: BrokerConnection<S>) {
-        self.record
-            .set_broker(&self.shared.flags, || broker.is_from_loopback());
+        self.record.set_broker(|| broker.is_from_loopback());
         self._entry = entry;
         self.directions.set_broker(Some(broker));
     }
@@ -167,8 +166,7 @@ impl<S: Socket> Pump<S> {
         }
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
-        self.directions
-            .record_messages(&meter, |from| self.record.may_widen(from));
+        self.directions.record_messages(&meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.add_turn(&meter, carried, &mut *self.gate);
         if self.record.is_traced() {
@@ -469,7 +467,6 @@ impl<S: Socket> Pump<S> {
         let info = self.gate.info();
         if info.is_accepted {
             self.handshake = None;
-            self.directions.give_head_start(self.shared.memory());
             // Without heartbeats, nothing else would show that a peer has vanished.
             if !info.has_heartbeats {
                 for side in SIDES {

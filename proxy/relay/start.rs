@@ -30,6 +30,7 @@ use crate::listen::{
     IncomingClient, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
     requests_websocket,
 };
+use crate::memory::ReceiverKind;
 use crate::telemetry::{Incident, Milestone};
 use crate::traffic::ProblemKind::{ClientRejected, UnknownForwarded};
 use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
@@ -208,7 +209,10 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
 ) -> Option<StartedRelay<'a, S>> {
     let buffers = &shared.services.pending_clients.large_buffers;
     let mut source = Source::with_memory(HandshakeMemory::new(buffers));
-    let mut greeting = Source::default();
+    let mut greeting = Source::towards(match record.is_client_remote() {
+        true => ReceiverKind::RemoteClient,
+        false => ReceiverKind::LocalClient,
+    });
     let mut dial = Some(dial);
     let mut dialled = None;
     let first_bytes = async {

@@ -36,21 +36,30 @@ impl MemoryLimit {
     pub(crate) fn forecast(&self) -> Option<String> {
         let limit = self.container.read_limit()?;
         let idle = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
-        let buffers = if self.container.counts_kernel_memory() && !can_choose_first_buffer() {
-            ChargedBuffers::SystemDefault
-        } else {
-            ChargedBuffers::Chosen
-        };
-        let sending = self.cost.simultaneous_senders(limit.bytes, buffers) / 10 * 10;
+        let sending = self
+            .cost
+            .simultaneous_senders(limit.bytes, self.charged_buffers())
+            / 10
+            * 10;
         Some(format!(
             "memory: about {idle} idle clients fit into the limit of {}; about {sending} clients can send at once",
             name(limit)
         ))
     }
 
+    fn charged_buffers(&self) -> ChargedBuffers {
+        if self.container.counts_kernel_memory() && !can_choose_first_buffer() {
+            ChargedBuffers::SystemDefault
+        } else {
+            ChargedBuffers::Chosen
+        }
+    }
+
     /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
     pub(crate) async fn run(self, services: Arc<Services>) {
         let (memory, gauges) = (&services.memory, &services.metrics.families);
+        memory.set_sizing_rule(self.cost, self.charged_buffers());
+
         let mut logged = Logged {
             level: ShortageLevel::None,
             at: Instant::now(),

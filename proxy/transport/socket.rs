@@ -86,14 +86,6 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// The further bytes that the peer's host takes even if the peer does not read; none where the system does not tell.
     fn window(&self) -> Option<usize>;
 
-    /// The ceiling for the window that the peer is offered; none where the system does not tell.
-    fn window_clamp(&self) -> Option<u32>;
-
-    /// The whole time in which written bytes were unacknowledged; none where the system does not tell.
-    fn busy_time(&self) -> Option<Duration> {
-        None
-    }
-
     /// The received bytes that wait in the socket.
     fn unread(&self) -> u64;
 
@@ -113,8 +105,6 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
 pub(crate) enum SocketOption {
     /// Sets the fixed receive buffer and the window clamp. The buffer must still hold the window that has been announced.
     ReceiveSize(usize),
-    /// Sets the ceiling for the window that the peer is offered.
-    WindowClamp(u32),
     /// Tells the sender about new room in the receive buffer, without a read. Bytes must be waiting there.
     AnnounceWindow,
     /// The bytes that the socket accepts although it cannot send them yet.
@@ -152,8 +142,6 @@ pub(crate) struct TcpStatus {
     pub(crate) received: u64,
     /// The peer's segments with bytes, also those that were dropped. This count wraps around.
     pub(crate) data_segments: u32,
-    /// The bound on the window for the peer. Linux raises it with each segment of at least 128 bytes.
-    pub(crate) window_bound: u32,
     /// The time since the peer's last bytes arrived.
     pub(crate) since_data: Duration,
 }

@@ -90,17 +90,7 @@ mod calls {
             setsockopt(socket, ReceiveLowMark, &1)?;
             setsockopt(socket, BufferLock, &RECEIVE_LOCK)?;
         }
-        clamp_window(socket, size)
-    }
-
-    pub(crate) fn clamp_window(socket: &TcpStream, bytes: usize) -> io::Result<()> {
-        Ok(setsockopt(socket, WindowClamp, &bytes)?)
-    }
-
-    pub(crate) fn window_clamp(socket: &TcpStream) -> Option<u32> {
-        static IS_SHORTER: AtomicBool = AtomicBool::new(false);
-        let clamp = unless_shorter(&IS_SHORTER, || getsockopt(socket, WindowClamp))?;
-        u32::try_from(clamp).ok()
+        Ok(setsockopt(socket, WindowClamp, &size)?)
     }
 
     /// Discards up to `most` received bytes without copying them (tcp(7)).
@@ -153,7 +143,6 @@ mod calls {
             unsent: u32_at(&info, TCPI_NOTSENT_BYTES).into(),
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
-            window_bound: u32_at(&info, TCPI_RCV_SSTHRESH),
             since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
         }
     }
@@ -165,10 +154,6 @@ mod calls {
         let in_flight = u64_at(&info, TCPI_BYTES_SENT).saturating_sub(done);
         let on_their_way = in_flight + u64::from(u32_at(&info, TCPI_NOTSENT_BYTES));
         Some(u64::from(u32_at(&info, TCPI_SND_WND)).saturating_sub(on_their_way) as usize)
-    }
-
-    pub(crate) fn busy_time(socket: &TcpStream) -> Option<Duration> {
-        long_info(socket).map(|info| Duration::from_micros(u64_at(&info, TCPI_BUSY_TIME)))
     }
 
     fn long_info(socket: &TcpStream) -> Option<[u8; 232]> {
@@ -194,14 +179,12 @@ mod calls {
     // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
     const TCPI_UNACKED: usize = 24;
     const TCPI_LAST_DATA_RECV: usize = 52;
-    const TCPI_RCV_SSTHRESH: usize = 64;
     const TCPI_BYTES_ACKED: usize = 120;
     const TCPI_BYTES_RECEIVED: usize = 128;
     const TCPI_NOTSENT_BYTES: usize = 144;
     const TCPI_MIN_RTT: usize = 148;
     const TCPI_DATA_SEGS_IN: usize = 152;
     // `LongTcpInfo` also has those of Linux 5.4.
-    const TCPI_BUSY_TIME: usize = 168;
     const TCPI_BYTES_SENT: usize = 200;
     const TCPI_BYTES_RETRANS: usize = 208;
     const TCPI_SND_WND: usize = 228;
@@ -261,7 +244,7 @@ mod calls {
         sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
         sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 160]);
         sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 232]);
-        sockopt_impl!(WindowClamp, Both, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
+        sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);
     }
 }
 
@@ -276,7 +259,7 @@ mod calls {
 
     pub(crate) use self::{
         unsupported as resize_receive_buffer, unsupported as limit_unsent,
-        unsupported as wake_after, unsupported as discard, unsupported as clamp_window,
+        unsupported as wake_after, unsupported as discard,
     };
     use crate::transport::TcpStatus;
 
@@ -314,14 +297,6 @@ mod calls {
     }
 
     pub(crate) fn window(_: &TcpStream) -> Option<usize> {
-        None
-    }
-
-    pub(crate) fn window_clamp(_: &TcpStream) -> Option<u32> {
-        None
-    }
-
-    pub(crate) fn busy_time(_: &TcpStream) -> Option<std::time::Duration> {
         None
     }
 

@@ -134,14 +134,6 @@ impl Socket for SocketStream {
         system::window(self.socket())
     }
 
-    fn window_clamp(&self) -> Option<u32> {
-        system::window_clamp(self.socket())
-    }
-
-    fn busy_time(&self) -> Option<Duration> {
-        system::busy_time(self.socket())
-    }
-
     fn unread(&self) -> u64 {
         rustix::io::ioctl_fionread(self.socket()).unwrap_or(0)
     }
@@ -162,7 +154,6 @@ impl Socket for SocketStream {
         let socket = self.socket();
         let _ = match option {
             SocketOption::ReceiveSize(size) => system::resize_receive_buffer(socket, size),
-            SocketOption::WindowClamp(bytes) => system::clamp_window(socket, bytes as usize),
             // The kernel reconsiders its window after each call that receives.
             SocketOption::AnnounceWindow => SockRef::from(socket)
                 .peek(&mut [MaybeUninit::uninit()])
@@ -309,28 +300,6 @@ mod tests {
     use tokio::io::AsyncWriteExt;
 
     use super::*;
-
-    #[tokio::test]
-    async fn the_status_shows_the_window_that_the_peer_has_been_offered() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        FirstWindow::of(&listener).set(&listener, 64 << 10);
-        let peer = TcpStream::connect(listener.local_addr().unwrap());
-        let peer = SocketStream::Plain(peer.await.unwrap());
-        let accepted = SocketStream::Plain(listener.accept().await.unwrap().0);
-        let offered = accepted.status().window_bound as usize;
-        assert_eq!(Some(offered), peer.window());
-    }
-
-    #[tokio::test]
-    async fn the_window_clamp_follows_the_buffer_until_it_is_set() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let socket = TcpStream::connect(listener.local_addr().unwrap());
-        let stream = SocketStream::Plain(socket.await.unwrap());
-        stream.set(SocketOption::ReceiveSize(64 << 10));
-        assert_eq!(stream.window_clamp(), Some(64 << 10));
-        stream.set(SocketOption::WindowClamp(30_000));
-        assert_eq!(stream.window_clamp(), Some(30_000));
-    }
 
     #[tokio::test]
     async fn a_window_shrinks_by_the_bytes_that_the_peer_has_not_read() {

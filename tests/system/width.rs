@@ -1,19 +1,17 @@
-//! Whose deliveries widen. That depends on all ports of the host, so each case has a network of its own.
+//! How far deliveries widen. That depends on the address of the client, so each case has a network of its own.
 
 use crate::support::network::Network;
 use crate::support::{program, python};
 
 #[test]
-fn a_remote_subscriber_widens_only_if_its_broker_cannot_be_rabbitmq() {
+fn only_the_address_of_a_subscriber_decides_how_far_it_widens() {
     let (local, remote) = ("127.0.0.1", "198.18.0.2");
-    for (client, broker, further, widens) in [
-        (remote, local, "--port=9001", true),
-        (remote, local, "--port=4369", false),
-        (remote, local, "--port=4370", false),
-        (remote, local, "--port=25672", false),
-        (remote, local, "--local-user=guest", false),
-        (remote, remote, "--port=9001", false),
-        (local, local, "--port=25672", true),
+    // Messages of 10 kB borrow 18 KiB for their reads, and what the receive buffer has above its first 8 KiB.
+    for (client, broker, further, kib) in [
+        (remote, local, "--port=25672", 18 + 24),
+        (remote, local, "--local-user=guest", 18 + 24),
+        (remote, remote, "--port=9001", 18 + 24),
+        (local, local, "--port=25672", 18 + 40),
     ] {
         let network = Network::new();
         let script = concat!(
@@ -25,7 +23,7 @@ fn a_remote_subscriber_widens_only_if_its_broker_cannot_be_rabbitmq() {
         let output = command.args([client, broker, further]).output().unwrap();
         assert_eq!(
             output.stdout,
-            format!("{widens}\n").as_bytes(),
+            format!("{kib}\n").as_bytes(),
             "{client} {broker} {further}: {output:?}"
         );
     }

@@ -28,8 +28,7 @@ impl RecentFlight {
     /// A sender may double its flight with each round trip, and half of a buffer may be the kernel's overhead. The
     /// kernel opens a window only while bytes arrive, so a small buffer has to be two more round trips ahead.
     pub(super) fn wanted_size(&mut self, read: usize, now: Instant) -> usize {
-        // After a head start, the first flight begins later than this record.
-        if self.is_over(now) || self.bytes == 0 {
+        if self.is_over(now) {
             (self.since, self.bytes) = (now, 0);
         }
         self.bytes += read;

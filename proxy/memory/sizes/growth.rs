@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 use super::borrowed::BorrowedSize;
 use super::flight::RecentFlight;
-use super::head_start::{HeadStart, Reservation};
-use super::width::{Width, WidthRequest, keeps_up};
-use super::{MAX_BATCH, MIN_BATCH, USUAL_BATCH, USUAL_RECEIVE_SIZE};
-use crate::memory::Memory;
+use super::width::Width;
+use super::{
+    MAX_BATCH, MIN_BATCH, ReceiverKind, Resize, SourceFacts, USUAL_BATCH, USUAL_RECEIVE_SIZE,
+};
 use crate::memory::budget::{Budget, Loan, Priority};
 use crate::memory::overflow::Arrivals;
-use crate::transport::{Socket, SocketOption};
+use crate::transport::TcpStatus;
 
 /// The speed and the sizes of a direction.
 #[derive(Debug)]
@@ -27,7 +27,6 @@ pub(super) struct Growth {
     width: Width,
     /// None if the kernel sizes the buffer.
     receive: Option<BorrowedSize>,
-    head_start: HeadStart,
     /// None for a sender nearby.
     flight: Option<RecentFlight>,
     /// The bytes that the receiver has taken, halved for each [`HALF_LIFE`].
@@ -37,16 +36,13 @@ pub(super) struct Growth {
 }
 
 impl Growth {
-    /// Fixes the size of the source's receive buffer.
-    pub(super) fn new(source: &impl Socket) -> Self {
-        let now = Instant::now();
+    pub(super) fn new(source: SourceFacts, now: Instant) -> Self {
         Self {
             batches: BorrowedSize::new(2 * MIN_BATCH),
             advance: Loan::default(),
             width: Width::default(),
-            receive: source.fix_receive_size().map(BorrowedSize::new),
-            head_start: HeadStart::default(),
-            flight: source.distance().map(|trip| RecentFlight::new(trip, now)),
+            receive: source.receive_size.map(BorrowedSize::new),
+            flight: source.distance.map(|trip| RecentFlight::new(trip, now)),
             recent: 0,
             halved: now,
             arrivals: Arrivals::default(),
@@ -80,36 +76,51 @@ impl Growth {
         self.batches.lent() + self.advance.bytes() > 0 || lent > self.lasting()
     }
 
-    /// Asks for the width that a message of this size needs. `read` is the part of the current batch that has been read.
-    pub(super) fn request_width(&mut self, size: usize, read: usize) {
-        self.width.request(size, self.recent.saturating_add(read));
+    pub(super) fn request_width(&mut self, size: usize, now: Instant) {
+        self.width.request(size, now);
     }
 
-    /// `source` is none if its receive buffer is to keep its size.
     #[inline]
-    pub(super) fn adjust_width<S: Socket>(
+    pub(super) fn wants_width(&self) -> bool {
+        self.width.has_request()
+    }
+
+    #[cold]
+    pub(super) fn widen(
         &mut self,
-        source: Option<&S>,
-        sink: &S,
-        memory: &Memory,
-    ) {
-        if self.width.bytes() > 0 && !memory.allows_widening() {
-            self.width.narrow();
-            self.limit_unsent(sink);
+        receiver: ReceiverKind,
+        sink: TcpStatus,
+        budget: &Budget,
+    ) -> Resize {
+        // The socket of a stalled receiver accepts a short message too, so only acknowledged bytes count as taken.
+        let has_taken_all = sink.unsent == 0 && sink.segments_in_flight == 0;
+        let Some(request) = self.width.take_request().filter(|_| has_taken_all) else {
+            return Resize::default();
+        };
+
+        let more_window = self.receive.as_ref().map_or(0, |buffer| {
+            request
+                .receive_size(receiver)
+                .saturating_sub(buffer.first())
+        });
+        if !self.width.grant(request, more_window, budget) {
+            return Resize::default();
         }
-        if let Some(request) = self.width.take_request() {
-            self.widen(request, source, sink, memory);
+
+        let buffer = self.receive.as_mut();
+        Resize {
+            receive: buffer
+                .and_then(|buffer| buffer.raise_first(more_window).then(|| buffer.size())),
+            unsent: Some(self.max_unsent()),
         }
     }
 
-    pub(super) fn give_head_start(
-        &mut self,
-        reservation: Reservation,
-        source: &impl Socket,
-        budget: &Budget,
-    ) {
-        if let Some(receive) = &mut self.receive {
-            self.head_start.give(reservation, receive, source, budget);
+    pub(super) fn narrow(&mut self) -> Resize {
+        let was_wide = self.width.bytes() > 0;
+        self.width.narrow();
+        Resize {
+            receive: None,
+            unsent: was_wide.then(|| self.max_unsent()),
         }
     }
 
@@ -125,117 +136,102 @@ impl Growth {
     }
 
     /// Counts a batch of `read` bytes that the receiver has taken, and enlarges the sizes for that speed.
-    pub(super) fn grow<S: Socket>(&mut self, read: usize, source: &S, sink: &S, budget: &Budget) {
+    pub(super) fn grow(&mut self, read: usize, budget: &Budget, now: Instant) -> Resize {
         // An advance may have taken long, and a pause may have followed a wide read. So their bytes count as if they had
         // been read at the beginning of the batch.
         let early = if read > 2 * self.batch() { read } else { 0 };
         self.recent = self.recent.saturating_add(early);
-        let now = self.decay();
+        self.decay(now);
         self.recent = self.recent.saturating_add(read - early);
-        // The buffers of a receiver that never reads take the first bytes just as fast.
-        let priority = match self.recent {
-            MIN_TAKEN_BY_READER.. => Priority::High,
-            _ => Priority::Low,
-        };
-        let wanted = 2 * self.wanted_batch();
+
         // Batches within the width need no loan, and so no timer that repays one.
+        let wanted = 2 * self.wanted_batch();
         let exceeds_width = wanted.max(self.batches.size()) > self.width.bytes();
-        if exceeds_width && self.batches.enlarge(budget, wanted, priority) {
-            self.limit_unsent(sink);
-        }
-        let Some(receive) = &mut self.receive else {
-            return;
-        };
-        let has_grown = match (&mut self.flight, self.recent) {
-            (Some(flight), _) => {
-                self.head_start.keep();
-                // A head start opens the window earlier, so it would otherwise shrink within the second flight.
-                let wanted = flight.wanted_size(read, now) + self.head_start.bytes();
-                receive.enlarge(budget, wanted, Priority::High)
-            }
-            (None, ..USUAL_RECEIVE_SIZE) => false,
-            (None, _) if 2 * receive.size() <= USUAL_RECEIVE_SIZE => {
-                receive.enlarge(budget, wanted.min(USUAL_RECEIVE_SIZE), priority)
-            }
-            (None, ..VERY_FAST) => receive.enlarge(budget, wanted, Priority::Low),
-            (None, _) => receive.enlarge(budget, 4 * MAX_BATCH, Priority::Low),
-        };
-        if has_grown {
-            source.set(SocketOption::ReceiveSize(receive.size()));
+        let has_grown = exceeds_width && self.batches.enlarge(budget, wanted, self.priority());
+
+        Resize {
+            unsent: has_grown.then(|| self.max_unsent()),
+            receive: self.grow_receive_buffer(read, budget, now),
         }
     }
 
-    pub(super) fn relieve_overflow(&mut self, source: &impl Socket, budget: &Budget) {
+    pub(super) fn relieve_overflow(&mut self, source: TcpStatus, budget: &Budget) -> Resize {
+        let mut resize = Resize::default();
         if let Some(receive) = &mut self.receive
             && receive.size() < MAX_RELIEVED_SIZE
-            && self.arrivals.overflow(source.status())
+            && self.arrivals.overflow(source)
         {
-            self.head_start.keep();
             // A small step lets the sender's backlog close the window exactly, which ends the drops.
             let wanted = receive.size() + (receive.size() / 4).max(MIN_RELIEF);
             if receive.enlarge(budget, wanted, Priority::Low) {
-                source.set(SocketOption::ReceiveSize(receive.size()));
-                source.set(SocketOption::AnnounceWindow);
+                resize.receive = Some(receive.size());
             }
         }
+        resize
     }
 
-    pub(super) fn repay<S: Socket>(&mut self, source: &S, sink: &S) {
+    pub(super) fn repay(&mut self, sink: TcpStatus, now: Instant) -> Resize {
         self.end_advance();
-        let now = self.decay();
+        self.decay(now);
         let is_slower =
             self.recent < USUAL_BATCH || self.wanted_batch().max(USUAL_BATCH) < self.batch();
-        if !is_slower || sink.status().unsent > 0 {
-            return;
+        if !is_slower || sink.unsent > 0 {
+            return Resize::default();
         }
+
         // Small writes after large ones can overrun a receiver on loopback, which has sized its window by the latter.
         let needed = 2 * self.wanted_batch().max(USUAL_BATCH);
-        if self.batches.shrink(needed) {
-            self.limit_unsent(sink);
-        }
-        if self.recent < USUAL_BATCH && self.flight.as_ref().is_none_or(|it| it.is_over(now)) {
+        let has_shrunk = self.batches.shrink(needed);
+
+        if self.recent < USUAL_BATCH
+            && self
+                .flight
+                .as_ref()
+                .is_none_or(|flight| flight.is_over(now))
+        {
             let lasting = self.lasting();
             self.batches.lower_loan(0);
             if let Some(receive) = &mut self.receive {
-                self.head_start.take_back(receive, source);
                 receive.lower_loan(lasting);
             }
+        }
+
+        Resize {
+            receive: None,
+            unsent: has_shrunk.then(|| self.max_unsent()),
+        }
+    }
+
+    /// Returns the new size, if the buffer has grown.
+    fn grow_receive_buffer(&mut self, read: usize, budget: &Budget, now: Instant) -> Option<usize> {
+        let two_batches = 2 * self.wanted_batch();
+        let earned = self.priority();
+        let receive = self.receive.as_mut()?;
+
+        let (wanted, priority) = match (&mut self.flight, self.recent) {
+            (Some(flight), _) => (flight.wanted_size(read, now), Priority::High),
+            (None, ..USUAL_RECEIVE_SIZE) => return None,
+            (None, _) if 2 * receive.size() <= USUAL_RECEIVE_SIZE => {
+                (two_batches.min(USUAL_RECEIVE_SIZE), earned)
+            }
+            (None, ..VERY_FAST) => (two_batches, Priority::Low),
+            (None, _) => (4 * MAX_BATCH, Priority::Low),
+        };
+        receive
+            .enlarge(budget, wanted, priority)
+            .then(|| receive.size())
+    }
+
+    /// The buffers of a receiver that never reads take the first bytes just as fast.
+    fn priority(&self) -> Priority {
+        match self.recent {
+            MIN_TAKEN_BY_READER.. => Priority::High,
+            _ => Priority::Low,
         }
     }
 
     fn max_unsent(&self) -> usize {
         self.batches.size().max(self.width.bytes())
-    }
-
-    fn limit_unsent(&self, sink: &impl Socket) {
-        sink.set(SocketOption::MaxUnsent(self.max_unsent()));
-    }
-
-    #[cold]
-    fn widen<S: Socket>(
-        &mut self,
-        request: WidthRequest,
-        source: Option<&S>,
-        sink: &S,
-        memory: &Memory,
-    ) {
-        if !memory.allows_widening() || !keeps_up(sink.status(), sink.busy_time()) {
-            return;
-        }
-        let receive = self.receive.as_mut().zip(source);
-        let more_window = receive.as_ref().map_or(0, |(buffer, _)| {
-            request.receive_size().saturating_sub(buffer.first())
-        });
-        let budget = memory.width_budget();
-        if !self.width.grant(request, more_window, budget) {
-            return;
-        }
-        if let Some((buffer, source)) = receive
-            && buffer.raise_first(more_window)
-        {
-            source.set(SocketOption::ReceiveSize(buffer.size()));
-        }
-        self.limit_unsent(sink);
     }
 
     fn wanted_batch(&self) -> usize {
@@ -250,14 +246,13 @@ impl Growth {
         })
     }
 
-    /// Lets earlier bytes count less, and returns the time.
-    fn decay(&mut self) -> Instant {
-        let now = Instant::now();
+    /// Lets earlier bytes count less.
+    fn decay(&mut self, now: Instant) {
         let halvings = (now - self.halved).as_millis() / HALF_LIFE.as_millis();
         if halvings > 0 {
-            (self.recent, self.halved) = (self.recent >> halvings.min(31), now);
+            self.recent >>= halvings.min(31);
+            self.halved = now;
         }
-        now
     }
 }
 
@@ -271,16 +266,3 @@ const MIN_TAKEN_BY_READER: usize = 512 << 10;
 /// during sizegate's reads instead of its own writes.
 pub(super) const VERY_FAST: usize = 8 << 20;
 pub(super) const HALF_LIFE: Duration = Duration::from_millis(100);
-
-#[cfg(test)]
-impl Growth {
-    /// Replaces what the source's socket has reported, which depends on the host.
-    pub(super) fn assume_source(&mut self, receive_size: usize, distance: Option<Duration>) {
-        self.receive = Some(BorrowedSize::new(receive_size));
-        self.flight = distance.map(|trip| RecentFlight::new(trip, Instant::now()));
-    }
-
-    pub(super) fn receive_size(&self) -> usize {
-        self.receive.as_ref().unwrap().size()
-    }
-}

@@ -18,45 +18,82 @@
 //! usual sizes without a loan, and a distant sender's window too.
 //!
 //! Apart from its speed, a direction *widens* for the size of its messages: see `width`.
+//!
+//! Nothing here has a socket or a clock. Each event comes with its facts and its time, and returns a [`Resize`].
+//! `relay/forwarder/sizing.rs` asks the sockets for those facts, and applies the result.
 
 mod borrowed;
 mod flight;
 mod growth;
-mod head_start;
 mod width;
 
 use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use self::growth::Growth;
-use self::head_start::HeadStart;
-use super::Memory;
 use super::budget::Budget;
-use crate::transport::{Socket, SocketOption};
+use crate::transport::TcpStatus;
 
 /// The sizes of one direction.
 #[derive(Debug, Default)]
 pub(crate) struct BufferSizes {
     /// Bytes read in the current batch.
     read: u32,
-    is_to_broker: bool,
+    receiver: ReceiverKind,
     /// None during the first batch.
     growth: Option<Box<Growth>>,
+}
+
+/// Who gets the bytes of a direction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ReceiverKind {
+    Broker,
+    LocalClient,
+    #[default]
+    RemoteClient,
+}
+
+/// What the source's socket reports after the first batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SourceFacts {
+    /// Its receive buffer; none if the kernel sizes that.
+    pub(crate) receive_size: Option<usize>,
+    /// The round trip; none for a sender nearby.
+    pub(crate) distance: Option<Duration>,
+}
+
+/// The sizes that an event has changed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[must_use]
+pub(crate) struct Resize {
+    /// The receive buffer of the source.
+    pub(crate) receive: Option<usize>,
+    /// The bytes that the sink accepts although it cannot send them yet.
+    pub(crate) unsent: Option<usize>,
 }
 
 impl BufferSizes {
     /// Any read may take this much, so the end of a batch cuts no message of this size.
     pub(crate) const MIN_READ: usize = MIN_BATCH / 2;
 
-    pub(crate) fn to_broker() -> Self {
+    pub(crate) fn towards(receiver: ReceiverKind) -> Self {
         Self {
-            is_to_broker: true,
+            receiver,
             ..Self::default()
         }
     }
 
     #[inline]
     pub(crate) fn is_to_broker(&self) -> bool {
-        self.is_to_broker
+        self.receiver == ReceiverKind::Broker
+    }
+
+    /// Whether [`BufferSizes::fix`] has been called. Until then, no event changes a size.
+    #[inline]
+    pub(crate) fn are_fixed(&self) -> bool {
+        self.growth.is_some()
     }
 
     #[inline]
@@ -89,8 +126,9 @@ impl BufferSizes {
         }
     }
 
+    /// What one read may take; 0 while the direction is narrow.
     #[inline]
-    fn width(&self) -> usize {
+    pub(crate) fn width(&self) -> usize {
         self.growth.as_ref().map_or(0, |it| it.width())
     }
 
@@ -99,25 +137,31 @@ impl BufferSizes {
     #[inline]
     pub(crate) fn record_len(&self) -> Option<NonZeroUsize> {
         let is_only_wide = self.width() > 0 && self.batch() < USUAL_BATCH;
-        NonZeroUsize::new(MIN_BATCH).filter(|_| is_only_wide && !self.is_to_broker)
+        NonZeroUsize::new(MIN_BATCH).filter(|_| is_only_wide && !self.is_to_broker())
     }
 
     /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.
-    pub(crate) fn message_forwarded(&mut self, size: usize) {
+    pub(crate) fn message_forwarded(&mut self, size: usize, now: Instant) {
         if let Some(growth) = &mut self.growth {
-            growth.request_width(size, self.read as usize);
+            growth.request_width(size, now);
         }
     }
 
-    /// Widens if the receiver has taken a message that did not fit. Returns to small reads if the fleet has grown or
-    /// memory is short, because the sizing rule has no room for wide ones. Call this before each read.
+    /// Whether a message did not fit, so that [`BufferSizes::widen`] or [`BufferSizes::narrow`] is due.
     #[inline]
-    pub(crate) fn adjust_width<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
-        if let Some(growth) = &mut self.growth {
-            // A client's first buffer is large enough, and the sizing rule counts on its size.
-            let broker = (!self.is_to_broker).then_some(source);
-            growth.adjust_width(broker, sink, memory);
-        }
+    pub(crate) fn wants_width(&self) -> bool {
+        self.growth.as_ref().is_some_and(|it| it.wants_width())
+    }
+
+    /// Widens for that message, if the receiver has taken it, and the budget covers the width.
+    pub(crate) fn widen(&mut self, sink: TcpStatus, budget: &Budget) -> Resize {
+        let receiver = self.receiver;
+        self.resize(|growth| growth.widen(receiver, sink, budget))
+    }
+
+    /// Returns to small reads, because memory has no room for wide ones.
+    pub(crate) fn narrow(&mut self) -> Resize {
+        self.resize(Growth::narrow)
     }
 
     /// Counts bytes from the source.
@@ -127,38 +171,28 @@ impl BufferSizes {
         self.read = self.read.saturating_add(bytes);
     }
 
-    /// Fixes the sizes of both sockets at the first call, so that the kernel no longer enlarges them.
-    pub(crate) fn limit<S: Socket>(&mut self, source: &S, sink: &S) {
-        self.growth.get_or_insert_with(|| {
-            sink.set(SocketOption::MaxUnsent(MIN_BATCH));
-            // With Reno, the end of an upload would wait for the broker, and the client's next login could overtake it.
-            if !self.is_to_broker {
-                sink.set(SocketOption::ResendSteadily);
-            }
-            Box::new(Growth::new(source))
-        });
-    }
-
-    /// Gives a [`HeadStart`] to a client that has just logged in, if it needs one.
-    pub(crate) fn give_head_start<S: Socket>(&mut self, source: &S, sink: &S, memory: &Memory) {
-        let Some(reservation) = HeadStart::reserve(source, memory) else {
-            return;
-        };
-        self.limit(source, sink);
-        if let Some(growth) = &mut self.growth {
-            growth.give_head_start(reservation, source, memory.budget());
+    /// Takes the sizes over from the kernel, at the end of the first batch.
+    pub(crate) fn fix(&mut self, source: SourceFacts, now: Instant) -> Resize {
+        debug_assert!(!self.are_fixed());
+        self.growth = Some(Box::new(Growth::new(source, now)));
+        Resize {
+            receive: None,
+            unsent: Some(MIN_BATCH),
         }
     }
 
-    /// Begins the next batch, because the sink has taken the last one. Before there is a sink, nothing grows.
-    pub(crate) fn next_batch<S: Socket>(&mut self, source: &S, sink: Option<&S>, budget: &Budget) {
-        let read = std::mem::take(&mut self.read) as usize;
-        let Some(growth) = &mut self.growth else {
-            return;
-        };
-        growth.end_advance();
-        if let Some(sink) = sink {
-            growth.grow(read, source, sink, budget);
+    /// Begins the next batch, because the receiver has taken the last one.
+    pub(crate) fn batch_taken(&mut self, budget: &Budget, now: Instant) -> Resize {
+        let read = self.read as usize;
+        self.next_batch();
+        self.resize(|growth| growth.grow(read, budget, now))
+    }
+
+    /// Begins the next batch without growing.
+    pub(crate) fn next_batch(&mut self) {
+        self.read = 0;
+        if let Some(growth) = &mut self.growth {
+            growth.end_advance();
         }
     }
 
@@ -171,18 +205,16 @@ impl BufferSizes {
     /// A distant sender gets no advance. Its window grows only between two batches, so a long one would take several
     /// round trips through a small window.
     pub(crate) fn prepare_for(&mut self, rest: usize, budget: &Budget) {
-        if let Some(growth) = &mut self.growth
-            && self.is_to_broker
+        if self.is_to_broker()
+            && let Some(growth) = &mut self.growth
         {
             growth.advance_on(rest, budget);
         }
     }
 
     /// Makes room for the segments that the source's full buffer has dropped. Call this repeatedly during a stall.
-    pub(crate) fn relieve_overflow(&mut self, source: &impl Socket, budget: &Budget) {
-        if let Some(growth) = &mut self.growth {
-            growth.relieve_overflow(source, budget);
-        }
+    pub(crate) fn stalled(&mut self, source: TcpStatus, budget: &Budget) -> Resize {
+        self.resize(|growth| growth.relieve_overflow(source, budget))
     }
 
     /// The most that the direction holds while its receiver does not read.
@@ -198,10 +230,12 @@ impl BufferSizes {
     }
 
     /// Returns the loans that a slower or quiet connection does not need. The source must be empty.
-    pub(crate) fn repay<S: Socket>(&mut self, source: &S, sink: &S) {
-        if let Some(growth) = &mut self.growth {
-            growth.repay(source, sink);
-        }
+    pub(crate) fn repay(&mut self, sink: TcpStatus, now: Instant) -> Resize {
+        self.resize(|growth| growth.repay(sink, now))
+    }
+
+    fn resize(&mut self, event: impl FnOnce(&mut Growth) -> Resize) -> Resize {
+        self.growth.as_deref_mut().map(event).unwrap_or_default()
     }
 }
 
@@ -216,5 +250,3 @@ const USUAL_RECEIVE_SIZE: usize = 128 << 10;
 
 #[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod width_tests;

@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{MIN_BATCH, USUAL_RECEIVE_SIZE};
+use super::{MIN_BATCH, ReceiverKind, USUAL_RECEIVE_SIZE};
 use crate::memory::budget::{Budget, Loan, Priority};
-use crate::transport::TcpStatus;
 
 /// The width of one direction.
 #[derive(Debug, Default)]
@@ -26,8 +25,6 @@ pub(super) struct Width {
     request: Option<WidthRequest>,
     /// The end of the last message that did not fit.
     requested_at: Option<Instant>,
-    /// The bytes of such messages that have followed each other within [`MAX_PAUSE`].
-    series: usize,
 }
 
 /// The width for a message that did not fit. It waits until the receiver has taken that message.
@@ -47,8 +44,8 @@ impl Width {
         held(self.bytes)
     }
 
-    /// Asks for the width that a message of this size needs. `taken` is what its receiver has recently taken.
-    pub(super) fn request(&mut self, size: usize, taken: usize) {
+    /// Asks for the width that a message of this size needs.
+    pub(super) fn request(&mut self, size: usize, now: Instant) {
         let part = size.min(MAX_WIDTH);
         // The size of an AMQP message leaves out its address and the headers of its frames.
         let on_the_wire = part + part / 64 + USUAL_HEAD;
@@ -56,22 +53,18 @@ impl Width {
         if bytes <= self.bytes {
             return;
         }
-        let now = Instant::now();
-        let pause = self.requested_at.replace(now).map(|earlier| now - earlier);
-        let Some(pause) = pause.filter(|it| *it <= MAX_PAUSE) else {
-            self.series = 0;
-            return;
-        };
-        self.series = self.series.saturating_add(size);
-        let may_be_a_burst = pause < MIN_PAUSE && self.series < SHAPER_BURST;
-        // A slow device would only fill a wider window in a long download.
-        let is_slow_download = size > MAX_WIDTH && taken < MAX_WIDTH;
-        if !may_be_a_burst && !is_slow_download {
+
+        let earlier = self.requested_at.replace(now);
+        if earlier.is_some_and(|earlier| now - earlier <= MAX_PAUSE) {
             self.request = Some(WidthRequest { bytes });
         }
     }
 
     #[inline]
+    pub(super) fn has_request(&self) -> bool {
+        self.request.is_some()
+    }
+
     pub(super) fn take_request(&mut self) -> Option<WidthRequest> {
         self.request.take()
     }
@@ -97,24 +90,25 @@ impl Width {
     /// Returns all but the window.
     pub(super) fn narrow(&mut self) {
         self.bytes = 0;
+        self.request = None;
         self.loan.lower(self.window);
     }
 }
 
 impl WidthRequest {
-    /// Half of a buffer may be the kernel's overhead, and a sender fills at most half of a window with one segment.
-    pub(super) fn receive_size(self) -> usize {
-        (4 * self.bytes).min(USUAL_RECEIVE_SIZE)
-    }
-}
+    /// The size to which the source's receive buffer widens.
+    pub(super) fn receive_size(self, receiver: ReceiverKind) -> usize {
+        let most = match receiver {
+            // A client's first buffer is large enough, and the sizing rule counts on its size.
+            ReceiverKind::Broker => 0,
+            // For a local client, the broker's send buffer is large from the start.
+            ReceiverKind::LocalClient => USUAL_RECEIVE_SIZE,
+            ReceiverKind::RemoteClient => MAX_REMOTE_RECEIVE_SIZE,
+        };
 
-/// Whether a receiver has taken all bytes, and its link is not slow. The socket of a slow link accepts a short message
-/// at once too, so only the acknowledgements show its speed.
-pub(super) fn keeps_up(sink: TcpStatus, busy_time: Option<Duration>) -> bool {
-    let is_fast = |busy: Duration| {
-        u128::from(sink.acknowledged) >= busy.as_millis() * MIN_BYTES_A_MILLISECOND
-    };
-    sink.unsent == 0 && sink.segments_in_flight == 0 && busy_time.is_none_or(is_fast)
+        // Half of a buffer may be the kernel's overhead, and a sender fills at most half of a window with one segment.
+        (4 * self.bytes).min(most)
+    }
 }
 
 /// A batch begins when less than half of the width is unsent, and its last read may take the whole width.
@@ -124,12 +118,10 @@ fn held(width: usize) -> usize {
 
 /// Larger messages earn their buffers by speed.
 const MAX_WIDTH: usize = 128 << 10;
-/// A slower device would only make its broker hold more bytes before a wide window.
-const MIN_BYTES_A_MILLISECOND: u128 = 50;
+/// A wide window enlarges the broker's send buffer for good, and its next write waits until a third of that is free.
+/// RabbitMQ disconnects a consumer if that takes 30 seconds, or 15 with MQTT, and any link can become so slow. With
+/// this size, that happens about as often as directly, and with 64 KiB twice as often.
+const MAX_REMOTE_RECEIVE_SIZE: usize = 32 << 10;
 const USUAL_HEAD: usize = 512;
-/// Rarer messages cost little CPU even in small batches, and show nothing about the link: a traffic shaper lets each
-/// of them pass at full speed.
+/// Rarer messages cost little CPU even in small batches.
 const MAX_PAUSE: Duration = Duration::from_millis(2_500);
-/// Messages with shorter pauses may be the start of a backlog, of which a shaper lets up to [`SHAPER_BURST`] pass.
-const MIN_PAUSE: Duration = Duration::from_millis(100);
-const SHAPER_BURST: usize = 64 << 10;

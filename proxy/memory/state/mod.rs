@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::room::{IDLE_SOCKETS, PAGE, is_small_fleet};
+use super::room::{IDLE_SOCKETS, PAGE, simultaneous_senders};
 use super::stalls::Stalls;
 use super::{
-    Budget, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure, Reservation, Room, Stall,
+    Budget, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure,
+    Reservation, Room, Stall,
 };
 use crate::lock::lock;
 
@@ -26,6 +27,8 @@ pub(crate) struct Memory {
     width_budget: Budget,
     /// The number of connected clients.
     clients: Arc<AtomicUsize>,
+    /// What the sizing rule allows for each of them.
+    sender_cost: AtomicUsize,
     /// `--buffer-memory`; none if the budget follows the limit.
     chosen_budget: Option<usize>,
     /// None if the process could never have a limit.
@@ -73,6 +76,7 @@ impl Memory {
             budget: Budget::new(size),
             width_budget: Budget::new(size / WIDTH_DIVISOR),
             clients: Arc::default(),
+            sender_cost: AtomicUsize::new(ClientCost::default().of_sender(ChargedBuffers::Chosen)),
             chosen_budget: budget,
             limited: None,
             permits: Permits::default(),
@@ -139,12 +143,17 @@ impl Memory {
         &self.width_budget
     }
 
-    /// Whether directions may be wide. A large fleet needs its whole limit for the first buffers.
+    /// Chooses the sizing rule for this kind of client.
+    pub(crate) fn set_sizing_rule(&self, cost: ClientCost, buffers: ChargedBuffers) {
+        self.sender_cost.store(cost.of_sender(buffers), Relaxed);
+    }
+
+    /// Whether directions may be wide. A fleet beyond the sizing rule needs its whole limit for one broadcast.
     #[inline]
     pub(crate) fn allows_widening(&self) -> bool {
         self.under_limit().is_none_or(|limited| {
-            self.budget.is_lending()
-                && is_small_fleet(Some(limited.limit()), self.clients.load(Relaxed))
+            let most = simultaneous_senders(limited.limit(), self.sender_cost.load(Relaxed));
+            self.budget.is_lending() && self.connected() <= most
         })
     }
 

@@ -26,6 +26,7 @@ mod pacer;
 mod read_ahead;
 mod round;
 mod sink;
+mod sizing;
 mod source;
 
 use std::task::{Context, Poll, ready};

@@ -17,11 +17,13 @@ use std::task::{Context, Poll, ready};
 use gate::internal::RelayGate;
 use gate::{Reason, Step};
 use tokio::task::coop;
+use tokio::time::Instant;
 
 use super::claim::Claim;
 use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
-use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, TurnMemory};
+use super::sizing::Sizing;
+use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, ReceiverKind, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
 use crate::transport::{self, Records, Socket, SocketOption};
@@ -62,7 +64,7 @@ struct ReadMode {
     must_read: bool,
     /// Whether a large payload was spliced.
     has_spliced: bool,
-    /// Whether the fleet was large, or memory was short, at the last payload or peek.
+    /// Whether the fleet was beyond the sizing rule, or memory was short, at the last payload or peek.
     saves_memory: bool,
     /// Whether the system has refused to splice.
     must_copy: bool,
@@ -76,7 +78,7 @@ impl ReadMode {
     /// The smallest payload that counts as large.
     fn min_spliced(&self) -> u64 {
         match self.saves_memory {
-            true => MIN_SPLICED_IN_LARGE_FLEET,
+            true => MIN_SPLICED_TO_SAVE_MEMORY,
             false => MIN_SPLICED,
         }
     }
@@ -105,11 +107,19 @@ pub(super) enum Arrival {
 }
 
 impl Source {
+    /// A broker's source.
+    pub(in crate::relay) fn towards(client: ReceiverKind) -> Self {
+        Self {
+            sizes: BufferSizes::towards(client),
+            ..Self::default()
+        }
+    }
+
     /// A client's source. Its buffer is limited until [`Source::accept`].
     pub(in crate::relay) fn with_memory(memory: HandshakeMemory) -> Self {
         Self {
             handshake: Some(Box::new(memory)),
-            sizes: BufferSizes::to_broker(),
+            sizes: BufferSizes::towards(ReceiverKind::Broker),
             ..Self::default()
         }
     }
@@ -176,8 +186,22 @@ impl Source {
     }
 
     #[inline]
-    pub(in crate::relay) fn sizes(&mut self) -> &mut BufferSizes {
-        &mut self.sizes
+    pub(in crate::relay) fn sizes(&self) -> &BufferSizes {
+        &self.sizes
+    }
+
+    #[inline]
+    pub(in crate::relay) fn sizing<'a, S>(
+        &'a mut self,
+        source: &'a S,
+        sink: &'a S,
+    ) -> Sizing<'a, S> {
+        let sizes = &mut self.sizes;
+        Sizing {
+            sizes,
+            source,
+            sink,
+        }
     }
 
     /// None unless the sender is a TLS client that the broker has accepted. A login never waits for a permit, and a
@@ -237,7 +261,7 @@ impl Source {
 
     /// Prepares for further messages like one that has just been forwarded.
     pub(in crate::relay) fn message_forwarded(&mut self, size: usize) {
-        self.sizes.message_forwarded(size);
+        self.sizes.message_forwarded(size, Instant::now());
         // A wide read would take the whole next message, and leave nothing to splice.
         if self.read_mode.has_spliced && size as u64 >= self.read_mode.min_spliced() {
             self.read_mode.peeks = self.read_mode.peeks.max(1);
@@ -286,23 +310,22 @@ impl Source {
             return Poll::Pending;
         }
         if let Some(receiver) = receiver.as_deref_mut() {
-            self.sizes.adjust_width(socket, receiver, shared);
+            self.sizing(socket, receiver).adjust_width(shared);
             if !receiver.is_plain() {
                 receiver.divide_writes(self.sizes.record_len());
             }
         }
         if self.sizes.left() == 0 {
-            if let Some(receiver) = receiver.as_deref_mut() {
-                self.sizes.limit(socket, receiver);
-                ready!(sink.poll_room(cx, receiver));
-            }
-            // Lost bytes earn no larger buffers, which would only hold more of them.
-            let taker = receiver.as_deref().filter(|_| sink.dropped() == 0);
-            self.sizes.next_batch(socket, taker, memory.budget());
-            if let (Need::Forward(rest), Some(_)) = (need, &receiver) {
-                self.sizes.prepare_for(at_most(rest), memory.budget());
-            }
+            ready!(self.poll_next_batch(
+                cx,
+                need,
+                socket,
+                sink,
+                receiver.as_deref_mut(),
+                memory.budget()
+            ));
         }
+
         let frees_memory = || {
             // A client with a permit does not rest, because that would also delay the waiting clients.
             self.claim.has_permit(cx) && shared.pressure() < Pressure::Critical
@@ -331,6 +354,34 @@ impl Source {
             self.poll_read(cx, socket, most)
         };
         read.map(|read| read.map_or_else(Arrival::End, |()| Arrival::Input))
+    }
+
+    /// Begins the next batch once the sink has room.
+    fn poll_next_batch<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        need: Need,
+        socket: &S,
+        sink: &mut Sink<S>,
+        receiver: Option<&mut S>,
+        budget: &Budget,
+    ) -> Poll<()> {
+        let Some(receiver) = receiver else {
+            self.sizes.next_batch();
+            return Poll::Ready(());
+        };
+        self.sizing(socket, receiver).fix();
+        ready!(sink.poll_room(cx, receiver));
+
+        match sink.dropped() {
+            0 => self.sizing(socket, receiver).batch_taken(budget),
+            // Lost bytes earn no larger buffers, which would only hold more of them.
+            _ => self.sizes.next_batch(),
+        }
+        if let Need::Forward(rest) = need {
+            self.sizes.prepare_for(at_most(rest), budget);
+        }
+        Poll::Ready(())
     }
 
     /// Reads from a TLS client while permits are lacking.
@@ -487,8 +538,8 @@ impl Source {
         }
         if let Some(receiver) = receiver.filter(|_| self.sizes.left() == 0) {
             // A large window would hide the end of the client, and would stay closed for long.
-            self.sizes.limit(socket, receiver);
-            self.sizes.next_batch(socket, None, budget);
+            self.sizing(socket, receiver).fix();
+            self.sizes.next_batch();
         }
         let mut findings = ahead.scan(gate, &mut self.buffer);
         findings.has_left |= self.end.is_some();
@@ -576,7 +627,7 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
 /// The smallest payload that is worth splicing.
 const MIN_SPLICED: u64 = 20 << 10;
 /// Splicing saves little in small batches, and a pipe and its pages count against the memory limit.
-const MIN_SPLICED_IN_LARGE_FLEET: u64 = 32 << 10;
+const MIN_SPLICED_TO_SAVE_MEMORY: u64 = 32 << 10;
 /// A frame whose head was only peeked at needs a further call in any case.
 const MIN_SPLICED_AFTER_PEEK: u64 = 4 << 10;
 /// How many heads are peeked at after a large payload. A large message in several frames ends with a small frame.

@@ -16,15 +16,6 @@ use crate::upstream::BrokerLeg;
 pub(super) struct BrokerEvidence {
     answer: BrokerAnswer,
     pub(super) largest_sent: LargestSent,
-    pub(super) is_client_remote: bool,
-    /// Whether `--local-user` is set, which exists for RabbitMQ.
-    pub(super) has_local_users: bool,
-    /// Whether deliveries to a remote client may widen.
-    ///
-    /// A wide window enlarges the broker's send buffer for good, and a socket is writable again only when a third of
-    /// that is free. RabbitMQ disconnects a consumer if that takes 30 seconds, or 15 with MQTT, and any link can become
-    /// so slow. A broker on another host may be RabbitMQ too. For a local client, that buffer is large from the start.
-    pub(super) tolerates_width: bool,
     /// Whether the client is remote, but its broker sees a loopback address.
     pub(super) seems_local: bool,
     has_requested_probe: bool,
@@ -77,8 +68,6 @@ impl BrokerEvidence {
             if login.has_met_rabbitmq {
                 brokers.named_itself_rabbitmq(&broker);
             }
-            self.tolerates_width =
-                self.seems_local && !self.has_local_users && !brokers.may_time_out_writes(&broker);
             if self.seems_local && login.outcome == LoginOutcome::Accepted && login.is_nameless {
                 brokers.accepted_anonymous(&broker, fields.peer.ip());
             }

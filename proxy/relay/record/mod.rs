@@ -28,7 +28,6 @@ use self::messages::Unlogged;
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
 use super::closing::Closing;
-use crate::cli::Flags;
 use crate::services::Services;
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
@@ -314,17 +313,13 @@ impl ConnectionRecord {
         self.is_behind_mesh
     }
 
-    /// Records how the broker sees the client.
-    pub(super) fn set_broker(&mut self, flags: &Flags, sees_loopback: impl FnOnce() -> bool) {
-        let is_remote = self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback();
-        self.broker.is_client_remote = is_remote;
-        self.broker.has_local_users = !flags.local_user.is_empty();
-        self.broker.seems_local = is_remote && sees_loopback();
+    pub(super) fn is_client_remote(&self) -> bool {
+        self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback()
     }
 
-    #[inline]
-    pub(super) fn may_widen(&self, from: Side) -> bool {
-        from == Side::Client || !self.broker.is_client_remote || self.broker.tolerates_width
+    /// Records how the broker sees the client.
+    pub(super) fn set_broker(&mut self, sees_loopback: impl FnOnce() -> bool) {
+        self.broker.seems_local = self.is_client_remote() && sees_loopback();
     }
 
     /// Records how the client will be connected to its broker.

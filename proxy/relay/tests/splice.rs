@@ -126,8 +126,8 @@ async fn a_widened_connection_splices_again_after_small_messages() {
 
 #[cfg(all(target_os = "linux", not(portable)))]
 #[tokio::test]
-async fn a_large_fleet_copies_30_kb_even_after_a_spliced_download() {
-    for (fleet, is_spliced) in [(1, true), (200, false)] {
+async fn a_fleet_beyond_the_sizing_rule_copies_30_kb_even_after_a_spliced_download() {
+    for (fleet, is_spliced) in [(1, true), (1_000, false)] {
         let (memory, _) = crate::memory::tests::TestGauge::memory();
         let clients = Arc::clone(memory.clients());
         let mut sockets = RelaySockets::within(memory).await;

@@ -1,8 +1,7 @@
-"""Delivers MQTT messages of 10 kB, and prints whether sizegate has widened its buffers for them."""
+"""Delivers MQTT messages of 10 kB, and prints by how many KiB sizegate has widened its buffers for them."""
 
 import argparse
 import http.client
-import json
 import socket
 import subprocess
 
@@ -42,6 +41,6 @@ try:
     admin = http.client.HTTPConnection("127.0.0.1", 9090)
     admin.request("GET", "/metrics")
     widened = admin.getresponse().read().split(b"\nsizegate_buffer_memory_widened_bytes ")[1].split()[0]
-    print(json.dumps(int(widened) > 0))
+    print(int(widened) >> 10)
 finally:
     program.kill()

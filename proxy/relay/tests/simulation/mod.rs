@@ -14,7 +14,6 @@ mod dice;
 mod director;
 mod fates;
 mod figures;
-mod head_start;
 mod laws;
 mod line;
 mod network;

@@ -27,10 +27,6 @@ pub(super) struct SimEnd {
     pub(super) unread: VecDeque<u8>,
     /// The most unread bytes.
     pub(super) window: usize,
-    /// The bytes that the sender has been promised. By default, that is the whole `window`.
-    pub(super) announced: Option<usize>,
-    /// It is only recorded, and limits no sender.
-    pub(super) window_clamp: u32,
     pub(super) max_unsent: usize,
     /// The bytes that wake a reader.
     pub(super) low_mark: usize,

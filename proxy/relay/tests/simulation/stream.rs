@@ -161,7 +161,6 @@ impl Socket for TestStream {
             .as_ref()
             .map_or_else(TcpStatus::default, |socket| TcpStatus {
                 round_trip: socket.with(|it| it.round_trip),
-                window_bound: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
                 acknowledged: socket.acknowledged(),
                 received: socket.with(|it| it.arrived),
                 since_data: socket
@@ -175,10 +174,6 @@ impl Socket for TestStream {
 
     fn window(&self) -> Option<usize> {
         self.socket.as_ref().map(SimSocket::room_at_the_peer)
-    }
-
-    fn window_clamp(&self) -> Option<u32> {
-        Some(self.socket.as_ref()?.with(|it| it.window_clamp))
     }
 
     fn unread(&self) -> u64 {
@@ -203,12 +198,9 @@ impl Socket for TestStream {
         socket.with(|end| {
             match option {
                 SocketOption::ReceiveSize(size) => {
-                    let announced = end.announced.unwrap_or(end.window);
-                    assert!(size >= announced, "a window is taken back");
+                    assert!(size >= end.window, "a window is taken back");
                     end.window = size;
-                    end.window_clamp = size as u32;
                 }
-                SocketOption::WindowClamp(bytes) => end.window_clamp = bytes,
                 // A simulated sender always knows the window, and no segment is dropped.
                 SocketOption::AnnounceWindow | SocketOption::ResendSteadily => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
