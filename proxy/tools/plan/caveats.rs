@@ -12,6 +12,7 @@ use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::text::{bytes, last_seen};
+use crate::tools::shared::watch_time::Tightening;
 use crate::traffic::{Note, ProblemKind, SizeClass};
 
 /// The notes on a change, for the nodes that have made these observations.
@@ -47,26 +48,33 @@ pub(super) fn warnings(Change { now, then, .. }: &Change) -> impl Iterator<Item 
         .filter_map(|(applies, text)| applies.then_some(text))
 }
 
-/// Whether the file lowers a limit. The first limits of a site that has had none do not count.
-pub(super) fn lowers_limit(Change { now, then, .. }: &Change, observed: &[&Observed]) -> bool {
-    let is_lower = |old: u64, new: u64| (1..old).contains(&new);
-    let lowers_rule = Direction::ALL.into_iter().any(|direction| {
-        let [old, new] = [now, then].map(|it| it.sizes(direction));
+/// How the file may refuse messages that pass today, also those that were never seen.
+pub(super) fn tightening(
+    Change { now, then, .. }: &Change,
+    observed: &[&Observed],
+) -> Option<Tightening> {
+    let mut changes = Vec::new();
+    for direction in Direction::ALL {
+        let [old, new] = [now, then].map(|limits| limits.sizes(direction));
         let [old_default, new_default] =
-            [now, then].map(|it| default_limit(it.judge.policy(), direction).size.0);
-        old.keys().chain(new.keys()).any(|selectors| {
+            [now, then].map(|limits| default_limit(limits.judge.policy(), direction).size.0);
+        for selectors in old.keys().chain(new.keys()) {
             let before = match old.get(selectors) {
                 // The operator has granted this exemption.
                 Some(0) if !selectors.is_empty() => u64::MAX,
                 size => size.copied().unwrap_or(old_default),
             };
-            is_lower(before, new.get(selectors).copied().unwrap_or(new_default))
-        })
-    });
+            changes.push([before, new.get(selectors).copied().unwrap_or(new_default)]);
+        }
+    }
+    let has_limit = changes.iter().any(|&[_, new]| new > 0);
+    let ends_dry_run = has_limit && now.is_dry_run() && !then.is_dry_run();
+
     // A new rule above the default can still take a client from a larger one.
-    let mut notes = observed.iter().flat_map(|it| it.notes());
-    lowers_rule
-        || notes.any(|note| is_lower(now.judge.limit(note).size.0, then.judge.limit(note).size.0))
+    let notes = observed.iter().flat_map(|node| node.notes());
+    let of_notes = notes.map(|note| [now, then].map(|limits| limits.judge.limit(note).size.0));
+    Tightening::of(changes.into_iter().chain(of_notes))
+        .or(ends_dry_run.then_some(Tightening::EndOfDryRun))
 }
 
 /// The doubt about a file that counts sizes or reads names otherwise than the notes do.

@@ -51,7 +51,7 @@ pub(super) struct Forecast<'a> {
     /// Those of the notes on which `--strict` fails.
     pub(super) warnings: BTreeSet<&'static str>,
     pub(super) notes: BTreeSet<String>,
-    /// The note that a limit is lowered too early. It changes no exit code.
+    /// The note that the limits are tightened too early. It changes no exit code.
     #[serde(skip)]
     pub(super) short_watch: Option<String>,
     #[serde(skip)]
@@ -261,8 +261,10 @@ impl<'a> Forecast<'a> {
         self.notes
             .extend(caveats::warnings(change).map(String::from));
         self.notes.extend(caveats::of(change, observed));
-        if caveats::lowers_limit(change, observed) {
-            self.short_watch = watch_time::warning(self.watched_seconds);
+        if self.short_watch.is_none()
+            && let Some(tightening) = caveats::tightening(change, observed)
+        {
+            self.short_watch = watch_time::warning(tightening, self.watched_seconds);
             self.notes.extend(self.short_watch.clone());
         }
         self.doubts

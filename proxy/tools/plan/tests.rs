@@ -176,7 +176,11 @@ fn each_gap_in_the_observations_has_its_note() {
         ),
         ("--limit address:alarm=1Ki", ""),
     ] {
-        let notes = with_forecast(&node, file, |it| String::from_iter(&it.notes | &it.doubts));
+        let notes = with_forecast(&node, file, |forecast| {
+            let mut notes = &forecast.notes | &forecast.doubts;
+            notes.retain(|note| forecast.short_watch.as_ref() != Some(note));
+            String::from_iter(notes)
+        });
         assert!(
             notes.contains(expected) && notes.is_empty() == expected.is_empty(),
             "{file}: {notes}"

@@ -1,4 +1,4 @@
-//! How long sizegate has watched. It forgets the traffic at a restart, so a short time is no reason to lower a limit.
+//! How long sizegate has watched. A short time may lack the rare large messages, so it is no basis for stricter limits.
 
 use std::collections::HashMap;
 
@@ -15,11 +15,41 @@ pub(crate) fn longest<'a>(sources: impl Iterator<Item = &'a SourceReport>) -> Op
     nodes.into_values().max()
 }
 
-/// The warning for a limit that is lowered after this time; none if the time is enough.
-pub(crate) fn warning(seconds: u64) -> Option<String> {
+/// How a file can refuse messages that pass today.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tightening {
+    LowerLimit,
+    /// A limit for messages that have had none.
+    FirstLimit,
+    EndOfDryRun,
+}
+
+impl Tightening {
+    /// For some limits, each with its old and its new size; 0 is no limit. A lower limit is named before a first one.
+    pub(crate) fn of(changes: impl Iterator<Item = [u64; 2]>) -> Option<Self> {
+        let mut found = None;
+        for [old, new] in changes {
+            if (1..old).contains(&new) {
+                return Some(Self::LowerLimit);
+            }
+            if old == 0 && new > 0 {
+                found = Some(Self::FirstLimit);
+            }
+        }
+        found
+    }
+}
+
+/// The warning for limits that are tightened after this time; none if the time is enough.
+pub(crate) fn warning(tightening: Tightening, seconds: u64) -> Option<String> {
+    let change = match tightening {
+        Tightening::LowerLimit => "lowers a limit",
+        Tightening::FirstLimit => "sets a first limit",
+        Tightening::EndOfDryRun => "ends a dry run",
+    };
     (seconds < ENOUGH_SECONDS).then(|| {
         let time = text(seconds);
-        format!("WARNING: this file lowers a limit, but sizegate has watched for only {time}. Rare large messages may be missing.")
+        format!("WARNING: this file {change}, but sizegate has watched for only {time}. Rare large messages may be missing.")
     })
 }
 

@@ -11,7 +11,7 @@ use gate::policy::{Direction, Mode, Policy};
 use super::outliers::is_large;
 use super::proposals::{Change, Exception, Proposal, proposals};
 use super::revision::{Revision, Target};
-use super::summary::{lowered, summary};
+use super::summary::{summary, tightening};
 use crate::config::differs_on_disk;
 use crate::telemetry::ClientSums;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
@@ -115,8 +115,10 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     end.extend(problem_remarks(watched.problems));
     end.extend(warnings.iter().cloned());
     // The head of the file names the time already.
-    if !lowered(&revision).is_empty() {
-        warnings.extend(watch_time::warning(watched.seconds).map(|it| format!("{REMARK} {it}")));
+    if let Some(tightening) = tightening(&revision) {
+        warnings.extend(
+            watch_time::warning(tightening, watched.seconds).map(|it| format!("{REMARK} {it}")),
+        );
     }
     let head = Vec::from_iter(watched.sources.iter().map(|it| format!("{REMARK} {it}"))).join("\n");
     let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));

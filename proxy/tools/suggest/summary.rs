@@ -17,6 +17,7 @@ use crate::cli::counted;
 use crate::telemetry::ClientSums;
 use crate::tools::shared::draft::{Line, REMARK, size_text};
 use crate::tools::shared::text::bytes;
+use crate::tools::shared::watch_time::Tightening;
 use crate::traffic::{SizeClass, with_room};
 
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
@@ -64,8 +65,16 @@ pub(super) fn summary(
     Vec::from_iter(lines.iter().map(|line| format!("{REMARK} {line}")))
 }
 
+/// How the revision may refuse messages that pass today. A new rule is never below the default, so it adds nothing.
+pub(super) fn tightening(revision: &Revision<'_>) -> Option<Tightening> {
+    let mut resized = revision.revised();
+    resized.retain(|target| !matches!(target, Target::Added(_)));
+    let sizes = |target| [revision.old_size(target), revision.size(target)];
+    Tightening::of(resized.into_iter().map(sizes))
+}
+
 /// A line for each lowered limit. None is left out, because each can refuse a message that passes today.
-pub(super) fn lowered(revision: &Revision<'_>) -> Vec<String> {
+fn lowered(revision: &Revision<'_>) -> Vec<String> {
     let line = |target| {
         let (old, size) = (revision.old_size(target), revision.size(target));
         (size < old && !matches!(target, Target::Added(_))).then(|| {

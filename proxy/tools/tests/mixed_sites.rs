@@ -130,9 +130,22 @@ async fn each_lowered_limit_is_named_and_is_a_warning_for_seven_days() {
 }
 
 #[test]
-fn only_a_lower_limit_is_a_warning_after_a_short_time() {
+fn only_stricter_limits_are_a_warning_after_a_short_time() {
     for (now, then, expected) in [
-        ("", "--max-message-size 1Mi", "!WARNING"),
+        ("", "--max-message-size 1Mi", "sets a first limit, but"),
+        ("", "--max-receive-size 1Mi", "sets a first limit, but"),
+        ("", "--limit user:idle=1Mi", "sets a first limit, but"),
+        (
+            "--max-message-size 1Mi\n--dry-run",
+            "--max-message-size 2Mi",
+            "ends a dry run, but",
+        ),
+        (
+            "--max-message-size 1Mi\n--dry-run",
+            "--max-message-size 1Mi\n--dry-run",
+            "!WARNING",
+        ),
+        ("--dry-run", "--no-advertise", "!WARNING"),
         ("--limit user:a=2Mi", "--limit user:a=4Mi", "!WARNING"),
         ("--limit user:a=2Mi", "--limit user:a=0", "!WARNING"),
         ("--limit user:idle=0", "--limit user:idle=4Mi", "WARNING"),
@@ -146,7 +159,11 @@ fn only_a_lower_limit_is_a_warning_after_a_short_time() {
         let mut site = Site::new(now);
         site.send("a", "t", 100);
         has(&site.plan(then, None), &[expected]);
-        has(&remarks(&site), &["!WARNING"]);
+        let of_suggestion = match now.contains("--max-message-size") {
+            true => "!WARNING",
+            false => "sets a first limit, but",
+        };
+        has(&remarks(&site), &[of_suggestion]);
     }
 }
 
