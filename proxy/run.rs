@@ -25,7 +25,7 @@ use crate::relay::{ClientReception, Relay, TimeShare};
 use crate::services::Services;
 use crate::telemetry::{self, MemoryLimit, NamedAddresses};
 use crate::tools::live::facts::Facts;
-use crate::tools::{Site, live};
+use crate::tools::{Site, State, live};
 use crate::transport::descriptors;
 use crate::upstream::{BrokerProbes, BrokerWatch};
 
@@ -145,6 +145,9 @@ impl Sidecar {
     /// Serves clients as [`Sidecar::run`] does. Calls `on_ready` once signals are handled, because a reload would end
     /// the process before that.
     pub(crate) fn run_with(mut self, on_ready: fn()) -> Result<DrainOutcome, RunError> {
+        let folder = self.shared.flags.state_dir.as_deref();
+        let state = folder.map(|folder| State::new(folder, self.facts()));
+
         let first = self.threads.pop().unwrap_or_default();
         for sockets in std::mem::take(&mut self.threads) {
             let shared = Arc::clone(&self.shared);
@@ -159,25 +162,37 @@ impl Sidecar {
                 .map_err(RunError::Thread)?;
         }
         let runtime = runtime()?;
-        let outcome = runtime.block_on(self.run_first(first, on_ready));
-        // A file on a slow disk may still be read.
+        let outcome = runtime.block_on(self.run_first(first, state, on_ready));
+        // A file on a slow disk may still be read or written.
         runtime.shutdown_background();
         telemetry::STDERR.wait_until_written();
         outcome
+    }
+
+    fn facts(&self) -> Facts {
+        Facts {
+            services: Arc::clone(&self.shared.services),
+            listen: self.listen.iter().map(SocketAddr::to_string).collect(),
+        }
     }
 
     /// The first thread also serves the admin port and handles signals.
     async fn run_first(
         self,
         sockets: Vec<ListeningSocket>,
+        state: Option<Arc<State>>,
         on_ready: fn(),
     ) -> Result<DrainOutcome, RunError> {
+        let facts = self.facts();
         let shared = &self.shared;
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         let lifecycle = &shared.services.lifecycle;
         let services = || Arc::clone(&shared.services);
         spawn(shared, self.files.run(reload_signal, services()));
         spawn(shared, telemetry::log_every_second(services()));
+        if let Some(state) = state.clone() {
+            spawn(shared, state.keep());
+        }
         if let Some(limit) = self.memory_limit {
             spawn(shared, limit.run(services()));
         }
@@ -196,10 +211,6 @@ impl Sidecar {
             let services = services();
             spawn(shared, AdminPort { services, brokers }.serve(listener));
         }
-        let facts = Facts {
-            services: services(),
-            listen: self.listen.iter().map(SocketAddr::to_string).collect(),
-        };
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
             spawn(shared, live::page::serve_facts(listener, facts.clone()));
@@ -207,7 +218,14 @@ impl Sidecar {
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
             let answers = live::socket::serve_site(listener, user, facts, Some(self.site));
-            spawn(shared, answers);
+            let state = state.clone();
+            spawn(shared, async move {
+                // Otherwise `suggest` and `plan` could miss the earlier sizes right after a start.
+                if let Some(state) = state {
+                    state.wait_for_load().await;
+                }
+                answers.await
+            });
         }
         let upstream = sockets.iter().map(|socket| &socket.route.destination);
         info!(
@@ -230,6 +248,10 @@ impl Sidecar {
         }
         let second_signal = signals.stop();
         let outcome = drain(lifecycle, &shared.services, times, second_signal).await;
+        if let Some(state) = state {
+            // In a task, the panic for a thread that cannot start does not change the exit code.
+            _ = tokio::spawn(state.save_at_stop()).await;
+        }
         telemetry::log_remaining(&shared.services);
         info!(outcome = outcome.as_str(), "stopped");
         Ok(outcome)

@@ -67,7 +67,7 @@ impl Services {
         let reassignment = self.traffic.reassign(old, new);
         reassignment.restate(old, new);
         let rules = &self.metrics.rules;
-        rules.reassign(&reassignment, self.traffic.uptime());
+        rules.reassign(&reassignment, self.traffic.started());
         self.metrics.replace_labels(new);
         // Otherwise the next refusal would make the new series, on a thread that serves clients.
         self.update_rules();

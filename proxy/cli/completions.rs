@@ -187,7 +187,7 @@ impl Value {
     /// None for a switch.
     fn of(flag: &Flag) -> Option<Self> {
         let form = flag.value?.trim_start_matches(PREFIX);
-        if form.ends_with("FILE") {
+        if form.ends_with("FILE") || form == "DIR" {
             return Some(Self::File);
         }
         // Forms such as `ADDR:PORT` are in upper case.

@@ -276,6 +276,11 @@ gate::with_gate_flags! {
     #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(60)", from_str_fn(values::duration))]
     reload_interval: Duration,
 
+    /// an existing folder in which sizegate keeps the sizes that it has seen, so that suggest, plan and top
+    /// continue after a restart; without it, no file is written
+    #[argh(option, arg_name = "DIR", from_str_fn(values::folder))]
+    state_dir: Option<PathBuf>,
+
     /// the address for /livez, /readyz, /brokerz and /metrics [default: 127.0.0.1:9090]
     #[argh(option, arg_name = "ADDR:PORT|off", default = "AdminAddress::At(([127, 0, 0, 1], 9090).into())",
            from_str_fn(values::admin))]

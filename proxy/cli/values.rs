@@ -159,6 +159,14 @@ pub(super) fn file(value: &str) -> Result<PathBuf, String> {
     Ok(value.into())
 }
 
+/// The name of a folder. Errors are found when the folder is used.
+pub(super) fn folder(value: &str) -> Result<PathBuf, String> {
+    if value.is_empty() {
+        return Err("expected a folder, such as /var/lib/sizegate".to_owned());
+    }
+    Ok(value.into())
+}
+
 /// A host name as a certificate contains it: an IP address, or a name without a final dot.
 pub fn server_name(host: &str) -> Option<ServerName<'static>> {
     let host = host.strip_suffix('.').unwrap_or(host);

@@ -75,6 +75,8 @@ declare_metrics! {
     limits_usable: IntGauge = "sizegate_limits_last_reload_successful";
     /// 0 while a TLS file is unusable, else 1.
     certificates_usable: IntGauge = "sizegate_certificate_last_reload_successful";
+    /// 0 while the state of --state-dir cannot be loaded or saved, else 1.
+    state_usable: IntGauge = "sizegate_state_usable";
     /// Deprecated: always 0.
     held: IntGauge = "sizegate_held_bytes";
     /// Messages that a rate delayed, and clients that a connection limit held.

@@ -81,6 +81,7 @@ impl MetricRegistry {
         families.upstream_up.set(1);
         families.limits_usable.set(1);
         families.certificates_usable.set(1);
+        families.state_usable.set(1);
         families.held.set(0);
         let reloads = &families.certificate_reloads;
         Ok(Self {

@@ -88,23 +88,26 @@ impl RuleMetrics {
         self.current_table().dated.clone()
     }
 
+    /// Dates a size that a rule has allowed before this start.
+    pub(crate) fn add_earlier(&self, rule: &str, DatedSize { size, at }: DatedSize) {
+        self.current_table().date(rule, size, at);
+    }
+
     /// Moves the sizes to the rules that they belong to after a reload. Each keeps its age.
-    pub(crate) fn reassign(&self, reassignment: &Reassignment, uptime: Duration) {
+    pub(crate) fn reassign(&self, reassignment: &Reassignment, started: Instant) {
         let mut table = self.current_table();
         for (direction, rule) in &reassignment.vacated {
             let key = table.key_of(rule, *direction);
             table.sizes.entry(key).and_modify(|sizes| sizes.fill(0));
             table.dated.remove(&RuleName::of(rule).to_string());
         }
-        for AssignedNote { note, rule, size } in &reassignment.assigned {
-            let passed = if note.verdict == VerdictKind::WouldDeny {
-                note.size
-            } else {
-                *size
+        for assigned @ AssignedNote { note, rule, size } in &reassignment.assigned {
+            table.date(rule, assigned.passed_size(), note.at);
+            // The metrics leave out the messages of earlier starts.
+            let Some(since_start) = note.at.checked_duration_since(started) else {
+                continue;
             };
-            table.date(rule, passed, note.at);
-            let period =
-                uptime.saturating_sub(note.at.elapsed()).as_secs() / u64::from(RULE_PERIOD);
+            let period = since_start.as_secs() / u64::from(RULE_PERIOD);
             let (key, age) = (
                 table.key_of(rule, note.direction),
                 table.period.saturating_sub(period),

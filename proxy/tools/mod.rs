@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `top` | `sizegate top` and the live page, which show who sends what |
 //! | `snapshot` | stores the observations, and unites those of several nodes |
+//! | `state` | keeps a snapshot in `--state-dir`, from one start to the next |
 //! | `plan` | `sizegate plan`, which tries a limits file on them |
 //! | `suggest` | fits the limits file to the traffic |
 //! | `merge` | `sizegate suggest --merge`, which unites several limits files |
@@ -19,6 +20,7 @@ mod merge;
 mod plan;
 mod shared;
 mod snapshot;
+mod state;
 mod suggest;
 #[cfg(test)]
 pub(crate) mod test_site;
@@ -32,4 +34,5 @@ pub(crate) use merge::merge;
 pub(crate) use plan::plan;
 pub(crate) use shared::collect::Suggestion;
 pub(crate) use shared::draft::IDLE;
+pub(crate) use state::State;
 pub(crate) use verify::{Site, verify};

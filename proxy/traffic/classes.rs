@@ -154,7 +154,7 @@ impl SizeClasses {
         self.add_class(SizeClass::of(note, sender))
     }
 
-    fn add_class(&mut self, mut class: SizeClass) -> Novelty {
+    pub(super) fn add_class(&mut self, mut class: SizeClass) -> Novelty {
         let mut novelty = Novelty::Known;
         for detail in Detail::ALL {
             let Some(name) = detail.hash(&class, &self.hasher) else {

@@ -21,6 +21,7 @@ mod class;
 mod classes;
 mod clients;
 mod compat;
+mod earlier;
 mod figures;
 mod histogram;
 mod history;
@@ -47,7 +48,7 @@ mod weight;
 use std::cell::LazyCell;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use gate::policy::Policy;
@@ -60,6 +61,7 @@ pub(crate) use classes::{
 };
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
+pub(crate) use earlier::{EarlierStarts, EarlierTables};
 pub(crate) use figures::{ByDirection, BySpan, Figures, Load, Loads, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
@@ -114,6 +116,7 @@ pub struct Traffic {
     second: AtomicU64,
     second_began: Mutex<Instant>,
     reloads: AtomicU32,
+    earlier: OnceLock<earlier::Earlier>,
 }
 
 /// What a connection keeps from one turn to the next.
@@ -178,6 +181,7 @@ impl Traffic {
             second: AtomicU64::new(1),
             second_began: Mutex::new(now),
             reloads: AtomicU32::new(0),
+            earlier: OnceLock::new(),
         }
     }
 
@@ -322,12 +326,13 @@ impl Traffic {
 
     /// The listed clients with their largest sizes and their busiest seconds.
     pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
-        self.clients.latest()
+        self.with_earlier_clients(self.clients.latest())
     }
 
     /// The listed users, in no order.
     pub(crate) fn users(&self) -> Vec<UserSums> {
-        lock(&self.users).latest()
+        let listed = lock(&self.users).latest();
+        self.with_earlier_users(listed)
     }
 
     /// The largest sizes by user and address.

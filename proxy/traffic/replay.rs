@@ -100,6 +100,16 @@ pub(crate) struct AssignedNote {
     pub(crate) size: u64,
 }
 
+impl AssignedNote {
+    /// The size that has reached its receiver, also in a dry run.
+    pub(crate) fn passed_size(&self) -> u64 {
+        match self.note.verdict {
+            VerdictKind::WouldDeny => self.note.size,
+            VerdictKind::Allowed | VerdictKind::Denied => self.size,
+        }
+    }
+}
+
 impl Reassignment {
     pub(crate) fn new<'a>(
         notes: impl Iterator<Item = &'a Arc<Note>>,

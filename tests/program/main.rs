@@ -52,6 +52,8 @@ mod service;
 #[cfg(target_os = "linux")]
 mod snapshot;
 #[cfg(target_os = "linux")]
+mod state;
+#[cfg(target_os = "linux")]
 mod terminal;
 mod tls;
 mod tokens;

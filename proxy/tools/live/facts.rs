@@ -76,6 +76,7 @@ impl Facts {
             // No slot may begin after the uptime, so that is read later.
             timeline: Some(traffic.timeline(self.services.metrics.sums())),
             uptime: traffic.uptime(),
+            earlier_starts: traffic.earlier_starts(),
             covered: traffic.covered(),
             is_broker_reachable: self.services.metrics.is_upstream_up(),
             is_dry_run: policy.mode() == Mode::DryRun,

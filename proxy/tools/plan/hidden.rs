@@ -58,8 +58,8 @@ impl<'a> HiddenMessages<'a> {
             .iter()
             .filter(|it| it.largest.size <= most);
         let samples: u64 = small.map(|it| it.samples).sum();
-        let has_all_samples =
-            observed.uptime < COUNTED && day.messages() == samples + day.above(most);
+        let counts_all = observed.uptime < COUNTED && observed.earlier_starts.is_none();
+        let has_all_samples = counts_all && day.messages() == samples + day.above(most);
         Self {
             observed,
             direction,

@@ -153,7 +153,7 @@ impl Reporter<'_> {
         let own = observed
             .sources
             .is_empty()
-            .then(|| ("sizegate", observed.uptime, String::new()));
+            .then(|| ("sizegate", observed.watched(), String::new()));
         let heads = sources.chain(own).map(|(node, time, until)| {
             format!("{node} has watched for {}{until}.", time_text(time))
         });
@@ -161,7 +161,7 @@ impl Reporter<'_> {
             classes: &observed.classes,
             earlier_classes: &observed.earlier_classes,
             seconds: watch_time::longest(observed.sources.iter())
-                .unwrap_or(observed.uptime.as_secs()),
+                .unwrap_or(observed.watched().as_secs()),
             deliveries: &observed.deliveries,
             job_copies: &observed.job_copies,
             clients: &Vec::from_iter(observed.clients.iter().map(|row| row.sums.clone())),

@@ -8,7 +8,8 @@ use gate::{Direction, VerdictKind};
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
 use crate::traffic::{
-    ClientRow, Figures, Note, ProblemReport, SizeClass, TimelineCopy, UserSums, replay,
+    ClientRow, EarlierStarts, Figures, Note, ProblemReport, SizeClass, TimelineCopy, UserSums,
+    replay,
 };
 
 /// The observations. A pair is for the last hour and the last day.
@@ -21,6 +22,8 @@ pub(crate) struct Observed {
     pub(crate) version: String,
     pub(crate) listen: Vec<String>,
     pub(crate) uptime: Duration,
+    /// The starts whose sizes are included, but not their counts.
+    pub(crate) earlier_starts: Option<EarlierStarts>,
     pub(crate) covered: [Duration; 2],
     pub(crate) is_broker_reachable: bool,
     /// Whether any node only observes its limits.
@@ -58,6 +61,12 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
+    /// The time that the sizes cover.
+    pub(crate) fn watched(&self) -> Duration {
+        let earlier = self.earlier_starts.as_ref().map(|starts| starts.watched);
+        self.uptime + earlier.unwrap_or_default()
+    }
+
     /// Drops the classes without a message in this time before now. A class that stays keeps its largest message, however
     /// old, because that stands for the recent ones.
     pub(crate) fn keep_since(&mut self, window: Option<Duration>) {

@@ -47,7 +47,7 @@ pub(super) struct Snapshot {
 }
 
 /// The sizegate that has made the observations.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Source {
     /// Random, and the same in all snapshots of one process.
     pub(super) process: String,
@@ -56,12 +56,24 @@ pub(super) struct Source {
     pub(super) sizegate: String,
     /// In milliseconds since 1970.
     pub(super) taken_ms: u64,
+    /// It includes the time of the earlier starts.
     pub(super) watched_ms: u64,
+    /// None unless the process has loaded a state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) earlier: Option<EarlierStarts>,
     /// The seconds that the sums really cover.
     pub(super) covered: Spans<u32>,
     pub(super) reload_age: Option<u32>,
     pub(super) connections: u32,
     pub(super) broker_reachable: bool,
+}
+
+/// The starts whose sizes and samples a snapshot includes. It has none of their other counts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct EarlierStarts {
+    /// The `process` of the first of them.
+    pub(super) first: String,
+    pub(super) watched_ms: u64,
 }
 
 /// The limits in force.
@@ -91,7 +103,7 @@ pub(super) struct Ways<T> {
 }
 
 /// A value for the last hour and one for the last day.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Spans<T> {
     pub(super) hour: T,
     pub(super) day: T,
@@ -166,6 +178,25 @@ pub(super) struct Class {
     /// The highest limit that the broker has named to its clients, if it has named one to each.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) broker_limit: Option<u64>,
+    /// None up to 0.1.9, and if they are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) upstreams: Option<Upstreams>,
+}
+
+/// What the next start needs to compare a class with the broker's own limit. It means nothing on another node.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Upstreams {
+    pub(super) routes: Vec<Route>,
+    /// The limit that the broker has named to the client of the largest message.
+    pub(super) named_limit: Option<u64>,
+    pub(super) smallest_sample: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Route {
+    pub(super) upstream: String,
+    /// Whether the broker could have named a limit, and has named none.
+    pub(super) unlimited: bool,
 }
 
 /// How the messages of a class may differ from its largest.
@@ -276,6 +307,28 @@ pub(super) enum Syntax {
     Topic,
     Name,
     Node,
+}
+
+impl Snapshot {
+    /// The classes of sent messages, of copies and of deliveries, in this order.
+    pub(super) fn classes_mut(&mut self) -> impl Iterator<Item = &mut Class> {
+        let sent = self.classes.iter_mut().chain(&mut self.job_copies);
+        sent.chain(self.deliveries.iter_mut().flatten())
+    }
+}
+
+impl Source {
+    pub(super) fn uptime_ms(&self) -> u64 {
+        let earlier = self.earlier.as_ref().map_or(0, |starts| starts.watched_ms);
+        self.watched_ms.saturating_sub(earlier)
+    }
+
+    /// It is the same for all starts that continue one state.
+    pub(super) fn first_process(&self) -> &str {
+        self.earlier
+            .as_ref()
+            .map_or(&self.process, |starts| &starts.first)
+    }
 }
 
 impl<T> Ways<T> {

@@ -19,8 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, DatedSize, Figures, Note, Peaks, ProblemReport, RuleSizes,
-    Sighting, SizeClass, Tally, UserSums,
+    Busiest, BySpan, ClientRow, DatedSize, EarlierStarts, Figures, Note, Peaks, ProblemReport,
+    RuleSizes, Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -60,7 +60,11 @@ impl Loader<'_> {
             warnings: Vec::new(),
             version: text(&source.sizegate),
             listen: source.listen.iter().map(|it| text(it)).collect(),
-            uptime: Duration::from_millis(source.watched_ms),
+            uptime: Duration::from_millis(source.uptime_ms()),
+            earlier_starts: source.earlier.map(|starts| EarlierStarts {
+                first: text(&starts.first),
+                watched: Duration::from_millis(starts.watched_ms),
+            }),
             covered: source.covered.map(seconds),
             is_broker_reachable: source.broker_reachable,
             is_dry_run: snapshot.limits.dry_run,

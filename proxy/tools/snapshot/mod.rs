@@ -8,9 +8,13 @@
 //! | `store` | writes the observations in that format |
 //! | `load` | reads them from it, and trusts no value |
 //! | `union` | adds up the observations of several snapshots |
+//! | `restarts` | removes what the starts of a sizegate with a state repeat |
+//! | `restore` | returns the sizes to a sizegate that has started again |
 
 mod format;
 mod load;
+mod restarts;
+mod restore;
 mod store;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -25,6 +29,7 @@ use gate::protocols::ProtocolChoice;
 use serde_json::error::Category;
 
 use self::format::{FORMAT, Header, Snapshot, VERSION};
+pub(crate) use self::restore::{restore, sizes_of};
 pub(crate) use self::store::write;
 pub(crate) use self::union::{NodeLimits, Process};
 use crate::cli::EarlyExit;
@@ -114,7 +119,7 @@ pub(crate) fn check(text: &str) -> Result<Option<&'static str>, String> {
 }
 
 /// The bytes of a file, of a pipe, or of standard input for `-`.
-fn read(path: &Path) -> Result<Vec<u8>, String> {
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, String> {
     let unreadable = |error: io::Error| format!("cannot be read: {error}");
     let too_large = || format!("larger than {} MiB, which no snapshot is", MAX_BYTES >> 20);
     let source: Box<dyn Read> = if path == Path::new("-") {

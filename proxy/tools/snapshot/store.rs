@@ -76,7 +76,14 @@ fn source(observed: &Observed, process: u64) -> format::Source {
         listen: observed.listen.clone(),
         sizegate: observed.version.clone(),
         taken_ms: millis(UNIX_EPOCH.elapsed().unwrap_or_default()),
-        watched_ms: millis(observed.uptime),
+        watched_ms: millis(observed.watched()),
+        earlier: observed
+            .earlier_starts
+            .as_ref()
+            .map(|starts| format::EarlierStarts {
+                first: starts.first.clone(),
+                watched_ms: millis(starts.watched),
+            }),
         covered: Spans::of(observed.covered, seconds),
         reload_age: observed.since_reload.map(seconds),
         connections: u32::try_from(observed.connections).unwrap_or(u32::MAX),
@@ -84,7 +91,7 @@ fn source(observed: &Observed, process: u64) -> format::Source {
     }
 }
 
-fn limits(policy: &Policy) -> format::Limits {
+pub(super) fn limits(policy: &Policy) -> format::Limits {
     let provenance = provenance(policy);
     let text = provenance.file.as_deref();
     let flags = Vec::from_iter(provenance.flags.iter().map(|it| without_signatures(it)));
@@ -161,7 +168,20 @@ fn class(class: &SizeClass, reloads: u32) -> format::Class {
             aliases: class.hidden.aliases,
         }),
         broker_limit: class.broker_limit,
+        upstreams: upstreams(class),
     }
+}
+
+fn upstreams(class: &SizeClass) -> Option<format::Upstreams> {
+    let routes = class.routes.iter().map(|route| format::Route {
+        upstream: route.upstream.to_string(),
+        unlimited: route.is_unlimited,
+    });
+    (!class.routes.is_empty()).then(|| format::Upstreams {
+        routes: routes.collect(),
+        named_limit: class.largest.broker_limit,
+        smallest_sample: class.smallest_sample,
+    })
 }
 
 fn note(note: &Note, last_seen: Instant, reloads: u32) -> format::Note {

@@ -285,6 +285,13 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
         };
         let one = edited(&snapshot, &pointer, replacement);
         if parse(one.as_bytes()).is_ok() {
+            let restarted = Node::new("");
+            restore(one.as_bytes(), &restarted.0.services).unwrap();
+            assert!(
+                parse(restarted.0.snapshot().as_bytes()).is_ok(),
+                "{pointer}"
+            );
+
             let report = report_on(&[edited(&one, "/source/process", json!("other")), one]);
             let screen = everything(&report, "").concat();
             assert!(!screen.contains(['\x1b', '\n', '\u{202E}']), "{pointer}");

@@ -2,6 +2,7 @@
 //!
 //! A process never forgets its sizes, so only its latest snapshot counts. Different processes have seen different
 //! messages, whether they ran side by side or one after the other, so their snapshots add up.
+//! [`restarts`] first removes what a process has taken over from an earlier one.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -12,9 +13,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use gate::internal::RuleName;
 use gate::protocols::Settings;
 
-use super::SnapshotFile;
 use super::format::{Limits, Source};
 use super::load::{Loader, count, text};
+use super::{SnapshotFile, restarts};
 use crate::config::limits_file::settings_of;
 use crate::telemetry::Sums;
 use crate::tools::shared::observed::{Observed, UNDATED};
@@ -43,6 +44,7 @@ pub(super) fn unite(
     since: Option<Duration>,
 ) -> Result<(Observed, Settings), String> {
     keep_latest(&mut files);
+    restarts::drop_repeated_samples(&mut files);
     let sources = sources(&files);
     let newest = files.first().expect("at least one snapshot");
     let limits = &newest.snapshot.limits;
@@ -142,7 +144,7 @@ pub(super) fn apart(mut files: Vec<SnapshotFile>) -> Vec<Process> {
     processes.collect()
 }
 
-/// Keeps the latest snapshot of each process, the newest first.
+/// Keeps the latest snapshot of each process, the newest first, and joins the starts that share a state.
 fn keep_latest(files: &mut Vec<SnapshotFile>) {
     // The clock of a host can be set back, but the time that a process has watched only grows.
     files.sort_by_key(|file| Reverse(file.snapshot.source.watched_ms));
@@ -151,9 +153,13 @@ fn keep_latest(files: &mut Vec<SnapshotFile>) {
     files.sort_by_key(|file| {
         Reverse((
             file.snapshot.source.taken_ms,
+            file.snapshot.source.watched_ms,
             file.snapshot.source.process.clone(),
         ))
     });
+
+    restarts::split_watched_time(files);
+    restarts::name_after_latest(files);
 }
 
 fn are_same(one: &Limits, other: &Limits) -> bool {

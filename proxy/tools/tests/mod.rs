@@ -3,6 +3,7 @@
 mod cases;
 mod mixed_sites;
 mod random_sites;
+mod restarts;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -26,6 +26,8 @@ pub(super) fn check(
         OtherAddress => Some(Topic::OtherPorts.unknown(format!("the broker has named another address, {}", problem.text))),
         // The check of that broker weighs it.
         Mismatch { .. } => None,
+        // No verdict depends on the state.
+        StateNotSaved => None,
         // The files and their dates are checked as they are now.
         LimitsNotReloaded | CertificatesNotReloaded | CertificateExpired | CertificateExpiresSoon => None,
         // These pass only while no limit is enforced, which fails by itself.

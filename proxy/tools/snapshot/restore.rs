@@ -1,0 +1,176 @@
+//! Gives a running sizegate the sizes in the snapshot of its last start. Counts and problems are left out.
+//!
+//! The limits may have changed in between, so the sizes move to today's rules as they do at a reload.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use gate::Direction;
+use gate::internal::{RuleName, restate_usage};
+use gate::policy::Policy;
+
+use super::format::{self, Snapshot};
+use super::load::{Loader, text};
+use super::{parse, store};
+use crate::config::limits_file::settings_of;
+use crate::names::without_signatures;
+use crate::services::Services;
+use crate::tools::shared::observed::Observed;
+use crate::traffic::replay::Reassignment;
+use crate::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
+
+/// What a snapshot has added.
+#[derive(Debug, Default)]
+pub(crate) struct Restored {
+    pub(crate) watched: Duration,
+    /// The [`sizes_of`] its classes.
+    pub(crate) sizes: Vec<u64>,
+}
+
+/// Changes nothing if the bytes are no usable snapshot.
+pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, String> {
+    let snapshot = parse(bytes)?;
+    let policy = &services.settings.current().policy;
+    let other_policy = other_policy(&snapshot.limits, policy);
+
+    let source = &snapshot.source;
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let age = now.saturating_sub(Duration::from_millis(source.taken_ms));
+    // While this process was waiting for the folder, both have watched the same time.
+    let overlap = services.traffic.uptime().saturating_sub(age);
+    let watched = Duration::from_millis(source.watched_ms).saturating_sub(overlap);
+
+    let starts = EarlierStarts {
+        first: text(source.first_process()),
+        watched,
+    };
+    let loader = Loader {
+        node: "",
+        age,
+        has_newest_limits: other_policy.is_none(),
+    };
+    let observed = load_with_upstreams(&loader, snapshot);
+
+    let old = other_policy.as_ref().unwrap_or(policy);
+    let reassignment = Reassignment::new(observed.notes(), old, policy);
+    restore_rules(sizes_by_rule(&observed, &reassignment), policy, services);
+
+    let sizes = sizes_of(&observed.classes, &observed.deliveries);
+    let tables = EarlierTables {
+        classes: observed.classes,
+        deliveries: observed.deliveries,
+        job_copies: observed.job_copies,
+        largest: observed.largest,
+        clients: observed.clients,
+        users: observed.users,
+    };
+    services.traffic.restore(starts, tables);
+    Ok(Restored { watched, sizes })
+}
+
+/// The largest size of each class, in their order.
+pub(crate) fn sizes_of(sent: &[SizeClass], received: &[SizeClass]) -> Vec<u64> {
+    Vec::from_iter(sent.iter().chain(received).map(|class| class.largest.size))
+}
+
+/// The policy of stored limits, unless they are those in force.
+fn other_policy(stored: &format::Limits, in_force: &Policy) -> Option<Arc<Policy>> {
+    let today = store::limits(in_force);
+    if (&stored.flags, &stored.file) == (&today.flags, &today.file) {
+        return None;
+    }
+
+    // After a downgrade, they may have an unknown flag. That is no reason to lose the sizes.
+    let settings = settings_of(&stored.flags, stored.file.as_deref().map(Into::into))
+        .or_else(|_| settings_of(&[], None));
+    Some(settings.expect("no flags are valid").policy)
+}
+
+fn load_with_upstreams(loader: &Loader<'_>, mut snapshot: Snapshot) -> Observed {
+    let stored = snapshot.classes_mut().map(|class| class.upstreams.take());
+    let stored = Vec::from_iter(stored);
+    let mut observed = loader.load(snapshot);
+
+    let tables = [
+        &mut observed.classes,
+        &mut observed.job_copies,
+        &mut observed.deliveries,
+    ];
+    for (class, upstreams) in tables.into_iter().flatten().zip(stored) {
+        if let Some(upstreams) = upstreams {
+            restore_upstreams(class, &upstreams);
+        }
+    }
+    observed
+}
+
+fn restore_upstreams(class: &mut SizeClass, stored: &format::Upstreams) {
+    class.routes = Vec::from_iter(stored.routes.iter().map(|route| Route {
+        upstream: text(&route.upstream).into(),
+        is_unlimited: route.unlimited,
+    }));
+    class.smallest_sample = stored
+        .smallest_sample
+        .clamp(class.smallest, class.largest.size);
+    Arc::make_mut(&mut class.largest).broker_limit = stored.named_limit;
+
+    // A limit that the broker has named only to other clients is learned again, because it may have changed.
+    if stored.named_limit.is_none() {
+        class.broker_limit = None;
+    }
+}
+
+/// The sizes that have passed under one rule.
+#[derive(Default)]
+struct PassedSizes {
+    largest: u64,
+    dated: Vec<DatedSize>,
+}
+
+/// The sizes of each rule that has applied, by its [`key`].
+fn sizes_by_rule(observed: &Observed, reassignment: &Reassignment) -> HashMap<String, PassedSizes> {
+    let mut by_rule = HashMap::<_, PassedSizes>::new();
+    for rule in observed.rules.iter().filter(|rule| rule.has_applied) {
+        let is_vacated = |direction| {
+            let rule = (direction, rule.rule.as_str().into());
+            reassignment.vacated.contains(&rule)
+        };
+        if !Direction::ALL.into_iter().any(is_vacated) {
+            let sizes = by_rule.entry(key(&rule.rule)).or_default();
+            sizes.largest = sizes.largest.max(rule.largest);
+            sizes.dated.extend(rule.sizes.iter());
+        }
+    }
+
+    for assigned in &reassignment.assigned {
+        let sizes = by_rule.entry(key(&assigned.rule)).or_default();
+        sizes.largest = sizes.largest.max(assigned.size);
+        sizes.dated.push(DatedSize {
+            size: assigned.passed_size(),
+            at: assigned.note.at,
+        });
+    }
+    by_rule
+}
+
+fn restore_rules(mut by_rule: HashMap<String, PassedSizes>, policy: &Policy, services: &Services) {
+    for usage in policy.usage() {
+        let rule = &usage.limit.rule;
+        // Of two rules with the same selectors, the first one applies.
+        let Some(sizes) = by_rule.remove(&key(rule)) else {
+            continue;
+        };
+
+        let own = policy.largest_passed(usage.direction, rule);
+        restate_usage(policy, usage.direction, rule, Some(own.max(sizes.largest)));
+        for size in sizes.dated {
+            services.metrics.rules.add_earlier(rule, size);
+        }
+    }
+}
+
+/// The flag and the selectors of a rule, as a snapshot spells them.
+fn key(rule: &str) -> String {
+    RuleName::of(&without_signatures(rule)).to_string()
+}

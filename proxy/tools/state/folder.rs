@@ -1,0 +1,156 @@
+//! The folder of `--state-dir`, and the one file in it. Each call may wait for the disk.
+//!
+//! The file is replaced only while this process has the lock of the folder, and only if it still holds what this process
+//! has last read or written. So neither a second process nor a volume that is mounted late loses anything.
+
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::hash::{DefaultHasher, Hasher};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
+use rustix::io::Errno;
+
+use crate::tools::snapshot;
+
+/// A folder that this process has locked.
+pub(super) struct Folder {
+    path: PathBuf,
+    /// It holds the lock, which the kernel releases even after a crash.
+    handle: File,
+    /// The hash of the file as it was last read or written; none if there was no file.
+    known: Option<u64>,
+}
+
+/// Why the state cannot be loaded or saved. Each text follows the name of the file.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StateError {
+    #[error("needs a folder that sizegate's user can open: {0}")]
+    Folder(io::Error),
+    #[error("is in use by another sizegate; give each one its own --state-dir")]
+    InUse,
+    #[error("{0}; it is kept, and nothing is saved until you repair or remove it")]
+    Unusable(String),
+    #[error("cannot be written: {0}")]
+    Write(#[from] io::Error),
+    #[error("was deleted; restart sizegate to forget all sizes and save again")]
+    Deleted,
+    #[error("was changed by another program; restart sizegate to load it")]
+    Changed,
+    #[error("is on a disk that does not answer")]
+    Hanging,
+}
+
+impl Folder {
+    /// Locks the folder, and returns the bytes of its file if it has one.
+    pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StateError> {
+        let handle = lock(path)?;
+        let bytes = read(path)?;
+        let folder = Self {
+            path: path.to_owned(),
+            handle,
+            known: bytes.as_deref().map(hash),
+        };
+        Ok((folder, bytes))
+    }
+
+    /// Finds a full or read-only disk long before the first save.
+    pub(super) fn prepare(&self) -> Result<(), StateError> {
+        // Kubernetes gives the pod's group access to each file of a volume. If this fails, the next save has the same effect.
+        _ = fs::set_permissions(self.path.join(FILE), Permissions::from_mode(PRIVATE));
+
+        let written = self.write_draft(b"\n");
+        self.remove_draft();
+        written?;
+        Ok(())
+    }
+
+    /// Replaces the file. After a crash or a power cut, it has either its old contents or the new ones.
+    pub(super) fn replace(&mut self, bytes: &[u8]) -> Result<(), StateError> {
+        self.check_unchanged()?;
+
+        self.write_draft(bytes)
+            .and_then(|draft| draft.sync_all())
+            .and_then(|()| fs::rename(self.path.join(DRAFT), self.path.join(FILE)))
+            .inspect_err(|_| self.remove_draft())?;
+        self.known = Some(hash(bytes));
+        Ok(self.handle.sync_all()?)
+    }
+
+    fn check_unchanged(&mut self) -> Result<(), StateError> {
+        let locked = self.handle.metadata();
+        let current = fs::metadata(&self.path).map_err(StateError::Folder)?;
+        let is_same_folder = locked
+            .is_ok_and(|locked| (locked.dev(), locked.ino()) == (current.dev(), current.ino()));
+        if !is_same_folder {
+            self.handle = lock(&self.path)?;
+        }
+
+        match read(&self.path)?.as_deref().map(hash) {
+            found if found == self.known => Ok(()),
+            Some(_) => Err(StateError::Changed),
+            // The operator wants to forget the sizes, and the save at the stop must not bring them back.
+            None if is_same_folder => Err(StateError::Deleted),
+            None => {
+                self.known = None;
+                Ok(())
+            }
+        }
+    }
+
+    fn write_draft(&self, bytes: &[u8]) -> io::Result<File> {
+        // An existing draft could be a link, or could have other permissions.
+        self.remove_draft();
+        let mut draft = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(PRIVATE)
+            .open(self.path.join(DRAFT))?;
+        draft.write_all(bytes)?;
+        Ok(draft)
+    }
+
+    /// Usually there is none. One that cannot be removed makes the next save fail.
+    fn remove_draft(&self) {
+        _ = fs::remove_file(self.path.join(DRAFT));
+    }
+}
+
+impl Drop for Folder {
+    /// Closing is not enough in an embedding program, where a child process may have a copy of the handle.
+    fn drop(&mut self) {
+        _ = flock(&self.handle, FlockOperation::Unlock);
+    }
+}
+
+fn lock(folder: &Path) -> Result<File, StateError> {
+    // The dot makes this fail for anything but a folder.
+    let handle = File::open(folder.join(".")).map_err(StateError::Folder)?;
+    match flock(&handle, FlockOperation::NonBlockingLockExclusive) {
+        Err(Errno::WOULDBLOCK) => Err(StateError::InUse),
+        // Some network file systems have no locks. The comparison before each save still finds a second process.
+        Ok(()) | Err(_) => Ok(handle),
+    }
+}
+
+fn read(folder: &Path) -> Result<Option<Vec<u8>>, StateError> {
+    let file = folder.join(FILE);
+    match fs::symlink_metadata(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        _ => snapshot::read(&file)
+            .map(Some)
+            .map_err(StateError::Unusable),
+    }
+}
+
+fn hash(bytes: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(bytes);
+    hasher.finish()
+}
+
+pub(super) const FILE: &str = "state.json";
+pub(super) const DRAFT: &str = "state.json.new";
+/// The file has the names of clients, and a name can be a secret.
+const PRIVATE: u32 = 0o600;

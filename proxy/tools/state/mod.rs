@@ -1,0 +1,128 @@
+//! The state of `--state-dir`: a snapshot that sizegate saves by itself, and loads at its next start.
+//!
+//! No verdict depends on it, so each failure is only reported. This file keeps a slow disk away from clients, and from
+//! the start and the stop.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `saver` | decides when to load and to save |
+//! | `folder` | locks the folder, and replaces its file |
+//! | `snapshot::restore` | returns the sizes to the tables and the rules |
+
+mod folder;
+mod saver;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use rustix::process::Signal;
+use tokio::select;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use self::folder::{FILE, StateError};
+use self::saver::{CHECK_INTERVAL, Occasion, Saver};
+use super::live::facts::Facts;
+use crate::lock::lock;
+use crate::services::Services;
+use crate::traffic::ProblemKind;
+
+/// The state of a running sizegate.
+pub(crate) struct State {
+    file: PathBuf,
+    services: Arc<Services>,
+    /// Only a blocking thread may lock it, because it stays locked while the disk hangs.
+    saver: Mutex<Saver>,
+    /// The failure that was last logged, while it lasts.
+    failure: Mutex<Option<String>>,
+    first_attempt: CancellationToken,
+}
+
+impl State {
+    /// Touches no file. Call it before the first client is served.
+    pub(crate) fn new(folder: &Path, facts: Facts) -> Arc<Self> {
+        Arc::new(Self {
+            file: folder.join(FILE),
+            services: Arc::clone(&facts.services),
+            saver: Mutex::new(Saver::new(folder.to_owned(), facts, Instant::now())),
+            failure: Mutex::default(),
+            first_attempt: CancellationToken::new(),
+        })
+    }
+
+    /// Loads the state, and then saves it whenever that is due, until the shutdown begins.
+    pub(crate) async fn keep(self: Arc<Self>) {
+        // Without a handler, a write beyond `ulimit -f` would end the process. tokio never removes a handler.
+        _ = signal(SignalKind::from_raw(Signal::XFSZ.as_raw()));
+
+        loop {
+            let hanging = self.step(Occasion::Check).await;
+            self.first_attempt.cancel();
+            // Each further step would take another thread.
+            if let Some(step) = hanging {
+                _ = step.await;
+            }
+
+            select! {
+                () = sleep(CHECK_INTERVAL) => {}
+                () = self.services.lifecycle.draining.cancelled() => break,
+            }
+        }
+        self.step(Occasion::Drain).await;
+    }
+
+    /// Waits until the state is loaded, or until a problem says why it is not.
+    pub(crate) async fn wait_for_load(&self) {
+        self.first_attempt.cancelled().await;
+    }
+
+    pub(crate) async fn save_at_stop(self: Arc<Self>) {
+        self.step(Occasion::Stop).await;
+    }
+
+    /// Runs a step on another thread. Returns that step if it has not ended after [`MAX_WAIT`].
+    async fn step(self: &Arc<Self>, occasion: Occasion) -> Option<JoinHandle<()>> {
+        let state = Arc::clone(self);
+        let mut step = spawn_blocking(move || {
+            let mut saver = lock(&state.saver);
+            state.report(saver.step(occasion, Instant::now()));
+        });
+
+        if timeout(MAX_WAIT, &mut step).await.is_ok() {
+            return None;
+        }
+        self.report(Err(StateError::Hanging));
+        Some(step)
+    }
+
+    /// Shows a result in the metric, in `top` and in the log, unless it repeats the last one.
+    fn report(&self, result: Result<(), StateError>) {
+        let failure = result.err().map(|error| format!("{FILE} {error}"));
+        let mut last = lock(&self.failure);
+        if *last == failure {
+            return;
+        }
+
+        let kind = ProblemKind::StateNotSaved;
+        let usable = &self.services.metrics.families.state_usable;
+        usable.set(failure.is_none().into());
+        let problems = self.services.traffic.problems();
+        problems.replace(&kind, failure.iter().cloned());
+
+        let file = self.file.display();
+        match &failure {
+            Some(error) => warn!(%file, error, "{kind}"),
+            None => info!(%file, "state usable again"),
+        }
+        *last = failure;
+    }
+}
+
+/// The longest delay of a stop, and of the first answer to `sizegate top`. The startup probes allow five seconds.
+const MAX_WAIT: Duration = Duration::from_secs(3);

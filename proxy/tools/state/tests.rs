@@ -1,0 +1,189 @@
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+
+use tempfile::tempdir;
+
+use super::folder::DRAFT;
+use super::*;
+use crate::tools::snapshot::tests::Node;
+
+/// One start of a sizegate with a state.
+struct Start {
+    node: Node,
+    saver: Saver,
+    began: Instant,
+}
+
+impl Start {
+    fn new(folder: &Path) -> Self {
+        let node = Node::new("");
+        let began = Instant::now();
+        let saver = Saver::new(folder.to_owned(), node.0.clone(), began);
+        Self { node, saver, began }
+    }
+
+    /// A start that has seen one message.
+    fn after(address: &str, folder: &Path) -> Self {
+        let start = Self::new(folder);
+        start.node.send("user", "id", address, 5_000_000);
+        start
+    }
+
+    fn step(&mut self, occasion: Occasion, second: u64) -> Result<(), StateError> {
+        let now = self.began + Duration::from_secs(second);
+        self.saver.step(occasion, now)
+    }
+
+    fn save(&mut self) -> Result<(), StateError> {
+        self.step(Occasion::Stop, 0)
+    }
+}
+
+fn stored(folder: &Path) -> String {
+    fs::read_to_string(folder.join(FILE)).unwrap_or_default()
+}
+
+#[test]
+fn a_new_largest_size_is_saved_within_a_minute_and_anything_else_hourly() {
+    let folder = tempdir().unwrap();
+    let folder = folder.path();
+    Start::after("monthly", folder).save().unwrap();
+
+    let mut start = Start::new(folder);
+    let mut saves = Vec::new();
+    for second in (0..4_000).step_by(CHECK_INTERVAL.as_secs() as usize) {
+        let before = stored(folder);
+        start.step(Occasion::Check, second).unwrap();
+        saves.extend((stored(folder) != before).then_some(second));
+
+        let growth = if [100, 110].contains(&second) {
+            second
+        } else {
+            0
+        };
+        start.node.send(
+            "user",
+            &format!("id{}", second % 70),
+            "monthly",
+            5_000_000 + growth,
+        );
+    }
+    assert_eq!(saves, [110, 160, 3_760]);
+}
+
+#[test]
+fn the_beginning_of_a_shutdown_saves_a_new_size_at_once() {
+    let folder = tempdir().unwrap();
+    let mut start = Start::after("monthly", folder.path());
+    start.step(Occasion::Check, 0).unwrap();
+    start.node.send("user", "id", "yearly", 9_000_000);
+    start.step(Occasion::Drain, 1).unwrap();
+    assert!(stored(folder.path()).contains("yearly"));
+}
+
+#[test]
+fn an_unusable_file_is_kept_until_the_operator_removes_it() {
+    let whole = Node::new("").0.snapshot();
+    for (text, cause) in [
+        ("", "is empty"),
+        (&whole[..100], "is cut off"),
+        ("something else", "is no snapshot"),
+        (
+            &whole.replace("\"version\":1", "\"version\":2"),
+            "newer format 2",
+        ),
+    ] {
+        let folder = tempdir().unwrap();
+        let folder = folder.path();
+        fs::write(folder.join(FILE), text).unwrap();
+        let mut start = Start::after("monthly", folder);
+        for _ in 0..2 {
+            let error = start.save().unwrap_err().to_string();
+            assert!(error.contains(cause), "{error}");
+            assert_eq!(stored(folder), text);
+        }
+
+        fs::remove_file(folder.join(FILE)).unwrap();
+        start.step(Occasion::Check, 10).unwrap();
+        assert!(stored(folder).contains("monthly"));
+    }
+}
+
+#[test]
+fn a_second_process_waits_for_the_folder_and_then_adds_to_its_state() {
+    let folder = tempdir().unwrap();
+    let folder = folder.path();
+    let mut first = Start::after("monthly", folder);
+    let mut second = Start::after("yearly", folder);
+    first.save().unwrap();
+    assert!(matches!(second.save(), Err(StateError::InUse)));
+    assert!(!stored(folder).contains("yearly"));
+
+    drop(first);
+    second.save().unwrap();
+    assert!(stored(folder).contains("monthly") && stored(folder).contains("yearly"));
+}
+
+#[test]
+fn a_file_that_was_changed_or_deleted_meanwhile_stays_so() {
+    let folder = tempdir().unwrap();
+    let file = folder.path().join(FILE);
+    let mut start = Start::after("monthly", folder.path());
+    start.save().unwrap();
+
+    fs::write(&file, "a backup").unwrap();
+    assert!(matches!(start.save(), Err(StateError::Changed)));
+    assert_eq!(stored(folder.path()), "a backup");
+
+    fs::remove_file(&file).unwrap();
+    assert!(matches!(start.save(), Err(StateError::Deleted)));
+    assert!(!file.exists());
+}
+
+#[test]
+fn a_missing_folder_is_used_once_it_appears() {
+    let parent = tempdir().unwrap();
+    let folder = &parent.path().join("volume");
+    let mut start = Start::after("monthly", folder);
+    for _ in 0..2 {
+        assert!(matches!(start.save(), Err(StateError::Folder(_))));
+        fs::create_dir(folder).unwrap();
+        start.save().unwrap();
+        assert!(stored(folder).contains("monthly"));
+        fs::remove_dir_all(folder).unwrap();
+    }
+}
+
+#[test]
+fn a_folder_that_cannot_be_written_is_reported_at_once_and_its_state_is_used() {
+    let folder = tempdir().unwrap();
+    let folder = folder.path();
+    Start::after("monthly", folder).save().unwrap();
+    let before = stored(folder);
+    // Unlike permissions, this also stops root.
+    fs::create_dir(folder.join(DRAFT)).unwrap();
+
+    let mut start = Start::new(folder);
+    for second in [0, 10] {
+        let result = start.step(Occasion::Check, second);
+        assert!(matches!(result, Err(StateError::Write(_))));
+    }
+    assert!(start.node.0.snapshot().contains("monthly"));
+    assert_eq!(stored(folder), before);
+}
+
+#[test]
+fn the_file_is_private_and_no_link_redirects_a_save() {
+    let folder = tempdir().unwrap();
+    let folder = folder.path();
+    let file = folder.join(FILE);
+    let mode = || fs::metadata(&file).unwrap().permissions().mode() & 0o777;
+    symlink("other", folder.join(DRAFT)).unwrap();
+    Start::new(folder).save().unwrap();
+    assert_eq!(mode(), 0o600);
+    assert_eq!(fs::read_dir(folder).unwrap().count(), 1);
+
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o660)).unwrap();
+    Start::new(folder).step(Occasion::Check, 0).unwrap();
+    assert_eq!(mode(), 0o600);
+}
