@@ -1,5 +1,5 @@
 # An image with only the static program, its licence notices and the CA certificates. It has no shell,
-# runs without root, and writes no files.
+# runs without root, and writes files only with --state-dir.
 #
 # BUILD_IMAGE can be any image with Rust 1.88 from rustup and a C compiler, with musl or glibc.
 ARG BUILD_IMAGE=docker.io/library/rust:1-alpine
@@ -20,13 +20,16 @@ ENV RUSTFLAGS="-C target-feature=+crt-static"
 RUN target=${TARGET:-$(rustc --print host-tuple)} \
     && cargo build --release --locked --bin sizegate --target "$target" \
     && install "target/$target/release/sizegate" /usr/local/bin/sizegate \
-    && sh proxy/deploy/collect-licenses /licenses
+    && sh proxy/deploy/collect-licenses /licenses \
+    && mkdir -m 755 /state
 
 FROM scratch
 # The default CAs for --upstream-tls.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /usr/local/bin/sizegate /sizegate
 COPY --from=build /licenses /licenses
+# An empty folder for --state-dir. Docker gives its owner to a new volume that is mounted there.
+COPY --from=build --chown=65532:65532 /state /state
 # A number, so that Kubernetes can verify that the user is not root.
 USER 65532:65532
 # Without this line, Docker takes `docker kill --signal HUP` for a stop, and cancels the restart policy.

@@ -9,6 +9,7 @@ services:
       - --upstream=mosquitto:1884
       - --limits-file=/limits/limits
       - --reload-interval=10s
+      - --state-dir=/state
       # The port opens only once the broker answers, because workers often wait for that port before they start.
       - --on-broker-down=refuse
       # No other instance takes over the clients, so a restart closes all connections at once.
@@ -20,6 +21,8 @@ services:
     volumes:
       # A folder: if only the file were mounted, the container would not see a file that replaces it.
       - ./compose/sizegate:/limits:ro
+      # The observed sizes. A named volume gets the owner of /state in the image, which is sizegate's user.
+      - sizegate-state:/state
     depends_on: [mosquitto]
     # With `unless-stopped`, a container that has received SIGHUP from Docker would stay down after the next boot.
     restart: always
@@ -50,3 +53,4 @@ services:
 
 volumes:
   data:
+  sizegate-state:

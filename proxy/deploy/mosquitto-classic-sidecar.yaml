@@ -80,6 +80,7 @@ spec:
             - --upstream=127.0.0.1:1884
             - --limits-file=/limits/limits
             - --reload-interval=10s
+            - --state-dir=/state
             - --drain-timeout=15s
             - --linger=5s
             - --admin=[::]:9090
@@ -116,6 +117,11 @@ spec:
           volumeMounts:
             - name: limits
               mountPath: /limits
+            # The observed sizes outlast the pod in a folder of the broker's volume, because an existing
+            # StatefulSet accepts no further claim. sizegate sees nothing else of that volume.
+            - name: data
+              mountPath: /state
+              subPath: sizegate
           resources:
             requests:
               cpu: 50m

@@ -95,6 +95,7 @@ spec:
             - --tls-client-ca=/tls/ca.crt
             - --limits-file=/limits/limits
             - --reload-interval=10s
+            - --state-dir=/state
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080
@@ -147,6 +148,11 @@ spec:
             # Mount the folder and not single files with subPath, which are not updated.
             - name: limits
               mountPath: /limits
+            # The observed sizes outlast the pod in a folder of the broker's volume, because an existing
+            # StatefulSet accepts no further claim. sizegate sees nothing else of that volume.
+            - name: data
+              mountPath: /state
+              subPath: sizegate
             - name: tls
               mountPath: /tls
               readOnly: true

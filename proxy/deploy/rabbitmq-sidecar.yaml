@@ -106,6 +106,7 @@ spec:
             - --local-user=guest
             - --limits-file=/limits/limits
             - --reload-interval=10s
+            - --state-dir=/state
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080
@@ -142,6 +143,11 @@ spec:
           volumeMounts:
             - name: limits
               mountPath: /limits
+            # The observed sizes outlast the pod in a folder of the broker's volume, because an existing
+            # StatefulSet accepts no further claim. sizegate sees nothing else of that volume.
+            - name: data
+              mountPath: /state
+              subPath: sizegate
           resources:
             requests:
               cpu: 100m

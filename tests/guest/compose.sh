@@ -47,6 +47,7 @@ scene_compose_reports_a_faulty_file_protects_mosquitto_and_upgrades() {
     prints '^unknown +the ports of mosquitto' follow_compose 'sizegate verify'
     follow_compose 'sizegate suggest'
     grep -e --max-message-size $deploy/suggested.conf
+    send_rare_message -h 127.0.0.1
     sed -i s/1Mi/1Ki/ $limits
     follow_compose 'HUP sizegate'
     eventually prints 'limits reloaded' docker logs sizegate-sizegate-1
@@ -60,6 +61,7 @@ scene_compose_reports_a_faulty_file_protects_mosquitto_and_upgrades() {
     fails prints '^next$' inspect .Config.Labels.release
     follow_compose '--wait --build'
     prints '^next$' inspect .Config.Labels.release
+    prints monthly/report compose exec -T sizegate /sizegate top --once
     only_the_small_message_arrives -h 127.0.0.1 -u camera -P secret
     follow_compose 'compose down'
 }

@@ -64,9 +64,12 @@ scene_an_upgrade_keeps_the_files_and_restarts_only_running_services() {
     first=$(property MainPID)
     second=$(property MainPID sizegate-amqp)
     md5sum /etc/default/sizegate /etc/sizegate/limits >/root/sums
+    send_rare_message -p 1885
     apt-get install /share/next.deb
     md5sum --check /root/sums
     [[ ! -e /proc/$first && ! -e /proc/$second ]]
+    knows_rare_message sizegate suggest :1885
+    fails knows_rare_message sizegate suggest :1884
     only_the_small_message_arrives -p 1884
     mosquitto_pub -p 1885 -q 1 -t demo -m second
 
@@ -89,6 +92,7 @@ scene_a_removal_keeps_the_files_and_a_purge_deletes_them() {
     md5sum --check /root/sums
     follow reference/service 'apt purge'
     diff /dev/null <(find /etc /usr/{bin,share,lib/systemd} -maxdepth 4 -name 'sizegate*')
+    [ ! -e /var/lib/sizegate ]
 }
 
 install_by_hand() {

@@ -111,6 +111,21 @@ scene_the_service_returns_after_a_crash_and_after_an_exit_with_1() {
     only_the_small_message_arrives -p 1884
 }
 
+scene_a_rare_message_outlasts_a_restart_and_a_reboot() {
+    start_service
+    systemctl enable sizegate
+    send_rare_message -p 1884
+    systemctl restart sizegate
+    knows_rare_message sizegate suggest
+    prints '^600 sizegate$' stat --format '%a %U' /var/lib/sizegate/state.json
+}
+rebooted_a_rare_message_outlasts_a_restart_and_a_reboot() {
+    eventually knows_rare_message sizegate suggest
+    exits_with 2 sizegate plan - <<<'--max-message-size 256Ki'
+    follow reference/state 'sudo rm'
+    prints '"classes":\[\]' sizegate snapshot
+}
+
 # send_at_shutdown BROKER: starts an application that knows only the broker's unit, and runs the Python on standard input when it stops.
 send_at_shutdown() {
     cat >/root/last.py

@@ -124,6 +124,19 @@ fn every_startup_probe_of_sizegate_names_its_first_port() {
     }
 }
 
+/// A claim of its own could not be added to an existing StatefulSet.
+#[test]
+fn every_complete_manifest_keeps_the_state_in_a_folder_of_the_brokers_volume() {
+    let mount = json!({"name": "data", "mountPath": "/state", "subPath": "sizegate"});
+    let has = |list: &Value, entry: &Value| list.as_array().is_some_and(|all| all.contains(entry));
+    let mut keeping = containers();
+    keeping.retain(|(_, container)| has(&container["args"], &json!("--state-dir=/state")));
+    assert_eq!(keeping.len(), 5);
+    for (place, container) in keeping {
+        assert!(has(&container["volumeMounts"], &mount), "{place}");
+    }
+}
+
 /// Each container of the manifests, the snippets, the component and the manual, with its file and name.
 fn containers() -> Vec<(String, Value)> {
     let script = format!("{TESTS}/clients/scripts/containers.py");
@@ -158,6 +171,7 @@ fn compose_publishes_only_sizegate_and_leads_it_to_the_broker() {
     for flag in [
         format!("--listen 0.0.0.0:{}\n", published["target"]),
         format!("--upstream mosquitto:{}\n", port.unwrap()),
+        format!("--state-dir {}\n", text(&sizegate["volumes"][1]["target"])),
     ] {
         assert!(flags.contains(&flag), "{flag}: {flags}");
     }

@@ -53,7 +53,7 @@ fn the_operators_recipe_limits_six_ports_and_keeps_their_logins() {
         broker: "rabbitmq",
         plugins: "rabbitmq_web_mqtt, rabbitmq_auth_mechanism_ssl, rabbitmq_management, rabbitmq_prometheus",
         before: &[AMQP_TLS, PLUGINS_TLS, CLIENT_CERTIFICATES, logins],
-        recipes: &[&[OPERATOR, "charts/additions/operator-mqtt.yaml", TLS, "charts/additions/operator-certificates.yaml"]],
+        recipes: &[&[OPERATOR, "charts/additions/operator-mqtt.yaml", TLS, "charts/additions/operator-certificates.yaml", "charts/additions/operator-state.yaml"]],
         limited: &["amqp 5672 secret", "amqps 5671 alice.crt", "amqps 5671 alice.crt secret", "mqtt 1883 secret", "mqtts 8883 alice.crt", "ws 15675 secret", "wss 15676 secret"],
         rejected: &["amqps 5671 secret", "amqps 5671 stranger.crt", "mqtts 8883 secret", "mqtts 8883 stranger.crt", "wss 15676 wrong"],
         ..Pod::default()

@@ -53,11 +53,14 @@ def mounted(recipe, container, text):
         source = volume["secret"]["secretName"] if "secret" in volume else volume["configMap"]["name"]
         volumes[volume["name"]] = SOURCES.get(source, {})
     for mount in container.get("volumeMounts", []):
-        folder = HERE / "volumes" / mount["name"]
+        folder = HERE / "volumes" / mount["name"] / mount.get("subPath", "")
         folder.mkdir(parents=True, exist_ok=True)
+        if "subPath" in mount:
+            # In a pod, fsGroup lets each container write to the broker's volume.
+            folder.chmod(0o777)
         for name, parts in volumes.get(mount["name"], {}).items():
             (folder / name).write_text("".join(Path(part).read_text() for part in parts))
-        text = re.sub(f"(= ?){mount['mountPath']}/", rf"\1{folder}/", text)
+        text = re.sub(f"(?m)(= ?){mount['mountPath']}(?=/|$)", rf"\1{folder}", text)
     return text
 
 
@@ -140,6 +143,16 @@ def is_scraped(sidecar):
     return monitor["selector"] == {} and any(b"sizegate_build_info" in get(it, endpoint["path"]) for it in ports)
 
 
+def expect_sizes_after_restart(recipe, flags, user):
+    """Starts another sidecar on the same volume."""
+    sidecar = subprocess.Popen(["./sizegate", *flags.splitlines()], user=user)
+    wait_until(lambda: has_started(recipe.sidecar, user), sidecar)
+    snapshot = json.loads(subprocess.check_output(["./sizegate", "snapshot"], user=user))
+    sidecar.kill()
+    sidecar.wait()
+    assert snapshot["classes"], snapshot
+
+
 def play(recipe, broker, clients, allowed):
     # A low default keeps the messages small. The rules stay, because `verify` compares them with the broker's limit.
     limits = "".join(it.get("limits", "") for it in snippets.find(recipe.documents, "data"))
@@ -165,8 +178,13 @@ def play(recipe, broker, clients, allowed):
         "is scraped": is_scraped(recipe.sidecar),
         "shares an upstream": 0 < len(upstreams) < len(listeners),
     }
+    if state := re.search("--state-dir=(.*)", flags):
+        sidecar.terminate()
+        wait_until(Path(state[1], "state.json").exists)
     sidecar.kill()
     sidecar.wait()
+    if state:
+        expect_sizes_after_restart(recipe, flags, user)
     return result
 
 
