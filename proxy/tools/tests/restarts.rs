@@ -25,7 +25,7 @@ impl Site {
     }
 }
 
-/// The largest size and the limit in each row of `top`.
+/// The largest size of each user, client and address in `top`.
 fn largest_sizes(report: &FullReport) -> Vec<String> {
     let mut rows = Vec::new();
     for row in report.by_user.iter().chain(&report.by_client) {
@@ -34,13 +34,14 @@ fn largest_sizes(report: &FullReport) -> Vec<String> {
     for row in &report.by_address {
         rows.push(json!([row.address, row.largest, row.limit]));
     }
-    for row in &report.rules {
-        rows.push(json!([row.rule, row.largest]));
-    }
 
     let mut rows = Vec::from_iter(rows.iter().map(Value::to_string));
     rows.sort();
     rows
+}
+
+fn largest_by_rule(report: &FullReport) -> HashMap<&str, u64> {
+    HashMap::from_iter(report.rules.iter().map(|row| (&*row.rule, row.largest)))
 }
 
 fn edited(snapshot: &str, edit: impl FnOnce(&mut Value)) -> String {
@@ -73,6 +74,7 @@ async fn restarts_at_random_points_change_no_suggestion_and_no_largest_size() {
         let [mut steady, mut restarted] = [file; 2].map(Site::new);
         let syntax = dice.pick(&gate::internal::all_syntaxes());
         let broker_limit = dice.pick(&[None, None, Some(2_000_000)]);
+        let changes_limits = seed % 2 == 0;
 
         for _ in 0..60 {
             let device = dice.below(9);
@@ -88,7 +90,7 @@ async fn restarts_at_random_points_change_no_suggestion_and_no_largest_size() {
             tokio::time::advance(Duration::from_secs(60)).await;
 
             match dice.below(20) {
-                0 => {
+                0 if changes_limits => {
                     file = dice.pick(&files);
                     steady.node.reload(file);
                 }
@@ -107,6 +109,14 @@ async fn restarts_at_random_points_change_no_suggestion_and_no_largest_size() {
             largest_sizes(&expected),
             "seed {seed}"
         );
+        // A reload also gives a new rule the latest message of a class, which no snapshot has.
+        if !changes_limits {
+            assert_eq!(
+                largest_by_rule(&found),
+                largest_by_rule(&expected),
+                "seed {seed}"
+            );
+        }
     }
 }
 
@@ -182,6 +192,19 @@ fn the_counts_of_one_start_do_not_prove_that_all_earlier_messages_were_sampled()
         );
         site.restart("");
     }
+}
+
+#[test]
+fn a_size_moves_to_the_rule_that_was_added_while_sizegate_was_down() {
+    let mut site = Site::new("");
+    site.send("report", "monthly", 5_000_000);
+    site.send("sensor", "state", 100);
+    site.restart("--limit user:report=8Mi");
+
+    let report = site.report();
+    let largest = largest_by_rule(&report);
+    assert_eq!(largest["--limit user:report=8Mi"], 5_000_000);
+    assert_eq!(largest["--max-message-size"], 100);
 }
 
 #[test]
