@@ -161,7 +161,8 @@ pub(super) fn file(value: &str) -> Result<PathBuf, String> {
 
 /// The name of a folder. Errors are found when the folder is used.
 pub(super) fn folder(value: &str) -> Result<PathBuf, String> {
-    if value.is_empty() {
+    // A missing folder stops no start, so a URL would reach the log with its password.
+    if value.is_empty() || value.contains("://") {
         return Err("expected a folder, such as /var/lib/sizegate".to_owned());
     }
     Ok(value.into())
