@@ -11,7 +11,9 @@ import ctypes
 import os
 import re
 import resource
+import select
 import socket
+import statistics
 import struct
 import subprocess
 import sys
@@ -26,6 +28,7 @@ NEAR, FAR = "198.18.0.2", "198.18.1.2"
 BROKER, SIZEGATE = 1883, 1884
 ROUND_TRIP = 0.2
 SLOW_DEVICES = 20
+SLOW_RATE = "576kbit"
 CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -173,6 +176,44 @@ def resume(site: Site) -> float:
     return seconds
 
 
+def slowed_link(site: Site, first_rate: str) -> float:
+    """How long the broker's writes wait for six subscribers with a backlog, whose link falls to 12 kB/s for each.
+
+    The figure is the median of their longest waits. RabbitMQ disconnects an MQTT client after 15 seconds.
+    """
+
+    def shape(rate: str) -> None:
+        shell(f"tc qdisc replace dev wire0 root tbf rate {rate} burst 32k limit 64k")
+
+    def warm_up(pair: Pair) -> None:
+        for _ in range(8):
+            transfer(pair.broker, pair.client, 30_000)
+            time.sleep(0.5)
+
+    def longest_wait(pair: Pair) -> float:
+        rest = memoryview(publish(30_000) * 300)
+        began = written = time.monotonic()
+        longest = 0.0
+        while time.monotonic() < began + 50:
+            readable, writable, _ = select.select([pair.client], [pair.broker], [], 1)
+            longest = max(longest, time.monotonic() - written)
+            if readable:
+                pair.client.recv(1 << 16)
+            if writable:
+                rest = rest[pair.broker.send(rest, socket.MSG_DONTWAIT) :]
+                written = time.monotonic()
+        return longest
+
+    shape(first_rate)
+    pairs = [site.connect(NEAR) for _ in range(6)]
+    with ThreadPoolExecutor(len(pairs)) as pool:
+        list(pool.map(warm_up, pairs))
+        shape(SLOW_RATE)
+        waits = list(pool.map(longest_wait, pairs))
+    shell("tc qdisc delete dev wire0 root")
+    return statistics.median(waits)
+
+
 def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
     each = "sizegate's memory for each further"
     yield "the broker's memory for 200 stalled subscribers, MiB", lambda site: broker_sockets(site, 0)
@@ -186,6 +227,8 @@ def rows() -> Iterator[tuple[str, Callable[[Site], float]]]:
         for order, way in [(-1, "download"), (1, "upload")]:
             yield title.format(way), lambda site, args=(streams, order): distant(site, *args)
     yield "a download of 10 MB after a pause of 16 s, s", resume
+    for link, rate in [("that becomes slow", "20mbit"), ("that is slow from the start", SLOW_RATE)]:
+        yield f"the broker's longest write on a link {link}, s", lambda site, rate=rate: slowed_link(site, rate)
 
 
 def main(program: str, text: str = "", *flags: str) -> None:

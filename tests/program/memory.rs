@@ -56,8 +56,8 @@ fn a_thousand_incomplete_messages_need_little_memory() {
     let mut all = Vec::new();
     for protocol in PROTOCOLS {
         let message = message(protocol, 0, 64_000_000);
-        for _ in 0..334 {
-            let (mut client, broker) = conversation.greeted(protocol);
+        for number in 0..334 {
+            let (mut client, broker) = conversation.greeted_as(protocol, number);
             client.send(&message[..64 * 1024]);
             all.push((client, broker));
         }
@@ -77,7 +77,6 @@ fn an_idle_tls_connection_needs_little_memory() {
     let flags = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
     let conversation = Conversation::start(&flags);
     let config = AsClient::of(&certificates).config();
-    let greeting = support::greeting("mqtt");
     let message = sized_publish(Version::V5, 0, "t", 20_000);
     let (mut connections, mut before) = (Vec::new(), 0);
     for count in 0..80 {
@@ -89,10 +88,11 @@ fn an_idle_tls_connection_needs_little_memory() {
             .connect()
             .secure(config.clone(), "localhost")
             .unwrap();
-        client.send(&greeting[0].1);
+        let connect = Connect::new(Version::V5, &format!("c{count}")).encode();
+        client.send(&connect);
         let mut broker = conversation.broker.accept();
-        broker.expect(&greeting[0].1, "CONNECT");
-        for bytes in [&greeting[1].1, &message] {
+        broker.expect(&connect, "CONNECT");
+        for bytes in [Version::V5.connack(), &message] {
             broker.send(bytes);
             client.expect(bytes, "a packet of the broker");
         }
@@ -178,7 +178,7 @@ fn assert_stalls_are_bounded(budget: usize, each: usize, is_fast_first: bool) {
     let small = sized_publish(Version::V5, 0, "t", 1 << 10).repeat(3 << 10);
     let mut streams: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let (client, broker) = conversation.greeted("mqtt");
+            let (client, broker) = conversation.greeted_as("mqtt", number);
             let (mut sender, mut receiver) = match number % 2 {
                 0 => (broker, client),
                 _ => (client, broker),

@@ -122,6 +122,14 @@ impl Conversation {
         (client, broker.unwrap())
     }
 
+    /// One of many such clients. In MQTT it has an id of its own, so its login waits for no other.
+    pub fn greeted_as(&self, protocol: &str, number: usize) -> (Peer, Peer) {
+        match protocol {
+            "mqtt" => self.client(Version::V5, &format!("c{number}")),
+            _ => self.greeted(protocol),
+        }
+    }
+
     /// Sends these bytes in order, each after the other side has received the ones before.
     pub fn play(&self, steps: &[(From, Vec<u8>)]) -> (Peer, Option<Peer>) {
         let (mut client, mut broker) = (self.connect(), None);

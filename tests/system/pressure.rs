@@ -194,7 +194,7 @@ fn incomplete_tls_records_raise_the_pressure_metric_and_only_delay_a_new_client(
     let (conversation, config) = (group.start(&flags), AsClient::of(&certificates).config());
     let log_in = || {
         let client = conversation.connect().secure(config.clone(), "localhost");
-        let (mut client, connect) = (client.unwrap(), Connect::new(Version::V5, "c").encode());
+        let (mut client, connect) = (client.unwrap(), Connect::new(Version::V5, "").encode());
         client.send(&connect);
         let mut broker = conversation.broker.accept();
         broker.expect(connect, "CONNECT");
@@ -248,7 +248,7 @@ fn the_last_client_of_a_full_fleet_begins_with_64_kib() {
     group.set("memory.max", 16 << 20);
     let conversation = group.start(&[]);
     let clients: Vec<_> = (0..200)
-        .map(|_| conversation.client(Version::V5, "device"))
+        .map(|number| conversation.client(Version::V5, &format!("device{number}")))
         .collect();
     let buffers = [0, 48, 199].map(|it| buffer_in_kib(&conversation, clients[it].0.socket()));
     assert!(matches!(buffers, [128..=1_024, 64, 64]), "{buffers:?}");

@@ -1,14 +1,13 @@
 """The differences that we accept. Each sentence also stands in the manual, which the yardstick checks."""
 
 import dataclasses
-import math
 from collections.abc import Callable
 
 import scenarios
 from libraries import AMQP_091
 from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
-MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md", "docs/reference/memory.md"]
+MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md"]
 DIRECT, BUILD = "direct", "this build"
 PLAYS_AFTER_A_LOSS = 5
 """How often a case is played in all, once this build has lost more than another way."""
@@ -20,10 +19,6 @@ class Difference:
     applies: Callable[[Case, str, Faults], bool]
     """Gets the case, the way that was better, and the faults of that way."""
     reason: str
-    most: float = math.inf
-    """How often this build may show the fault in one play."""
-    most_in_total: float = math.inf
-    """How often this build may show the fault in all plays of a case together."""
 
 
 def waits_for_no_answer(case: Case) -> bool:
@@ -85,14 +80,5 @@ ACCEPTED = [
         {CUT},
         lambda case, _way, _faults: case.scenario is scenarios.slow_commit_timer,
         "sizegate closes the channel with the error 406 if refused messages fill the prefetch for 3 seconds.",
-    ),
-    Difference(
-        {LOST},
-        lambda case, _way, _faults: case.scenario is scenarios.one_connection_for_each_message,
-        "In a large fleet under a memory limit, such a client occasionally loses a message that would arrive without"
-        " sizegate.",
-        # Without the client's head start, a busy sizegate loses about half of the ten larger messages.
-        most=1,
-        most_in_total=2,
     ),
 ]

@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL
+from ends import PLAYED_ALONE
 from libraries import LIBRARIES
 from play import DELAY, NO_REASON, UNTOLD, Case, Faults, Play
 from scenarios import SCENARIOS, WITH_A_NAME_SERVER, backlog_under_a_rate, broker_pauses, job_during_a_shutdown
@@ -92,6 +93,8 @@ def company(case: Case) -> int:
     """How many plays of this kind run side by side. The kinds run one after the other."""
     if case.memory:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
+        return 1
+    if case.scenario in PLAYED_ALONE:
         return 1
     if case.scenario in WITH_A_NAME_SERVER:
         # sizegate times its name server, which is a thread of this program.

@@ -43,6 +43,10 @@ class AmqpObserver:
     def watch(self, address: str) -> None:
         self.create(address)
 
+    def count(self, address: str) -> int:
+        """The messages that wait in a queue."""
+        return self.channel.queue_declare(address, passive=True).method.message_count
+
     def exists(self, address: str) -> bool:
         try:
             self.connection.channel().queue_declare(address, passive=True)

@@ -21,6 +21,8 @@ DECEIVED = "false success"
 DUPLICATED = "duplicated"
 DELAY = "ms"
 """The median delay of the timed messages. It is a fault only in comparison with another way."""
+AFTER_THE_END = "written after the end"
+"""The messages that a client could write into a connection that had ended. A direct client may lose one too."""
 Faults = dict[str, int]
 
 OVERSIZED = LIMIT + 50_000
@@ -68,7 +70,7 @@ class Play:
         self.clients: list[Client] = []
         self.faults: Faults = {}
         self.has_sent_oversized = False
-        self.has_stopped_sizegate = False
+        self.is_cut_wanted = False
         self.seen: collections.Counter[tuple[str | None, str]] = collections.Counter()
         """How often the observer has got each message, by its address and label."""
         self.delays: list[float] = []
@@ -91,7 +93,7 @@ class Play:
             self.observer.close()
         if self.delays:
             self.faults[DELAY] = round(statistics.median(self.delays) * 1000)
-        is_cut_wanted = self.has_stopped_sizegate or (self.has_sent_oversized and self.case.flags == CLOSE)
+        is_cut_wanted = self.is_cut_wanted or (self.has_sent_oversized and self.case.flags == CLOSE)
         self.add(CUT, any(client.is_cut for client in self.clients) and not is_cut_wanted)
         errors = " ".join(error for client in self.clients for error in client.errors)
         with (self.site.folder / "clients.txt").open("a") as log:

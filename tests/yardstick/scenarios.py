@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+import ends
 from forwarder import forwarded
 from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, PATIENCE, Client
@@ -30,6 +31,8 @@ DETACH = "--on-oversize-for user:guest=detach"
 RATE = f"--rate peer:{DISTANT_CLIENT_HOST}=20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 REFUSE = "--on-broker-down refuse"
+TWO_THREADS = "--threads 2"
+QUICK_DRAIN = "--drain-timeout 0s"
 LONG_DRAIN = "--drain-timeout 30m"
 WAIT_FOR_JOBS = f"{LONG_DRAIN} --drain-jobs wait"
 
@@ -298,7 +301,7 @@ def shutdown_during_a_job(play: Play, *subscriptions: str) -> Iterator[Client]:
         play.add(LOST, play.receive(client, 1) != ["job"])
         if sizegate:
             sizegate.terminate()
-            play.has_stopped_sizegate = True
+            play.is_cut_wanted = True
         time.sleep(2)
         client.call("ack")
         yield client
@@ -541,11 +544,7 @@ def distant_device(play: Play) -> Client:
 
 
 def one_connection_for_each_message(play: Play) -> None:
-    """A distant device always uses the same id, so its next connection ends the last one, which may still be sending."""
-    client = distant_device(play)
-    sizes = {f"reading-{size}-{number}": size for size in (12_000, 24_000) for number in range(10)}
-    client.call("send_each_alone", play.outbox, [(f"<{name}>", size) for name, size in sizes.items()])
-    play.expect(list(sizes))
+    ends.send_each_alone(play, distant_device(play))
 
 
 def subscribed_device_leaves(play: Play) -> None:
@@ -675,6 +674,14 @@ SCENARIOS = [
     Scenario(burst, ["devices"], sends_large=False, paths=(REMOTE_TLS,), memory=128),
     Scenario(paced_subscriber, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(one_connection_for_each_message, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
+    Scenario(ends.reconnects_while_sizegate_pauses, ["paho"], sends_large=False, paths=(LOCAL, REMOTE_TLS)),
+    Scenario(ends.reconnects_while_sizegate_pauses, ["paho 5"], sends_large=False, paths=(REMOTE,), flags=TWO_THREADS),
+    Scenario(ends.reconnects_over_websocket, ["paho"], sends_large=False, paths=(REMOTE_TLS,), flags=TWO_THREADS),
+    Scenario(ends.mosquitto_stops, ["paho"], sends_large=False, paths=(REMOTE,)),
+    Scenario(ends.heartbeats_are_missed, ["py-amqp"], sends_large=False, paths=(REMOTE,)),
+    Scenario(ends.consumer_dies_in_an_alarm, ["py-amqp"], sends_large=False, paths=(REMOTE,)),
+    Scenario(ends.consumer_is_drained_in_an_alarm, ["py-amqp"], sends_large=False, paths=(REMOTE,), flags=QUICK_DRAIN),
+    Scenario(ends.rabbitmq_stops, ["php-amqplib"], sends_large=False, paths=(REMOTE,)),
     Scenario(subscribed_device_leaves, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(backlog_under_a_rate, ["paho"], sends_large=False, paths=(REMOTE,), flags=RATE, memory=FLEET_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),

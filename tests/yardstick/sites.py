@@ -62,6 +62,8 @@ class Site:
         self.servers: list[tuple[subprocess.Popen[bytes], Path, int]] = []
         self.further_logs: list[Path] = []
         """The logs of the sizegates that a single play has started."""
+        self.nodes: dict[int, list[str]] = {}
+        """The arguments that name each node of RabbitMQ, by its plain port."""
         # The default of Linux up to 6.15. It sets the window scale, on which the delays of small windows depend.
         Path("/proc/sys/net/ipv4/tcp_rmem").write_text("4096 131072 6291456")
         self.create_certificates()
@@ -141,6 +143,19 @@ class Site:
             finally:
                 broker.kill()
 
+    @contextlib.contextmanager
+    def own_mosquitto(self) -> Iterator[tuple[int, subprocess.Popen[bytes]]]:
+        """Runs a broker that a play may stop, and yields its port too."""
+        port = next(ports)
+        configuration = self.folder / f"{port}.conf"
+        configuration.write_text(f"user root\nallow_anonymous true\nlistener {port} 0.0.0.0\n")
+        with subprocess.Popen(["mosquitto", "-c", configuration], stderr=subprocess.DEVNULL) as broker:
+            try:
+                wait_for(lambda: accepts(port))
+                yield port, broker
+            finally:
+                broker.kill()
+
     def start_artemis(self, plain: int, tls: int) -> int:
         """Artemis has no limit for AMQP, so an oversized message arrives directly."""
         home = self.folder / f"artemis-{plain}"
@@ -168,7 +183,11 @@ class Site:
         (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
         (home / "enabled_plugins").write_text("[rabbitmq_amqp1_0].\n")
         node = [release, str(home), str(next(ports)), str(next(ports))]
+        self.nodes[plain] = node
         return self.start("rabbitmq", tls, [str(RABBITMQ), *node, "rabbitmq-server"])
+
+    def rabbitmqctl(self, entrance: Entrance, *words: str) -> None:
+        subprocess.run([RABBITMQ, *self.nodes[entrance.broker], "rabbitmqctl", *words], check=True, capture_output=True)
 
     def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, by_name: bool) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags."""

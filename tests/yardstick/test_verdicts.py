@@ -2,21 +2,18 @@
 
 import itertools
 import unittest
-from collections.abc import Callable
 from unittest import mock
 
 import scenarios
 from accepted import BUILD, DIRECT
 from libraries import CURRENT
-from play import CUT, DUPLICATED, HUNG, LOST, MAX_COPIES, OBSERVERS, Case, Faults, Play
+from play import AFTER_THE_END, CUT, DUPLICATED, HUNG, LOST, MAX_COPIES, OBSERVERS, Case, Faults, Play
 from verdicts import failures, needs_another_play
 
 
-def outcome(
-    own: list[Faults], direct: list[Faults], scenario: Callable[[Play], None] = scenarios.idle, *, is_oversized: bool = False
-) -> tuple[int, list[str]]:
+def outcome(own: list[Faults], direct: list[Faults], *, is_oversized: bool = False) -> tuple[int, list[str]]:
     """The number of plays and the failures. All plays after the listed ones are clean."""
-    case = Case(scenario, CURRENT[0], "mosquitto", is_oversized, is_remote=False, uses_tls=False, flags="", memory=None)
+    case = Case(scenarios.idle, CURRENT[0], "mosquitto", is_oversized, is_remote=False, uses_tls=False, flags="", memory=None)
     ways = {way: itertools.chain(faults, itertools.repeat({})) for way, faults in ((DIRECT, direct), (BUILD, own))}
     plays = []
     while not plays or needs_another_play(case, plays):
@@ -62,11 +59,10 @@ class Verdicts(unittest.TestCase):
     def test_the_constant_loss_at_the_limit_of_a_broker_excuses_no_further_one(self):
         self.assertEqual(outcome([{LOST: 2}], [{LOST: 1}] * 5, is_oversized=True), (5, ["lost (in no direct play)"]))
 
-    def test_an_accepted_loss_is_bounded_in_each_play_and_in_total(self):
-        scenario = scenarios.one_connection_for_each_message
-        self.assertEqual(outcome([{LOST: 1}] * 2, [], scenario), (5, []))
-        self.assertEqual(outcome([{LOST: 1}] * 3, [], scenario), (5, ["3 lost in 5 plays"]))
-        self.assertEqual(outcome([{LOST: 2}], [], scenario), (5, ["lost (in no direct play)"]))
+    def test_a_write_after_the_end_fails_only_beyond_the_direct_ones(self):
+        direct = [{AFTER_THE_END: 1}] * 2
+        self.assertEqual(outcome(direct, direct), (1, []))
+        self.assertEqual(outcome([{AFTER_THE_END: 2}] * 2, direct), (2, [f"{AFTER_THE_END} (not direct)"]))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ again. A loss is different: clean plays do not excuse it, but only the same loss
 """
 
 from accepted import ACCEPTED, BUILD, DIRECT, PLAYS_AFTER_A_LOSS, Difference
-from play import DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, LOST, Case, Faults
+from play import AFTER_THE_END, DECEIVED, DELAY, DUPLICATED, HUNG, LEAKED, LOST, Case, Faults
 
 MAX_DELAY = 100
 """The milliseconds by which a median delay may exceed that of another way. Waiting for a timer of TCP costs 200."""
@@ -21,7 +21,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
     # These two are wrong even if the other ways have them too.
     worse = [fault for fault in (HUNG, LEAKED) if fault in own]
     # A scenario that fails within the limit without sizegate would compare nothing.
-    if results[DIRECT].keys() - {DELAY} and not case.is_oversized:
+    if results[DIRECT].keys() - {DELAY, AFTER_THE_END} and not case.is_oversized:
         worse.append("the scenario fails directly")
     accepted = []
     # So is a false success, unless it is the library's own.
@@ -32,7 +32,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
         # A client that hangs has no further faults, but is worse off than any other.
         for fault in [] if HUNG in other else own.keys() - {HUNG, LEAKED, DECEIVED}:
             if own[fault] > other.get(fault, 0) + MAX_DELAY * (fault == DELAY):
-                candidates = [it for it in ACCEPTED if fault in it.faults and own[fault] <= it.most]
+                candidates = [it for it in ACCEPTED if fault in it.faults]
                 reasons = [it for it in candidates if it.applies(case, way, other)]
                 accepted += reasons[:1]
                 worse += [] if reasons else [f"{fault} (not {way})"]
@@ -41,7 +41,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
 
 def needs_another_play(case: Case, plays: list[Results]) -> bool:
     verdicts = [judge(case, results) for results in plays]
-    if any(shows_a_loss(worse) or any(LOST in it.faults for it in accepted) for worse, accepted in verdicts):
+    if any(shows_a_loss(worse) for worse, _ in verdicts):
         return len(plays) < PLAYS_AFTER_A_LOSS
     return len(plays) == 1 and bool(verdicts[0][0])
 
@@ -51,15 +51,10 @@ def failures(case: Case, plays: list[Results]) -> list[str]:
     verdicts = [judge(case, results) for results in plays]
     is_usually_worse = 2 * sum(bool(worse) for worse, _ in verdicts) > len(plays)
     found = set()
-    for results, (worse, accepted) in zip(plays, verdicts, strict=True):
+    for results, (worse, _) in zip(plays, verdicts, strict=True):
         found.update(it for it in worse if is_usually_worse or it.startswith(FINAL))
         if shows_a_loss(worse) and not is_lost_directly_too(results, plays):
             found.add(f"{LOST} (in no direct play)")
-        for difference in accepted:
-            for fault in difference.faults:
-                total = sum(it[BUILD].get(fault, 0) for it in plays)
-                if total > difference.most_in_total:
-                    found.add(f"{total} {fault} in {len(plays)} plays")
     return sorted(found)
 
 

@@ -125,9 +125,9 @@ fn with_websocket(sizegate: &Command) -> Command {
     command
 }
 
-/// The limit is only a file in place of the cgroup. With 8 MiB, all but the first 16 devices are in a large fleet.
+/// The limit is only a file in place of the cgroup. With 24 MiB, the devices just keep the sizing rule.
 fn under_a_memory_limit(sizegate: &Command, folder: &Path) -> Command {
-    fs::write(folder.join("memory.max"), (8 << 20).to_string()).unwrap();
+    fs::write(folder.join("memory.max"), (24 << 20).to_string()).unwrap();
     fs::write(folder.join("memory.current"), "0").unwrap();
     let mut command = Command::new("unshare");
     command.args([

@@ -27,14 +27,15 @@ impl Site {
         format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
     }
 
-    /// A small fleet widens for the messages of one side, and then grows to the sizing rule. Then all stall in a
+    /// A fleet of the sizing rule uses up the budget for widening with the messages of one side. Then all stall in a
     /// broadcast, or all publish at once.
     pub(crate) fn widened(&mut self, sender: Sender) -> String {
-        let small_fleet = 3 * (self.number("memory.max") >> 20) / 2;
-        self.connect(small_fleet);
+        let admitted = self.connect(self.sizing_rule());
+        let widening = 3 * (self.number("memory.max") >> 20) / 2;
+
         // In groups, because the emulated machine is too slow for frequent messages to all devices.
         let message = publish(60_000);
-        for group in self.fleet.chunks_mut(8) {
+        for group in self.fleet[..widening].chunks_mut(8) {
             for _ in 0..4 {
                 transfer(group, &message, sender);
                 sleep(Duration::from_millis(200));
@@ -48,13 +49,10 @@ impl Site {
         self.has_failed |= kib == 0;
         let result = match sender {
             Sender::Device => self.burst(None),
-            Sender::Broker => format!(
-                "{}; all stall: {}",
-                self.connect(self.sizing_rule()),
-                self.stall(sender)
-            ),
+            Sender::Broker => format!("{admitted}; all stall: {}", self.stall(sender)),
         };
-        format!("{small_fleet} widen by {kib} KiB; {result}")
+        self.has_failed |= self.fleet.iter().any(is_reset);
+        format!("{widening} widen by {kib} KiB; {result}")
     }
 
     pub(crate) fn uploads(&mut self, count: usize) -> String {
@@ -71,7 +69,10 @@ impl Site {
         sleep(Duration::from_secs(2));
         let admitted = devices
             .into_iter()
-            .filter_map(|it| self.log_in(it.ok()?, "device").ok());
+            .enumerate()
+            .filter_map(|(number, device)| {
+                self.log_in(device.ok()?, &format!("device{number}")).ok()
+            });
         self.fleet = admitted.collect();
         format!(
             "{} of {count} are in at the first attempt",
@@ -151,7 +152,7 @@ impl Site {
             let began = Instant::now();
             match self
                 .dial(self.fleet.len())
-                .and_then(|device| self.log_in(device, "device"))
+                .and_then(|device| self.log_in(device, &format!("device{}", self.fleet.len())))
             {
                 Ok(pair) => self.fleet.push(pair),
                 Err(error) => {
@@ -184,11 +185,14 @@ impl Site {
                 8
             }));
         }
-        let is_reset = |pair: &&Pair| pair.broker.peer_addr().is_err();
-        let reset = self.fleet.iter().filter(is_reset).count();
+        let reset = self.fleet.iter().filter(|pair| is_reset(pair)).count();
         format!(
             "{reset} reset, {} MiB in use",
             self.number("memory.current") >> 20
         )
     }
+}
+
+fn is_reset(pair: &Pair) -> bool {
+    pair.broker.peer_addr().is_err()
 }

@@ -55,14 +55,16 @@ class Library(Driver):
         self.until(lambda: mid in self.answered)
 
     def send_ahead(self, address, text, size):
-        self.client.publish(address, text.encode().ljust(size, b"x"), self.qos)
+        if code := self.client.publish(address, text.encode().ljust(size, b"x"), self.qos).rc:
+            raise ConnectionError(mqtt.error_string(code))
 
-    def send_each_alone(self, address, messages):
+    def send_each_alone(self, address, messages, websocket_port):
         """Opens a connection for each message, always with the same id."""
         host, port = self.broker
-        tls = {"ca_certs": self.ca} if self.ca else None
+        route = {"hostname": host, "port": websocket_port or port, "transport": "websockets" if websocket_port else "tcp"}
         for text, size in messages:
-            publish.single(address, text.ljust(size, "x"), hostname=host, port=port, client_id=address, tls=tls)
+            tls = {"ca_certs": self.ca} if self.ca else None
+            publish.single(address, text.ljust(size, "x"), client_id=address, tls=tls, protocol=self.protocol, **route)
 
     def send_and_leave(self, address, text, size, inbox):
         """Subscribes and publishes on a new connection, waits until the message is written, and disconnects."""

@@ -13,6 +13,13 @@ class Library(Driver):
         self.connection.connect()
         self.channel = self.connection.channel()
 
+    def reconnect_with_heartbeat(self, seconds):
+        """The application then never lets the library send one."""
+        self.connection.close()
+        self.connection = amqp.Connection(self.connection.host, ssl=self.connection.ssl, heartbeat=seconds)
+        self.connection.connect()
+        self.channel = self.connection.channel()
+
     def is_cut_by(self, error):
         # The library reopens a closed channel by itself, so the application continues.
         return not isinstance(error, amqp.ChannelError | amqp.exceptions.MessageNacked)

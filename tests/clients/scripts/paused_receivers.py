@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-CONNECT = b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01c"
+CONNECT = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"
 CONNACK = b"\x20\x02\0\0"
 READING = b"\x30\x20\0\x01t" + bytes(29)
 
