@@ -27,6 +27,6 @@ pub(crate) use permits::{Permit, Permits, Precedence, WindowFit};
 pub(crate) use pressure::{Pressure, Rest, TurnMemory};
 pub(crate) use room::{ChargedBuffers, ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;
-pub(crate) use sizes::{BufferSizes, ReceiverKind, Resize, SourceFacts};
+pub(crate) use sizes::{BufferSizes, ReceiverKind, Resize, SinkFacts, SourceFacts};
 pub(crate) use stalls::Stall;
 pub(crate) use state::Memory;

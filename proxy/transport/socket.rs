@@ -86,6 +86,11 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// The further bytes that the peer's host takes even if the peer does not read; none where the system does not tell.
     fn window(&self) -> Option<usize>;
 
+    /// The whole time in which written bytes were unacknowledged; none where the system does not tell.
+    fn busy_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// The received bytes that wait in the socket.
     fn unread(&self) -> u64;
 

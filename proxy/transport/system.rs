@@ -156,6 +156,10 @@ mod calls {
         Some(u64::from(u32_at(&info, TCPI_SND_WND)).saturating_sub(on_their_way) as usize)
     }
 
+    pub(crate) fn busy_time(socket: &TcpStream) -> Option<Duration> {
+        long_info(socket).map(|info| Duration::from_micros(u64_at(&info, TCPI_BUSY_TIME)))
+    }
+
     fn long_info(socket: &TcpStream) -> Option<[u8; 232]> {
         static IS_SHORTER: AtomicBool = AtomicBool::new(false);
         unless_shorter(&IS_SHORTER, || getsockopt(socket, LongTcpInfo))
@@ -185,6 +189,7 @@ mod calls {
     const TCPI_MIN_RTT: usize = 148;
     const TCPI_DATA_SEGS_IN: usize = 152;
     // `LongTcpInfo` also has those of Linux 5.4.
+    const TCPI_BUSY_TIME: usize = 168;
     const TCPI_BYTES_SENT: usize = 200;
     const TCPI_BYTES_RETRANS: usize = 208;
     const TCPI_SND_WND: usize = 228;
@@ -297,6 +302,10 @@ mod calls {
     }
 
     pub(crate) fn window(_: &TcpStream) -> Option<usize> {
+        None
+    }
+
+    pub(crate) fn busy_time(_: &TcpStream) -> Option<std::time::Duration> {
         None
     }
 

@@ -134,6 +134,10 @@ impl Socket for SocketStream {
         system::window(self.socket())
     }
 
+    fn busy_time(&self) -> Option<Duration> {
+        system::busy_time(self.socket())
+    }
+
     fn unread(&self) -> u64 {
         rustix::io::ioctl_fionread(self.socket()).unwrap_or(0)
     }

@@ -9,9 +9,10 @@ use tokio::time::Instant;
 
 use super::borrowed::BorrowedSize;
 use super::flight::RecentFlight;
-use super::width::Width;
+use super::width::{Width, keeps_up};
 use super::{
-    MAX_BATCH, MIN_BATCH, ReceiverKind, Resize, SourceFacts, USUAL_BATCH, USUAL_RECEIVE_SIZE,
+    MAX_BATCH, MIN_BATCH, ReceiverKind, Resize, SinkFacts, SourceFacts, USUAL_BATCH,
+    USUAL_RECEIVE_SIZE,
 };
 use crate::memory::budget::{Budget, Loan, Priority};
 use crate::memory::overflow::Arrivals;
@@ -76,8 +77,10 @@ impl Growth {
         self.batches.lent() + self.advance.bytes() > 0 || lent > self.lasting()
     }
 
-    pub(super) fn request_width(&mut self, size: usize, now: Instant) {
-        self.width.request(size, now);
+    /// `read` is the part of the current batch that has been read.
+    pub(super) fn request_width(&mut self, size: usize, read: usize, now: Instant) {
+        self.width
+            .request(size, self.recent.saturating_add(read), now);
     }
 
     #[inline]
@@ -89,12 +92,10 @@ impl Growth {
     pub(super) fn widen(
         &mut self,
         receiver: ReceiverKind,
-        sink: TcpStatus,
+        sink: SinkFacts,
         budget: &Budget,
     ) -> Resize {
-        // The socket of a stalled receiver accepts a short message too, so only acknowledged bytes count as taken.
-        let has_taken_all = sink.unsent == 0 && sink.segments_in_flight == 0;
-        let Some(request) = self.width.take_request().filter(|_| has_taken_all) else {
+        let Some(request) = self.width.take_request().filter(|_| keeps_up(sink)) else {
             return Resize::default();
         };
 

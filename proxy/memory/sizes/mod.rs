@@ -64,6 +64,14 @@ pub(crate) struct SourceFacts {
     pub(crate) distance: Option<Duration>,
 }
 
+/// What the sink's socket reports about its receiver.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SinkFacts {
+    pub(crate) status: TcpStatus,
+    /// The whole time in which written bytes were unacknowledged; none where the system does not tell.
+    pub(crate) busy_time: Option<Duration>,
+}
+
 /// The sizes that an event has changed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[must_use]
@@ -143,7 +151,7 @@ impl BufferSizes {
     /// Records that the last byte of a message above [`BufferSizes::MIN_READ`] has been forwarded.
     pub(crate) fn message_forwarded(&mut self, size: usize, now: Instant) {
         if let Some(growth) = &mut self.growth {
-            growth.request_width(size, now);
+            growth.request_width(size, self.read as usize, now);
         }
     }
 
@@ -153,8 +161,8 @@ impl BufferSizes {
         self.growth.as_ref().is_some_and(|it| it.wants_width())
     }
 
-    /// Widens for that message, if the receiver has taken it, and the budget covers the width.
-    pub(crate) fn widen(&mut self, sink: TcpStatus, budget: &Budget) -> Resize {
+    /// Widens for that message, if the receiver keeps up, and the budget covers the width.
+    pub(crate) fn widen(&mut self, sink: SinkFacts, budget: &Budget) -> Resize {
         let receiver = self.receiver;
         self.resize(|growth| growth.widen(receiver, sink, budget))
     }

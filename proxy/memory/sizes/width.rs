@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{MIN_BATCH, ReceiverKind, USUAL_RECEIVE_SIZE};
+use super::{MIN_BATCH, ReceiverKind, SinkFacts, USUAL_RECEIVE_SIZE};
 use crate::memory::budget::{Budget, Loan, Priority};
 
 /// The width of one direction.
@@ -25,6 +25,8 @@ pub(super) struct Width {
     request: Option<WidthRequest>,
     /// The end of the last message that did not fit.
     requested_at: Option<Instant>,
+    /// The bytes of such messages that have followed each other within [`MAX_PAUSE`].
+    series: usize,
 }
 
 /// The width for a message that did not fit. It waits until the receiver has taken that message.
@@ -44,8 +46,8 @@ impl Width {
         held(self.bytes)
     }
 
-    /// Asks for the width that a message of this size needs.
-    pub(super) fn request(&mut self, size: usize, now: Instant) {
+    /// Asks for the width that a message of this size needs. `taken` is what its receiver has recently taken.
+    pub(super) fn request(&mut self, size: usize, taken: usize, now: Instant) {
         let part = size.min(MAX_WIDTH);
         // The size of an AMQP message leaves out its address and the headers of its frames.
         let on_the_wire = part + part / 64 + USUAL_HEAD;
@@ -54,8 +56,17 @@ impl Width {
             return;
         }
 
-        let earlier = self.requested_at.replace(now);
-        if earlier.is_some_and(|earlier| now - earlier <= MAX_PAUSE) {
+        let pause = self.requested_at.replace(now).map(|earlier| now - earlier);
+        let Some(pause) = pause.filter(|pause| *pause <= MAX_PAUSE) else {
+            self.series = 0;
+            return;
+        };
+
+        self.series = self.series.saturating_add(size);
+        let may_be_a_burst = pause < MIN_PAUSE && self.series < SHAPER_BURST;
+        // A slow device would only fill a wider window in a long download.
+        let is_slow_download = size > MAX_WIDTH && taken < MAX_WIDTH;
+        if !may_be_a_burst && !is_slow_download {
             self.request = Some(WidthRequest { bytes });
         }
     }
@@ -111,6 +122,15 @@ impl WidthRequest {
     }
 }
 
+/// Whether a receiver has taken all bytes, and its link is not slow. The socket of a slow link accepts a short message
+/// at once too, so only the acknowledgements show its speed.
+pub(super) fn keeps_up(SinkFacts { status, busy_time }: SinkFacts) -> bool {
+    let is_fast = |busy: Duration| {
+        u128::from(status.acknowledged) >= busy.as_millis() * MIN_BYTES_A_MILLISECOND
+    };
+    status.unsent == 0 && status.segments_in_flight == 0 && busy_time.is_none_or(is_fast)
+}
+
 /// A batch begins when less than half of the width is unsent, and its last read may take the whole width.
 fn held(width: usize) -> usize {
     width + width / 2
@@ -122,6 +142,12 @@ const MAX_WIDTH: usize = 128 << 10;
 /// RabbitMQ disconnects a consumer if that takes 30 seconds, or 15 with MQTT, and any link can become so slow. With
 /// this size, that happens about as often as directly, and with 64 KiB twice as often.
 const MAX_REMOTE_RECEIVE_SIZE: usize = 32 << 10;
+/// On a link that is slow from the start, even that size makes the broker's writes wait longer than directly.
+const MIN_BYTES_A_MILLISECOND: u128 = 50;
 const USUAL_HEAD: usize = 512;
-/// Rarer messages cost little CPU even in small batches.
+/// Rarer messages cost little CPU even in small batches, and show nothing about the link: a traffic shaper lets each
+/// of them pass at full speed.
 const MAX_PAUSE: Duration = Duration::from_millis(2_500);
+/// Messages with shorter pauses may be the start of a backlog, of which a shaper lets up to [`SHAPER_BURST`] pass.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const SHAPER_BURST: usize = 64 << 10;

@@ -4,7 +4,7 @@
 
 use tokio::time::Instant;
 
-use crate::memory::{Budget, BufferSizes, Memory, Resize, SourceFacts};
+use crate::memory::{Budget, BufferSizes, Memory, Resize, SinkFacts, SourceFacts};
 use crate::transport::{Socket, SocketOption};
 
 /// The sizes of one direction, with the sockets of its sender and its receiver.
@@ -40,7 +40,13 @@ impl<S: Socket> Sizing<'_, S> {
         let resize = match (self.sizes.wants_width(), self.sizes.width()) {
             (false, 0) => return,
             _ if !memory.allows_widening() => self.sizes.narrow(),
-            (true, _) => self.sizes.widen(self.sink.status(), memory.width_budget()),
+            (true, _) => {
+                let sink = SinkFacts {
+                    status: self.sink.status(),
+                    busy_time: self.sink.busy_time(),
+                };
+                self.sizes.widen(sink, memory.width_budget())
+            }
             (false, _) => return,
         };
         self.apply(resize);
@@ -132,7 +138,7 @@ mod tests {
             gauge.set_and_wait(percent(used)).await;
             assert_eq!(memory.used(), percent(used));
 
-            for _ in 0..2 {
+            for _ in 0..4 {
                 sizes.message_forwarded(30_000, Instant::now());
             }
             sizing(&mut sizes, &socket).adjust_width(&memory);

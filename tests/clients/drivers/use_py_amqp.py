@@ -18,6 +18,8 @@ class Library(Driver):
         self.connection.close()
         self.connection = amqp.Connection(self.connection.host, ssl=self.connection.ssl, heartbeat=seconds)
         self.connection.connect()
+        # With this capability, the library would read before each publish, which rabbitmq-c does not.
+        self.connection.client_properties["capabilities"]["connection.blocked"] = False
         self.channel = self.connection.channel()
 
     def is_cut_by(self, error):

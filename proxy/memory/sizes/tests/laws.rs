@@ -25,7 +25,7 @@ proptest! {
         // A quiet direction keeps a loan only for a window that a nearby sender can fill at once.
         let mut lasting = 0;
         for (direction, (_, distance)) in directions.iter_mut().zip(DIRECTIONS) {
-            direction.sink = TcpStatus::default();
+            direction.sink = SinkFacts::default();
             direction.pause(Duration::from_secs(10));
             prop_assert!(!direction.sizes.has_loan());
             if distance.is_none() {
@@ -66,7 +66,7 @@ fn play(direction: &mut TestDirection<'_>, event: Event) {
     match event {
         Event::Message(size) => _ = direction.message(size),
         Event::Pause(time) => direction.pause(time),
-        Event::Unsent(bytes) => direction.sink.unsent = bytes,
+        Event::Unsent(bytes) => direction.sink.status.unsent = bytes,
         Event::Overflow(data_segments) => {
             let source = TcpStatus {
                 data_segments,

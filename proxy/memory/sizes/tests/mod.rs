@@ -12,7 +12,9 @@ struct TestDirection<'a> {
     memory: &'a Memory,
     /// The receive buffer that the source's socket would have.
     receive_size: usize,
-    sink: TcpStatus,
+    sink: SinkFacts,
+    /// The time that the receiver takes for each read.
+    read_time: Duration,
     now: Instant,
 }
 
@@ -26,7 +28,8 @@ impl<'a> TestDirection<'a> {
             sizes: BufferSizes::towards(receiver),
             memory,
             receive_size,
-            sink: TcpStatus::default(),
+            sink: SinkFacts::default(),
+            read_time: Duration::ZERO,
             now: Instant::now(),
         };
 
@@ -73,6 +76,7 @@ impl<'a> TestDirection<'a> {
             self.sizes.count(read);
             rest -= read;
             reads += 1;
+            self.now += self.read_time;
         }
 
         self.sizes.message_forwarded(size, self.now);
@@ -80,7 +84,7 @@ impl<'a> TestDirection<'a> {
     }
 
     fn pause(&mut self, time: Duration) {
-        let sink = self.sink;
+        let sink = self.sink.status;
         self.now += time;
         self.handle(|sizes, now| sizes.repay(sink, now));
     }

@@ -49,9 +49,45 @@ fn a_receiver_that_has_not_taken_its_message_stays_narrow() {
     for (unsent, segments_in_flight) in [(1, 0), (0, 1)] {
         let memory = Memory::default();
         let mut direction = TestDirection::new(RemoteClient, None, &memory);
-        direction.sink.unsent = unsent;
-        direction.sink.segments_in_flight = segments_in_flight;
+        direction.sink.status.unsent = unsent;
+        direction.sink.status.segments_in_flight = segments_in_flight;
         assert_eq!(kib(&paced(direction, 30_000)), NARROW);
+    }
+}
+
+#[test]
+fn a_slow_link_stays_narrow_although_its_socket_has_accepted_the_message() {
+    for (busy, expected) in [(200, [32, 32]), (201, NARROW)] {
+        let memory = Memory::default();
+        let mut direction = TestDirection::new(RemoteClient, None, &memory);
+        direction.sink.status.acknowledged = 10_000;
+        direction.sink.busy_time = Some(Duration::from_millis(busy));
+        assert_eq!(kib(&paced(direction, 30_000)), expected);
+    }
+}
+
+#[test]
+fn a_long_download_widens_only_a_fast_device() {
+    for (millis, width) in [(0, 128 << 10), (33, 0)] {
+        let memory = Memory::default();
+        let mut direction = TestDirection::new(RemoteClient, None, &memory);
+        direction.read_time = Duration::from_millis(millis);
+        assert_eq!(paced(direction, 300_000).sizes.width(), width);
+    }
+}
+
+#[test]
+fn the_start_of_a_backlog_asks_for_no_width() {
+    let memory = Memory::default();
+    let mut direction = TestDirection::new(RemoteClient, None, &memory);
+    for _ in 0..2 {
+        let requests = [30_000; 4].map(|size| {
+            direction.message(size);
+            direction.sizes.wants_width()
+        });
+        assert_eq!(requests, [false, false, false, true]);
+        direction.handle(|sizes, _| sizes.narrow());
+        direction.pause(Duration::from_secs(3));
     }
 }
 
